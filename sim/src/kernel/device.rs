@@ -6,7 +6,7 @@ use crate::disk::{Disk, DiskError, DiskFault, SyncId, SyncRequest};
 use crate::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::core::{Internal, Slot};
-use crate::kernel::host::{Host, PlannedSync};
+use crate::kernel::host::{Host, PlannedStep, PlannedSync};
 use crate::kernel::step::tag;
 use crate::nodes::Event;
 use crate::trace::What;
@@ -17,8 +17,10 @@ impl Kernel {
     pub(super) fn prolong_step(&mut self, id: NodeId) {
         let machine = &mut self.core.hosts[id.index()].machine;
         let stuck = machine.reads.count > 0 && machine.disk.is_stuck();
-        let busy = std::mem::take(&mut machine.busy).saturating_add(self.reading_time(id));
-        if busy == Duration::ZERO && !stuck {
+        let (busy, reads) = (std::mem::take(&mut machine.busy), machine.reads.count);
+        let (usual_ns, reading) = self.reading_time(id);
+        let takes = busy.saturating_add(reading);
+        if takes == Duration::ZERO && !stuck {
             return self.apply(id);
         }
         let now = self.core.now;
@@ -31,17 +33,20 @@ impl Kernel {
             // Its read returns when the device does.
             cold.stalled.push(end);
         } else {
-            self.core.push_internal(now.saturating_add(busy), end);
+            let done = now.saturating_add(takes);
+            let slot = self.core.push_internal(done, end);
+            self.core.hosts[id.index()].cold().planned_step =
+                Some(PlannedStep { slot, done, busy, reads, usual_ns });
         }
         self.core.hosts[id.index()].settle_ready();
     }
 
-    /// How long the reads of this step take.
-    fn reading_time(&mut self, id: NodeId) -> Duration {
+    /// How long the reads of this step take: on a healthy device in nanoseconds, and on this one.
+    fn reading_time(&mut self, id: NodeId) -> (u64, Duration) {
         let host = &mut self.core.hosts[id.index()];
         let reads = std::mem::take(&mut host.machine.reads);
         if reads.count == 0 {
-            return Duration::ZERO;
+            return (0, Duration::ZERO);
         }
         let mut usual_ns = 0_u64;
         if let Some(cold) = &host.cold {
@@ -54,7 +59,7 @@ impl Kernel {
             usual_ns = usual_ns.saturating_add(cold.disk.transfer_ns(reads.bytes));
         }
         let takes_ns = host.machine.disk.device_time_ns(usual_ns, reads.count);
-        Duration::from_nanos(takes_ns)
+        (usual_ns, Duration::from_nanos(takes_ns))
     }
 
     /// Outputs behind this request wait for the sync that is returned, if for any.
@@ -238,6 +243,24 @@ impl Kernel {
             self.core.push(self.core.now, Slot::Internal(slot));
         }
         self.hurry_syncs(id);
+        self.hurry_reads(id);
+    }
+
+    /// Ends a step earlier if the device has become faster. Otherwise a slow read would outlast its
+    /// fault and the heal.
+    fn hurry_reads(&mut self, id: NodeId) {
+        let host = &mut self.core.hosts[id.index()];
+        let Some(step) = host.cold().planned_step else { return };
+        let reading_ns = host.machine.disk.device_time_ns(step.usual_ns, step.reads);
+        let done = self.core.now.saturating_add(step.busy).saturating_add_nanos(reading_ns);
+        if done < step.done {
+            // The queue cannot remove the old event. Incarnations begin at 1, so it is discarded.
+            let discarded = Internal::StepEnd { host: id, incarnation: 0 };
+            let end = std::mem::replace(self.core.internals.get_mut(step.slot), discarded);
+            let slot = self.core.push_internal(done, end);
+            self.core.hosts[id.index()].cold().planned_step =
+                Some(PlannedStep { slot, done, ..step });
+        }
     }
 
     /// The device is faster than it was: what it has not done yet takes as long as it takes now,

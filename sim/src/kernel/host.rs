@@ -58,6 +58,8 @@ pub(crate) struct Cold {
     pub(crate) inbox_messages: usize,
     /// The effects of a step that is still running.
     pub(crate) step: Option<Vec<Effect>>,
+    /// The latest step that took time.
+    pub(crate) planned_step: Option<PlannedStep>,
     /// True if that step came to its end during a pause.
     pub(crate) step_over: bool,
     /// How many faults hold it paused.
@@ -115,6 +117,19 @@ impl Rare {
             armed.aimed = true;
         }
     }
+}
+
+/// The end of a step that takes time. It comes earlier if the disk recovers meanwhile.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PlannedStep {
+    /// Invariant: before `done`, this slot holds its [`Internal::StepEnd`].
+    pub(crate) slot: u32,
+    pub(crate) done: SimTime,
+    /// The time of the step without its reads.
+    pub(crate) busy: Duration,
+    pub(crate) reads: u32,
+    /// The time that a healthy device takes for the reads.
+    pub(crate) usual_ns: u64,
 }
 
 /// A sync that the device has not completed.
