@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// A folder that looks like a clone as far as the commands can tell.
-fn clone() -> PathBuf {
+fn clone(name: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let folder = std::env::temp_dir().join(format!("seedbed-readme-{}", std::process::id()));
+    let folder = std::env::temp_dir().join(format!("seedbed-{name}-{}", std::process::id()));
     let _ = fs::remove_dir_all(&folder);
     for part in ["scenarios/library", "checkers/tests/data/porcupine"] {
         copy(&root.join(part), &folder.join(part));
@@ -49,7 +49,7 @@ fn expected_code(command: &[String]) -> i32 {
 
 #[test]
 fn every_command_does_what_the_readme_says() {
-    let folder = clone();
+    let folder = clone("readme");
     let commands = commands();
     assert!(commands.len() >= 7, "the README shows fewer commands than this test knows of");
     for mut command in commands {
@@ -118,4 +118,22 @@ fn commands_for_ci_are_commands() {
         }
     }
     assert!(count >= 10, "only {count} commands were found");
+}
+
+/// The sweeps of the CI files pass in a clone. Only their numbers of seeds are changed.
+#[cfg(unix)]
+#[test]
+fn sweeps_for_ci_pass() {
+    let folder = clone("ci");
+    for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
+        let text =
+            fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ci").join(file));
+        for command in text.expect("a text").split("seedbed sweep ").skip(1) {
+            let (paths, _) = command.split_once(" --").expect("options");
+            let line = format!("'{}' sweep {paths} --seeds 1", env!("CARGO_BIN_EXE_seedbed"));
+            let output = Command::new("sh").args(["-c", &line]).current_dir(&folder).output();
+            assert!(output.expect("a shell").status.success(), "{file}: {line}");
+        }
+    }
+    fs::remove_dir_all(&folder).expect("the folder goes");
 }

@@ -54,10 +54,14 @@ mod tests {
 
     #[test]
     fn the_canary_fails_where_checks_work_and_only_there() {
-        let standard = || Laboratory::new(seedbed_protocols::standard().into_iter().collect(), "");
+        let standard =
+            || Laboratory::new(seedbed_protocols::standard().into_iter().collect(), "", Vec::new());
         assert!(standard().prepare(&scenario(), "raft").is_some(), "there is a canary");
         assert!(check(&standard()).is_ok());
         assert!(matches!(check(&Blind(standard())), Err(Halt::Other(Exit::Internal, _))));
-        assert!(check(&Laboratory::new(Registry::default(), "")).is_ok(), "there is none");
+        assert!(
+            check(&Laboratory::new(Registry::default(), "", Vec::new())).is_ok(),
+            "there is none"
+        );
     }
 }

@@ -36,6 +36,8 @@ pub struct Console {
     /// Whether stderr is a terminal that can show progress bars.
     pub bars: bool,
     broken: AtomicBool,
+    /// Encloses output that is not escaped. It is random, so no file can contain it.
+    marker: String,
 }
 
 impl Console {
@@ -53,13 +55,14 @@ impl Console {
             terminal,
             bars,
             broken: AtomicBool::new(false),
+            marker: format!("\0{:016x}", entropy()),
         }
     }
 
     /// Writes a part of the result. A closed pipe is not an error.
     pub fn print(&self, text: &str) {
         let mut stdout = io::stdout().lock();
-        let written = stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush());
+        let written = stdout.write_all(self.escaped(text).as_bytes()).and_then(|()| stdout.flush());
         if let Err(error) = written
             && error.kind() != ErrorKind::BrokenPipe
         {
@@ -76,10 +79,30 @@ impl Console {
         }
     }
 
+    /// Writes a text for people: to stdout, or to stderr if stdout is JSON.
+    pub fn print_aside(&self, text: &str) {
+        match self.format {
+            Format::Human => self.print(text),
+            Format::Json => self.complain(text),
+        }
+    }
+
     /// Writes to stderr.
     pub fn complain(&self, text: &str) {
         // An error of stderr cannot be reported.
-        let _ = io::stderr().lock().write_all(text.as_bytes());
+        let _ = io::stderr().lock().write_all(self.escaped(text).as_bytes());
+    }
+
+    /// Marks a text of our own, so that it is not escaped when it is written.
+    pub fn verbatim(&self, text: &str) -> String {
+        format!("{0}{text}{0}", self.marker)
+    }
+
+    fn escaped(&self, text: &str) -> String {
+        let parts = text.split(&self.marker).enumerate();
+        parts
+            .map(|(index, part)| if index % 2 == 0 { escape(part) } else { part.to_owned() })
+            .collect()
     }
 
     /// Whether a part of the result could not be written.
@@ -113,6 +136,41 @@ impl Console {
     }
 
     fn styled(&self, code: &str, text: &str) -> String {
-        if self.colour_stdout { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+        if self.colour_stdout {
+            format!("{0}[{code}m{text}{0}[0m", self.verbatim("\x1b"))
+        } else {
+            text.to_owned()
+        }
     }
+}
+
+/// Escapes control characters, changes of writing direction, and the commands that CI services
+/// read from logs. The notation is that of JSON, so JSON keeps its meaning.
+pub fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    let mut begins_line = true;
+    for (offset, letter) in text.char_indices() {
+        let rest = &text[offset..];
+        let is_unsafe = match letter {
+            '\n' | '\t' => false,
+            ':' => begins_line && rest.starts_with("::"),
+            '#' => rest.starts_with("##[") || rest.starts_with("##vso["),
+            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => true,
+            _ => letter.is_control(),
+        };
+        if is_unsafe {
+            escaped += &format!("\\u{:04x}", u32::from(letter));
+        } else {
+            escaped.push(letter);
+        }
+        begins_line = letter == '\n' || (begins_line && letter.is_whitespace());
+    }
+    escaped
+}
+
+/// A random number from the system.
+#[expect(clippy::disallowed_types, reason = "no run sees it, except as a recorded seed")]
+pub fn entropy() -> u64 {
+    use std::hash::{BuildHasher, Hasher, RandomState};
+    RandomState::new().build_hasher().finish()
 }

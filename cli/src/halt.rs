@@ -64,13 +64,16 @@ pub fn list(all: &[Errors]) -> Vec<Value> {
 /// All errors with the lines that they concern.
 pub fn draw(all: &[Errors], console: &Console) -> String {
     let errors = all.iter().flat_map(Errors::list);
-    errors.map(|error: &Error| error.draw(console.colour_stderr) + "\n").collect()
+    let text: String =
+        errors.map(|error: &Error| error.draw(console.colour_stderr) + "\n").collect();
+    // The only control characters in a drawing are its own colours.
+    text.replace('\x1b', &console.verbatim("\x1b"))
 }
 
-/// A missing file is the user's mistake, any other error of the disk is not.
+/// A missing or irregular file is the user's mistake, any other error of the disk is not.
 fn exit_of_disk(error: &io::Error) -> Exit {
     match error.kind() {
-        io::ErrorKind::NotFound => Exit::BadFile,
+        io::ErrorKind::NotFound | io::ErrorKind::InvalidInput => Exit::BadFile,
         _ => Exit::Internal,
     }
 }
@@ -85,7 +88,7 @@ impl From<StoreError> for Halt {
     fn from(error: StoreError) -> Halt {
         let exit = match &error {
             StoreError::Io { error, .. } => exit_of_disk(error),
-            StoreError::Other(_) => Exit::Internal,
+            StoreError::Other(_) | StoreError::Stopped(_) => Exit::Internal,
             StoreError::Damaged(_) => Exit::BadFile,
             StoreError::Refused(_) => Exit::CommandLine,
         };

@@ -1,15 +1,21 @@
 //! The registry as something that reads scenarios and makes runs.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure};
-use seedbed_scenarios::format::{Errors, Loaded, Path as ScenarioPath, Setting, load, load_text};
+use seedbed_scenarios::format::{
+    DiskFiles, Document, Errors, FileKind, Loaded, Path as ScenarioPath, Setting, load_document,
+    load_from,
+};
 use seedbed_scenarios::run::{RunOptions, RunOutput};
 use seedbed_scenarios::shrink::{Bench, Workbench};
 use seedbed_scenarios::sweep::{Point, Runs, Unit, grid_points, plan_units};
+use seedbed_sim::panic_message;
 use serde_json::Value;
 
+use crate::files::expect_kind;
 use crate::panics::quietly;
 use crate::{Exit, Halt};
 
@@ -20,12 +26,21 @@ pub struct Laboratory {
     pub bench: Workbench,
     /// The commit that this program was built from.
     pub commit: &'static str,
+    /// The folders of `--allow-read`.
+    pub files: DiskFiles,
 }
 
 impl Laboratory {
     /// A laboratory with these protocols.
-    pub fn new(registry: Registry, commit: &'static str) -> Laboratory {
-        Laboratory { bench: Workbench::new(registry), commit }
+    pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Laboratory {
+        Laboratory { bench: Workbench::new(registry), commit, files: DiskFiles { allowed } }
+    }
+
+    /// The same laboratory, which may also read the inputs of these units.
+    pub fn with_inputs_of(&self, units: &[Unit]) -> Laboratory {
+        let found = units.iter().flat_map(|unit| unit.scenario.given.found.values());
+        let allowed = found.map(|found| &found.at).chain(&self.files.allowed).cloned().collect();
+        Laboratory::new(self.bench.registry.clone(), self.commit, allowed)
     }
 
     /// The version of this program.
@@ -36,15 +51,18 @@ impl Laboratory {
 
     /// Reads a scenario file with settings `path=value`.
     pub fn load(&self, path: &Path, settings: &[String]) -> Result<Loaded, Errors> {
-        self.accept(load(path, settings, &self.bench.catalog)?)
+        let load = || self.accept(load_from(&self.files, path, settings, &self.bench.catalog)?);
+        // Validation calls code of the protocol, such as `liveness_bound`.
+        catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
+            let message = format!("checking this scenario panicked: {}", panic_message(&*payload));
+            let document = Document::read(&self.files, path, settings)?;
+            Err(document.error(&ScenarioPath::root(), message, None).into())
+        })
     }
 
     /// Reads a scenario file with settings: a unit for each of its protocols.
     pub fn load_units(&self, path: &Path, settings: &[String]) -> Result<Vec<Unit>, Halt> {
-        if path.is_dir() {
-            let problem = "this is a folder: `sweep` runs the scenarios in it";
-            return Err(Halt::bad_file(path, problem));
-        }
+        expect_kind(path, FileKind::Scenario)?;
         let loaded = self.load(path, settings)?;
         let points = grid_points(&read_settings(settings)?, &[]);
         let mut points = points.map_err(|error| Halt::new(Exit::CommandLine, error))?;
@@ -62,7 +80,12 @@ impl Laboratory {
     pub fn unit_of_failure(&self, path: &Path, failure: &Failure) -> Result<Unit, Halt> {
         let (json, protocol) = (&failure.scenario, &failure.protocol);
         let name = PathBuf::from(format!("{} (scenario)", path.display()));
-        let loaded = load_text(&name, &format!("{json:#}"), &[], &self.bench.catalog)?;
+        let document =
+            Document::from_bytes(&self.files, &name, format!("{json:#}").as_bytes(), &[])?;
+        let loaded = load_document(&self.files, document, &self.bench.catalog)?;
+        failure
+            .check_inputs(&loaded.scenario.given)
+            .map_err(|error| Halt::bad_file(path, error))?;
         let units = units_of(self.accept(loaded)?, failure.point.clone())?;
         units.into_iter().find(|unit| unit.protocol == *protocol).ok_or_else(|| {
             Halt::bad_file(&name, format!("the scenario does not run as protocol `{protocol}`"))

@@ -48,7 +48,7 @@ fn run_command(registry: Registry, commit: &'static str) -> Exit {
         }
     };
     let console = Console::new(line.format, program);
-    let laboratory = Laboratory::new(registry, commit);
+    let laboratory = Laboratory::new(registry, commit, line.allow_read);
     let result = line.command.execute(&laboratory, &console);
     let exit = result.unwrap_or_else(|halt| halt.report(&console));
     if console.is_broken() { exit.or(Exit::Internal) } else { exit }

@@ -1,48 +1,29 @@
-//! Panics of protocols are verdicts; only panics of seedbed itself are printed.
-//!
-//! During a run the hook stores its message. The kernel turns the panic of a handler into the
-//! violation `node-panicked`. Any other panic unwinds out of the run, and then the message is
-//! printed.
+//! A panic during a run is the verdict of that run, so it is printed only on request.
 
 use std::backtrace::Backtrace;
-use std::cell::{Cell, RefCell};
-use std::panic;
+use std::cell::Cell;
+use std::{env, panic};
+
+use crate::console::escape;
 
 thread_local! {
-    static RUNS: Cell<bool> = const { Cell::new(false) };
-    static NOTED: RefCell<Option<String>> = const { RefCell::new(None) };
+    static IN_RUN: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Installs the hook.
+/// Installs the hook. With `RUST_BACKTRACE`, panics during runs are printed like all others.
 pub fn install_hook() {
-    let loud = panic::take_hook();
+    let wanted = env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0");
     panic::set_hook(Box::new(move |info| {
-        if RUNS.get() {
-            let text = format!("{info}\n{}", Backtrace::capture());
-            NOTED.with_borrow_mut(|noted| *noted = Some(text));
-        } else {
-            loud(info);
+        if wanted || !IN_RUN.get() {
+            eprintln!("{}", escape(&format!("seedbed {info}\n{}", Backtrace::capture())));
         }
     }));
 }
 
-/// Runs protocol code, whose panics are not printed.
+/// Makes a run, which catches its own panics.
 pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
-    let _quiet = Quiet(RUNS.replace(true));
-    run()
-}
-
-/// Restores the former state when it is dropped.
-struct Quiet(bool);
-
-impl Drop for Quiet {
-    fn drop(&mut self) {
-        RUNS.set(self.0);
-        let noted = NOTED.take();
-        if std::thread::panicking()
-            && let Some(text) = noted
-        {
-            eprintln!("seedbed itself failed, which is a bug: {text}");
-        }
-    }
+    let before = IN_RUN.replace(true);
+    let output = run();
+    IN_RUN.set(before);
+    output
 }

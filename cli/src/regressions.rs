@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use seedbed_scenarios::format::Expect;
@@ -73,27 +74,24 @@ pub fn keep_new(
 
 /// The first run that violates again what a file is kept for.
 fn replay(path: &Path, laboratory: &Laboratory) -> Result<Option<RunRecord>, Halt> {
-    let search = |unit: &Unit, seeds: &[u64], property: Option<&String>| {
-        let runs = seeds.iter().map(|seed| laboratory.run(unit, *seed, &RunOptions::default()));
+    let search = |unit: &Unit, seeds: RangeInclusive<u64>, property: Option<&String>| {
+        let runs = seeds.map(|seed| laboratory.run(unit, seed, &RunOptions::default()));
         let is_violated = |record: &RunRecord| {
-            let is_same = |property| {
-                record.property.as_ref() == Some(property) || record.also.contains(property)
-            };
-            record.verdict == Verdict::Fail && property.is_none_or(is_same)
+            property.map_or(record.verdict == Verdict::Fail, |property| record.violates(property))
         };
         runs.map(|output| output.record).find(is_violated)
     };
     if !is_scenario(path) {
         let failure = read_failure(path, "")?;
         let unit = laboratory.unit_of_failure(path, &failure)?;
-        return Ok(search(&unit, &[failure.seed], Some(&failure.property)));
+        return Ok(search(&unit, failure.seed..=failure.seed, Some(&failure.property)));
     }
     for unit in laboratory.load_units(path, &[])? {
         let (count, property) = match &unit.scenario.expect {
             Expect::Violation(expected) => (expected.within_seeds, Some(&expected.property)),
             _ => (unit.standard.own_seeds(), None),
         };
-        let found = search(&unit, &(0..count).collect::<Vec<u64>>(), property);
+        let found = search(&unit, 0..=count - 1, property);
         if found.is_some() {
             return Ok(found);
         }

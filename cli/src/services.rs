@@ -5,6 +5,7 @@ use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 
 use seedbed_reports::canvas::escape_xml;
+use seedbed_scenarios::format::Errors;
 use seedbed_scenarios::sweep::{Plan, SweepOutcome};
 
 use crate::Console;
@@ -35,8 +36,14 @@ fn result_of(unit: usize, console: &Console, outcome: &SweepOutcome) -> TestResu
 }
 
 /// A JUnit file in which each scenario is a test.
-pub fn junit(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> String {
+pub fn junit(console: &Console, plan: &Plan, outcome: &SweepOutcome, invalid: &[Errors]) -> String {
     let mut cases = String::new();
+    for report in invalid.iter().map(|errors| errors.list()[0].report()) {
+        let name = escape_xml(report.file.as_deref().unwrap_or("unreadable file"));
+        let error = format!("<error message=\"{}\"/>", escape_xml(&report.to_string()));
+        cases +=
+            &format!("    <testcase name=\"{name}\" classname=\"{name}\">{error}</testcase>\n");
+    }
     for (index, unit) in plan.units.iter().enumerate() {
         let (element, findings, replay) = result_of(index, console, outcome);
         let name = escape_xml(&unit_name(plan, unit));
@@ -86,7 +93,8 @@ pub fn report_to_github(console: &Console, plan: &Plan, outcome: &SweepOutcome) 
                 let level = if element == "failure" { "error" } else { "warning" };
                 let title = escape_command(&name).replace(':', "%3A").replace(',', "%2C");
                 let text = escape_command(&format!("{findings}\n{replay}"));
-                console.complain(&format!("::{level} title={title}::{text}\n"));
+                let command = console.verbatim("::");
+                console.complain(&format!("{command}{level} title={title}::{text}\n"));
                 let cell = findings.replace('|', "\\|").replace('\n', "<br>");
                 format!("**{cell}** `{replay}`")
             }

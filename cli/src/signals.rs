@@ -1,14 +1,14 @@
-//! Signals: Ctrl-C ends a sweep in good order, SIGUSR1 asks for the runs that are under way.
+//! Signals: Ctrl-C and SIGTERM end a sweep in good order, SIGUSR1 lists the current runs.
 
 use std::io;
 use std::sync::atomic::AtomicBool;
 
-use signal_hook::consts::SIGINT;
+use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use crate::Exit;
 
-/// Set by Ctrl-C: no new run starts.
+/// Set by Ctrl-C and SIGTERM: no new run starts.
 pub static STOP: AtomicBool = AtomicBool::new(false);
 /// Set by SIGUSR1.
 pub static STATUS_WANTED: AtomicBool = AtomicBool::new(false);
@@ -18,6 +18,8 @@ pub fn catch() -> io::Result<()> {
     // Handlers run in this order, so the first Ctrl-C finds `STOP` not yet set.
     flag::register_conditional_shutdown(SIGINT, Exit::Interrupted as i32, &STOP)?;
     flag::register(SIGINT, &STOP)?;
+    // `timeout` sends SIGTERM twice, to the process and to its group. So a second one does nothing.
+    flag::register(SIGTERM, &STOP)?;
     #[cfg(unix)]
     flag::register(signal_hook::consts::SIGUSR1, &STATUS_WANTED)?;
     Ok(())

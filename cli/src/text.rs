@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use seedbed_scenarios::failure::Study;
+use seedbed_scenarios::failure::{Failure, Study};
+use serde_json::Value;
 
 use crate::Console;
 
@@ -33,8 +34,7 @@ pub fn failure_block(
     let faults = if faults.is_empty() { "none" } else { &faults };
     let _ = write!(text, "     faults active: {faults}\n  signature  {}", failure.signature);
     if let Some((seeds, of)) = company {
-        let (noun, verb) = if seeds == 1 { ("seed", "has") } else { ("seeds", "share") };
-        let _ = write!(text, "  ({seeds} {noun} of {of} {verb} it; fastest seed {seed})");
+        let _ = write!(text, "  ({seeds} of {of} seeds fail this way; shortest: seed {seed})");
     }
     let _ = writeln!(text, "\n  replay     {}", replay_command(console, path));
     text
@@ -42,7 +42,15 @@ pub fn failure_block(
 
 /// The command that replays a failure file.
 pub fn replay_command(console: &Console, path: &Path) -> String {
-    format!("{} replay {}", console.program, shell_path(path))
+    let inputs = Failure::read(path).map(|failure| allow_inputs(&failure.scenario));
+    format!("{} replay {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
+}
+
+/// The options that let a copy of a scenario in another folder read its inputs.
+pub fn allow_inputs(scenario: &Value) -> String {
+    let inputs = scenario["inputs"].as_array().into_iter().flatten();
+    let paths = inputs.filter_map(|input| input["files"].as_str());
+    paths.map(|path| format!(" --allow-read {}", shell_word(path))).collect()
 }
 
 /// Indents every line of a text.

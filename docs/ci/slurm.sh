@@ -6,5 +6,5 @@
 #   sbatch --array=17 slurm.sh
 # which is why the part is said here: of such an array, Slurm says that it has one task.
 part=$((SLURM_ARRAY_TASK_ID + 1))
-./target/release/seedbed sweep scenarios --seeds 1000000 --jobs 2 --shard $part/64 --out part-$part --resume
+./target/release/seedbed sweep scenarios/library/*/quickstart.json --seeds 1000000 --jobs 2 --shard $part/64 --out part-$part --resume
 # When all are done: ./target/release/seedbed merge part-* --out all

@@ -63,13 +63,15 @@ pub struct Entry {
     pub about: String,
     /// What checks its options; any are taken if absent.
     pub options: Option<OptionsCheck>,
+    /// The JSON schema of its options, with their ranges; `null` if it has none.
+    pub schema: Value,
 }
 
 impl Entry {
     /// An entry whose options, if it has any, are not checked.
     #[must_use]
     pub fn new(name: impl Into<String>, about: impl Into<String>) -> Entry {
-        Entry { name: name.into(), about: about.into(), options: None }
+        Entry { name: name.into(), about: about.into(), ..Entry::default() }
     }
 
     /// The same with options of a type.
@@ -118,6 +120,8 @@ pub struct ProtocolEntry {
     pub measures: Vec<Entry>,
     /// What checks `params`.
     pub params: Option<OptionsCheck>,
+    /// The JSON schema of `params`, with their ranges; `null` if it has none.
+    pub schema: Value,
     /// Whether it finds files that a scenario gives as `inputs`.
     pub takes_inputs: bool,
     /// The service that it offers.

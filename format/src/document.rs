@@ -12,6 +12,7 @@ use seedbed_terms::DecodeError;
 use super::decode::{Problem, decode, explain, find_problems};
 use super::error::{Error, ErrorKind, Errors, Place, SourceText};
 use super::extends::{Files, read_with_bases};
+use super::files::may_be_quoted;
 use super::json::JsonType;
 use super::path::{Path, Segment};
 use super::position::{Spans, line_and_column, offset_of};
@@ -47,6 +48,10 @@ pub(super) struct Parsed {
 }
 
 impl Source {
+    pub(super) fn may_be_quoted(&self) -> bool {
+        self.text.may_be_quoted
+    }
+
     /// The place of a path, or of the nearest thing around it.
     pub(super) fn place(&self, path: &Path, in_key: bool) -> Place {
         Place { source: Arc::clone(&self.text), span: self.spans.find(path, in_key) }
@@ -59,7 +64,7 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<Parsed, Errors> {
     // Editors on some systems put a byte order mark in front, which JSON forbids and nobody sees.
     let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let text = String::from_utf8_lossy(bytes).into_owned();
-    let source = Arc::new(SourceText { name, text });
+    let source = Arc::new(SourceText { name, may_be_quoted: may_be_quoted(&text), text });
     let text = source.text.as_str();
     let syntax_error = |offset: usize, message: &str, help: Option<&str>| -> Errors {
         let letter = text.get(offset..).and_then(|rest| rest.chars().next());
@@ -86,7 +91,8 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<Parsed, Errors> {
     let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
         let (line, column) = line_and_column(text, duplicate.first.start);
         let place = Place { source: Arc::clone(&source.text), span: duplicate.second };
-        Error::new(ErrorKind::Syntax, duplicate.path, "this key stands twice in one object")
+        let path = if source.may_be_quoted() { duplicate.path } else { Path::root() };
+        Error::new(ErrorKind::Syntax, path, "this key stands twice in one object")
             .at(place)
             .help(Some(format!("the first is at line {line}, column {column}: keep one")))
     });

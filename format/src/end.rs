@@ -1,7 +1,7 @@
 //! How a run ends, and what stops one that does not.
 
 use super::json::record;
-use super::units::Nanos;
+use super::units::{Nanos, Size};
 
 record! {
     /// How a run ends: `heal_at` and `settle`, or `when` and `at_most`.
@@ -65,18 +65,23 @@ impl End {
 }
 
 record! {
-    /// What ends a run as unknown.
+    /// Limits that end a run as unknown.
     #[derive(Copy, Eq)]
     pub struct Limits {
-        /// The greatest number of events in a run.
+        /// The greatest number of events in a run, and of steps in its script.
+        #[range("1..100000000000", usual = "1..10000000000")]
         events: u64 = 50_000_000,
-        /// The greatest number of events at one moment of virtual time.
+        /// The greatest number of events, and of script steps, at one moment of virtual time.
+        #[range("1..100000000000", usual = "1..100000000")]
         events_per_instant: u64 = 1_000_000,
+        /// The greatest estimated memory of a run. The estimate is the same on every machine.
+        #[range("1KiB..1048576GiB", usual = "1MiB..1024GiB")]
+        memory: Size = Size(4 << 30),
     }
 }
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { events: 50_000_000, events_per_instant: 1_000_000 }
+        Limits { events: 50_000_000, events_per_instant: 1_000_000, memory: Size(4 << 30) }
     }
 }

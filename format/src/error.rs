@@ -12,6 +12,9 @@ use super::position::line_and_column;
 /// Lines of a drawing are wrapped at this width, except those of the file.
 const COLUMNS: usize = 98;
 
+/// How many characters of a line of the file are shown.
+const EXCERPT_MAX: usize = 200;
+
 /// One error in a scenario.
 #[derive(Clone, Debug)]
 pub struct Error {
@@ -57,6 +60,7 @@ pub(super) struct Place {
 pub(super) struct SourceText {
     pub(super) name: String,
     pub(super) text: String,
+    pub(super) may_be_quoted: bool,
 }
 
 /// An error as plain data, for `--format json`.
@@ -84,7 +88,7 @@ impl Error {
     }
 
     pub(super) fn at(mut self, place: Place) -> Error {
-        self.place = Some(place.printable());
+        self.place = Some(place);
         self
     }
 
@@ -142,7 +146,7 @@ impl Error {
         };
         let mut text = format!("{}\n\n", paint("31", self.kind.code()));
         let (cross, bar) = (paint("31", "×"), paint("31", "│"));
-        let message = wrap(&self.to_string(), COLUMNS - 4).join(&format!("\n  {bar} "));
+        let message = wrap(&printable(&self.to_string()), COLUMNS - 4).join(&format!("\n  {bar} "));
         let _ = writeln!(text, "  {cross} {message}");
         if let Some(place) = &self.place {
             place.draw(&mut text, &paint);
@@ -177,20 +181,15 @@ impl Place {
         line_and_column(&self.source.text, self.span.start)
     }
 
-    /// The same place in a text without control characters.
-    fn printable(self) -> Place {
-        let SourceText { name, text } = &*self.source;
-        if !text.chars().any(is_unprintable) {
-            return self;
-        }
-        let source = SourceText { name: name.clone(), text: printable(text) };
-        Place { source: Arc::new(source), span: self.span }
-    }
-
     /// Draws the line with the place underlined, between its neighbours.
     fn draw(&self, text: &mut String, paint: &dyn Fn(&str, &str) -> String) {
         let (line, column) = self.position();
-        let SourceText { name, text: file } = &*self.source;
+        let (name, file) = (printable(&self.source.name), &self.source.text);
+        if !self.source.may_be_quoted {
+            let _ = writeln!(text, "    at {name}:{line}:{column}");
+            return;
+        }
+        let skipped = if column > EXCERPT_MAX { column - EXCERPT_MAX / 2 } else { 0 };
         // An error may stand behind the last newline.
         let lines =
             file.lines().chain([""]).enumerate().take(line + 1).skip(line.saturating_sub(2));
@@ -200,11 +199,14 @@ impl Place {
         let _ = writeln!(text, " {:width$} ╭─[{name}:{line}:{column}]", "");
         for (index, content) in shown {
             let number = paint("2", &format!("{:>width$}", index + 1));
-            let _ = writeln!(text, " {number} │ {}", content.replace('\t', " "));
+            let content: String = content.chars().skip(skipped).take(EXCERPT_MAX).collect();
+            let _ = writeln!(text, " {number} │ {}", printable(&content));
             if index + 1 == line {
                 let length = file.get(self.span.clone()).map_or(1, |part| part.chars().count());
-                let mark = paint("35", &"─".repeat(length.max(1)));
-                let _ = writeln!(text, " {:width$} · {}{mark}", "", " ".repeat(column - 1));
+                let mark =
+                    paint("35", &"─".repeat(length.clamp(1, EXCERPT_MAX + skipped + 1 - column)));
+                let _ =
+                    writeln!(text, " {:width$} · {}{mark}", "", " ".repeat(column - 1 - skipped));
             }
         }
         let _ = writeln!(text, " {:width$} ╰────", "");
@@ -230,19 +232,9 @@ fn wrap(text: &str, columns: usize) -> Vec<String> {
     lines
 }
 
-/// Whether a terminal may interpret a character rather than show it.
-fn is_unprintable(letter: char) -> bool {
-    letter.is_control() && !matches!(letter, '\n' | '\r' | '\t')
-}
-
-/// Replaces control characters by others of the same length, so that offsets stay valid.
+/// Replaces each control character by one `?`, so that columns stay as they are.
 fn printable(text: &str) -> String {
-    let shown = |letter: char| match (is_unprintable(letter), letter.len_utf8()) {
-        (false, _) => letter,
-        (true, 1) => '?',
-        (true, _) => '\u{b7}',
-    };
-    text.chars().map(shown).collect()
+    text.replace('\t', " ").replace(|letter: char| letter.is_control() && letter != '\n', "?")
 }
 
 impl Errors {
@@ -344,13 +336,15 @@ mod tests {
     #[test]
     fn a_terminal_is_shown_no_control_characters_and_places_stay() {
         let text = "\u{1b}[31m\u{9b}1m\n\t\u{7}b";
-        let shown = printable(text);
-        assert_eq!(shown, "?[31m\u{b7}1m\n\t?b");
-        assert_eq!(shown.find('b'), text.find('b'));
-        let source = Arc::new(SourceText { name: "a.json".to_owned(), text: text.to_owned() });
+        assert_eq!(printable(text), "?[31m?1m\n ?b");
+        let source = Arc::new(SourceText {
+            may_be_quoted: true,
+            name: "\u{1b}.json".to_owned(),
+            text: text.to_owned(),
+        });
         let error = Error::new(ErrorKind::Syntax, Path::root(), "no \u{1b}[2J")
             .at(Place { source, span: 0..1 });
         assert_eq!(error.message(), "no ?[2J");
-        assert_eq!(error.place.unwrap().source.text, shown);
+        assert!(!error.draw(false).contains('\u{1b}'));
     }
 }

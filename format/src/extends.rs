@@ -8,8 +8,11 @@ use serde_json::{Map, Value};
 
 use super::document::{Document, Parsed, Source, parse};
 use super::error::{Error, ErrorKind, Errors};
+use super::files::{may_be_quoted, read_regular};
 use super::inputs::list_disk;
+use super::json::JsonType;
 use super::path::Path;
+use super::spec::Scenario;
 
 /// Where files come from: the disk, or memory in tests.
 pub trait Files {
@@ -27,11 +30,19 @@ pub trait Files {
     /// # Errors
     /// If there is neither.
     fn list(&self, path: &FilePath) -> io::Result<Vec<PathBuf>>;
+
+    /// Whether a scenario in `folder` may read `path` as an input.
+    fn allows(&self, folder: &FilePath, path: &FilePath) -> bool {
+        self.identity(path).starts_with(self.identity(folder))
+    }
 }
 
 /// The files of this machine.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct DiskFiles;
+#[derive(Clone, Debug, Default)]
+pub struct DiskFiles {
+    /// Folders below which inputs may lie, beside the folder of the scenario.
+    pub allowed: Vec<PathBuf>,
+}
 
 /// Files in memory, by path.
 #[derive(Clone, Debug, Default)]
@@ -39,7 +50,7 @@ pub struct MemoryFiles(pub VecMap<PathBuf, Vec<u8>>);
 
 impl Files for DiskFiles {
     fn read(&self, path: &FilePath) -> io::Result<Vec<u8>> {
-        std::fs::read(path)
+        read_regular(path)
     }
 
     fn identity(&self, path: &FilePath) -> PathBuf {
@@ -48,6 +59,12 @@ impl Files for DiskFiles {
 
     fn list(&self, path: &FilePath) -> io::Result<Vec<PathBuf>> {
         list_disk(path)
+    }
+
+    fn allows(&self, folder: &FilePath, path: &FilePath) -> bool {
+        let real = |path: &FilePath| FilePath::new(".").join(path).canonicalize();
+        let roots = self.allowed.iter().map(PathBuf::as_path).chain([folder]);
+        real(path).is_ok_and(|path| roots.flat_map(real).any(|root| path.starts_with(root)))
     }
 }
 
@@ -95,7 +112,12 @@ pub(super) fn read_with_bases(
     bytes: &[u8],
 ) -> Result<Document, Errors> {
     let first = parse(path, bytes)?;
-    refuse_failure_file(&first)?;
+    if !first.source.may_be_quoted() {
+        let message = "this file is not a scenario";
+        let help = "a scenario has `format_version`, `name`, `protocol` and `nodes`, or `extends`";
+        let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
+        return Err(error.at(first.source.place(&Path::root(), false)).into());
+    }
     let (mut sources, mut fields, mut origins) = (Vec::new(), Map::new(), VecMap::new());
     let mut chain = vec![files.identity(path)];
     let mut next = Some(first);
@@ -108,20 +130,6 @@ pub(super) fn read_with_bases(
         sources.push(parsed.source);
     }
     Ok(Document { sources, value: Value::Object(fields), origins, settings: Vec::new() })
-}
-
-/// A failure file lies where scenarios do, and has none of their keys.
-fn refuse_failure_file(parsed: &Parsed) -> Result<(), Errors> {
-    let is_failure =
-        ["checksum", "digest", "scenario"].iter().all(|key| parsed.fields.contains_key(*key));
-    if !is_failure {
-        return Ok(());
-    }
-    let root = Path::root();
-    let message = "this is a failure file, not a scenario";
-    let help = Some("`replay` takes failure files".to_owned());
-    let place = parsed.source.place(&root, false);
-    Err(Error::new(ErrorKind::Shape, root, message).at(place).help(help).into())
 }
 
 /// Takes `extends` out of a file's fields, and reads the file that it names.
@@ -155,7 +163,23 @@ fn read_base(
         error_at_extends(source, ErrorKind::Io, &message, Some(help))
     })?;
     chain.push(identity);
-    parse(&path, &bytes).map(Some)
+    match parse(&path, &bytes) {
+        Ok(base) if base.source.may_be_quoted() || is_fragment(&base) => Ok(Some(base)),
+        Err(errors) if may_be_quoted(&String::from_utf8_lossy(&bytes)) => Err(errors),
+        Ok(_) | Err(_) => {
+            let message = format!("`{}` is not a scenario", path.display());
+            let help =
+                "if it is one, add `\"format_version\": 1` to it to see its errors".to_owned();
+            Err(error_at_extends(source, ErrorKind::Shape, &message, Some(help)))
+        }
+    }
+}
+
+/// Whether a file holds valid fields of a scenario, and nothing else.
+fn is_fragment(base: &Parsed) -> bool {
+    let mistakes = Scenario::read(&Value::Object(base.fields.clone())).err();
+    // Mistakes at the root are missing fields.
+    mistakes.iter().flatten().all(|mistake| mistake.path.0.is_empty())
 }
 
 fn error_at_extends(

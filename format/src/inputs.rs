@@ -238,8 +238,16 @@ fn read_files(
     let found = [&beside, &here].into_iter().find_map(|at| Some((at, files.list(at).ok()?)));
     let Some((at, paths)) = found else {
         let nor = if here == beside { String::new() } else { format!(" nor `{}`", here.display()) };
-        return Err(format!("there is no file or folder `{}`{nor}", beside.display()));
+        return Err(format!("there is no regular file or folder `{}`{nor}", beside.display()));
     };
+    if let Some(outside) = [at].into_iter().chain(&paths).find(|path| !files.allows(folder, path)) {
+        let real = files.identity(outside);
+        let (name, real) = (outside.display(), real.display());
+        return Err(format!(
+            "`{name}` is outside the folder of this file. If you trust the file, pass \
+             `--allow-read {real}`"
+        ));
+    }
     if paths.is_empty() {
         return Err(format!("the folder `{}` has no files", at.display()));
     }

@@ -11,12 +11,16 @@
 //! Serde's derive macros would do the first half, but their `flatten`, `tag` and `untagged` lose
 //! the path of a mistake, and the generic visitors of 120 types took a minute to compile.
 
+mod macros;
+
 use seedbed_sim::VecMap;
 use seedbed_terms::{DecodeError, Segment};
 use serde_json::{Map, Value, json};
 
+pub(crate) use self::macros::{field, json_by_serde, one_key, record, serde_by_json, words};
 use crate::names::{list_names, nearest};
 use crate::path::Path;
+use crate::ranges::Ranges;
 use crate::selector::Selector;
 use crate::units::{
     Amount, Bandwidth, Chance, Drift, Nanos, Quantity, SignedNanos, Size, Throughput,
@@ -63,6 +67,11 @@ pub(crate) trait JsonType: Sized + PartialEq {
 /// A mistake in the words of the type.
 pub(crate) fn wrong(message: impl Into<String>) -> Mistakes {
     vec![DecodeError { path: Path::root(), message: message.into() }]
+}
+
+/// Refuses a value outside its valid range.
+pub(crate) fn check_range(ranges: Option<Ranges>, value: &Value) -> Read<()> {
+    ranges.and_then(|ranges| ranges.refusal(value)).map(wrong).map_or(Ok(()), Err)
 }
 
 /// The mistake of a value of the wrong JSON type.
@@ -114,6 +123,19 @@ pub(crate) fn only_entry<'v>(value: &'v Value, what: &str) -> Read<(&'v str, &'v
 pub(crate) fn read_under<T: JsonType>(key: &str, value: &Value) -> Read<T> {
     match T::read(value) {
         Ok(read) => Ok(read),
+        Err(mistakes) => Err(within(&Segment::Key(key.to_owned()), mistakes)),
+    }
+}
+
+/// The same for a value with ranges of its own.
+pub(crate) fn read_in_range<T: JsonType>(
+    key: &str,
+    value: &Value,
+    ranges: Option<Ranges>,
+) -> Read<T> {
+    let read = read_under(key, value)?;
+    match check_range(ranges, value) {
+        Ok(()) => Ok(read),
         Err(mistakes) => Err(within(&Segment::Key(key.to_owned()), mistakes)),
     }
 }
@@ -180,7 +202,15 @@ pub(crate) fn describe(mut schema: Value, about: &[&str]) -> Value {
 }
 
 /// The schema of an object with one key.
-pub(crate) fn schema_under(key: &str, schema: Value, about: &[&str]) -> Value {
+pub(crate) fn schema_under(
+    key: &str,
+    mut schema: Value,
+    ranges: Option<Ranges>,
+    about: &[&str],
+) -> Value {
+    if let Some(ranges) = ranges {
+        ranges.describe(&mut schema);
+    }
     let schema = json!({
         "type": "object", "properties": { key: schema }, "required": [key],
         "additionalProperties": false
@@ -196,6 +226,8 @@ pub(crate) struct Field<T> {
     pub(crate) default: Option<fn() -> T>,
     /// Whether it is left out when it is written with its default.
     pub(crate) is_omitted: bool,
+    /// Its own ranges; `None` to use those of its unit.
+    pub(crate) ranges: Option<Ranges>,
 }
 
 /// The fields of an object while they are read.
@@ -236,7 +268,7 @@ impl<T: JsonType> Field<T> {
         let typo = fields.typos.iter().find(|(meant, _)| *meant == self.key);
         let key = typo.map_or(self.key, |(_, key)| key);
         let read = match fields.fields.get(key) {
-            Some(value) => read_under(key, value),
+            Some(value) => read_in_range(key, value, self.ranges),
             None => self.absent().ok_or_else(|| wrong(format!("missing field `{key}`"))),
         };
         read.map_err(|mistakes| fields.mistakes.extend(mistakes)).ok()
@@ -250,7 +282,10 @@ impl<T: JsonType> Field<T> {
 
     /// Adds it to the schema of its record.
     pub(crate) fn describe(&self, record: &mut Value, schemas: &mut Schemas) {
-        let schema = T::schema(schemas);
+        let mut schema = T::schema(schemas);
+        if let Some(ranges) = self.ranges {
+            ranges.describe(&mut schema);
+        }
         let default = self.absent().map(|default| (!self.is_omitted).then(|| default.write()));
         add_property(record, self.key, describe(schema, self.about), default);
     }
@@ -267,272 +302,6 @@ fn add_property(record: &mut Value, key: &str, mut schema: Value, default: Optio
     }
     record["properties"][key] = schema;
 }
-
-/// Declares a struct that is an object in files.
-///
-/// ```text
-/// duration as "for": Option<Nanos>,                     // the key differs from the field's name
-/// lose: CrashLoss = CrashLoss::Torn,                    // has a default, and is always written
-/// disk: RestartDisk = RestartDisk::Kept => omitted,     // left out when it has its default
-/// ```
-macro_rules! record {
-    (
-        $(#[doc = $about:literal])+
-        $(#[derive($($derive:ident),+)])?
-        $vis:vis struct $name:ident {
-            $(
-                $(#[doc = $doc:literal])+
-                $field:ident $(as $key:literal)?: $type:ty
-                    $(= $default:expr $(=> $omitted:ident)?)?,
-            )*
-        }
-        $(not_in_files { $(#[doc = $hidden_doc:literal])+ $hidden:ident: $hidden_type:ty, })?
-    ) => {
-        $(#[doc = $about])+
-        #[derive(Clone, Debug, PartialEq $(, $($derive),+)?)]
-        $vis struct $name {
-            $($(#[doc = $doc])+ pub $field: $type,)*
-            $($(#[doc = $hidden_doc])+ pub $hidden: $hidden_type,)?
-        }
-
-        impl $name {
-            const FIELDS: ($($crate::json::Field<$type>,)*) = ($($crate::json::field!(
-                $field $(as $key)?, [$($doc),+] $(, $default $(, $omitted)?)?
-            ),)*);
-        }
-
-        #[allow(unused, clippy::let_unit_value, reason = "a record may have no fields")]
-        impl $crate::json::JsonType for $name {
-            const NAME: &'static str = stringify!($name);
-
-            fn read(value: &serde_json::Value) -> $crate::json::Read<Self> {
-                let ($($field,)*) = $name::FIELDS;
-                let mut fields = $crate::json::Fields::of(value, &[$($field.key),*])?;
-                $(let $field = $field.read(&mut fields);)*
-                let record = || {
-                    Some($name {
-                        $($field: $field?,)*
-                        $($hidden: <$hidden_type>::default(),)?
-                    })
-                };
-                fields.finish(record())
-            }
-
-            fn write(&self) -> serde_json::Value {
-                let ($($field,)*) = $name::FIELDS;
-                let mut fields = serde_json::Map::new();
-                $($field.write(&self.$field, &mut fields);)*
-                serde_json::Value::Object(fields)
-            }
-
-            fn schema(schemas: &mut $crate::json::Schemas) -> serde_json::Value {
-                schemas.define(Self::NAME, &|schemas| {
-                    let ($($field,)*) = $name::FIELDS;
-                    let record = serde_json::json!({
-                        "type": "object", "properties": {}, "additionalProperties": false
-                    });
-                    let mut record = $crate::json::describe(record, &[$($about),+]);
-                    $($field.describe(&mut record, schemas);)*
-                    record
-                })
-            }
-
-            fn visit_selectors(
-                &mut self,
-                path: &$crate::path::Path,
-                visit: &mut $crate::json::SelectorVisitor<'_>,
-            ) {
-                let ($($field,)*) = $name::FIELDS;
-                $(self.$field.visit_selectors(&path.key($field.key), visit);)*
-            }
-        }
-    };
-}
-
-/// The definition of a field of a record. Options are left out when they are `None`.
-macro_rules! field {
-    (@default) => { None };
-    (@default $default:expr) => { Some(|| $default) };
-    (@is_omitted) => { true };
-    (@is_omitted $default:expr) => { false };
-    (@is_omitted $default:expr, $omitted:ident) => { true };
-    (@key $field:ident) => { stringify!($field) };
-    (@key $field:ident $key:literal) => { $key };
-    ($field:ident $(as $key:literal)?, [$($doc:literal),+]
-        $(, $default:expr $(, $omitted:ident)?)?) => {
-        $crate::json::Field {
-            key: $crate::json::field!(@key $field $($key)?),
-            about: &[$($doc),+],
-            default: $crate::json::field!(@default $($default)?),
-            is_omitted: $crate::json::field!(@is_omitted $($default $(, $omitted)?)?),
-        }
-    };
-}
-
-/// Declares an enum that is an object with exactly one key in files, the key naming the variant.
-macro_rules! one_key {
-    (
-        $(#[doc = $about:literal])+
-        $(#[derive($($derive:ident),+)])?
-        pub enum $name:ident: $what:literal {
-            $($(#[doc = $doc:literal])+ $variant:ident($type:ty) = $key:literal,)+
-        }
-    ) => {
-        $(#[doc = $about])+
-        #[derive(Clone, Debug, PartialEq $(, $($derive),+)?)]
-        pub enum $name {
-            $($(#[doc = $doc])+ $variant($type),)+
-        }
-
-        impl $name {
-            /// The keys, in the order in which the documentation lists them.
-            pub const NAMES: &'static [&'static str] = &[$($key),+];
-
-            /// The key under which this is written.
-            #[must_use]
-            pub fn key(&self) -> &'static str {
-                match self { $($name::$variant(_) => $key,)+ }
-            }
-        }
-
-        impl $crate::json::JsonType for $name {
-            const NAME: &'static str = stringify!($name);
-
-            fn read(value: &serde_json::Value) -> $crate::json::Read<Self> {
-                let (key, inner) = $crate::json::only_entry(value, $what)?;
-                match key {
-                    $($key => $crate::json::read_under(key, inner).map($name::$variant),)+
-                    _ => Err($crate::json::unknown_key::<$name>(key, inner, $name::NAMES)),
-                }
-            }
-
-            fn write(&self) -> serde_json::Value {
-                let inner = match self { $($name::$variant(inner) => inner.write(),)+ };
-                $crate::json::write_under(self.key(), inner)
-            }
-
-            fn schema(schemas: &mut $crate::json::Schemas) -> serde_json::Value {
-                schemas.define(Self::NAME, &|schemas| {
-                    let forms = vec![$($crate::json::schema_under(
-                        $key, <$type>::schema(schemas), &[$($doc),+],
-                    )),+];
-                    $crate::json::describe(serde_json::json!({ "oneOf": forms }), &[$($about),+])
-                })
-            }
-
-            fn visit_selectors(
-                &mut self,
-                path: &$crate::path::Path,
-                visit: &mut $crate::json::SelectorVisitor<'_>,
-            ) {
-                let path = path.key(self.key());
-                match self { $($name::$variant(inner) => inner.visit_selectors(&path, visit),)+ }
-            }
-        }
-    };
-}
-
-/// Declares an enum that is a string in files.
-macro_rules! words {
-    (
-        $(#[doc = $about:literal])+
-        $(#[derive($($derive:ident),+)])?
-        pub enum $name:ident $(default $default:ident)? {
-            $($(#[doc = $doc:literal])+ $variant:ident = $word:literal,)+
-        }
-    ) => {
-        $(#[doc = $about])+
-        #[derive(Clone, Copy, Debug, PartialEq, Eq $(, $($derive),+)?)]
-        pub enum $name {
-            $($(#[doc = $doc])+ $variant,)+
-        }
-
-        $(impl Default for $name {
-            fn default() -> Self {
-                $name::$default
-            }
-        })?
-
-        impl $name {
-            /// The word for it in files.
-            #[must_use]
-            pub fn key(self) -> &'static str {
-                match self { $($name::$variant => $word,)+ }
-            }
-        }
-
-        impl $crate::json::JsonType for $name {
-            const NAME: &'static str = stringify!($name);
-
-            fn read(value: &serde_json::Value) -> $crate::json::Read<Self> {
-                match value.as_str() {
-                    $(Some($word) => Ok($name::$variant),)+
-                    Some(word) => Err($crate::json::unknown_name(word, &[$($word),+])),
-                    None => Err($crate::json::wrong_type(value, "string or map")),
-                }
-            }
-
-            fn write(&self) -> serde_json::Value {
-                serde_json::Value::from(self.key())
-            }
-
-            fn schema(schemas: &mut $crate::json::Schemas) -> serde_json::Value {
-                schemas.define(Self::NAME, &|_| {
-                    let words = vec![$($crate::json::describe(
-                        serde_json::json!({ "type": "string", "const": $word }), &[$($doc),+],
-                    )),+];
-                    $crate::json::describe(serde_json::json!({ "oneOf": words }), &[$($about),+])
-                })
-            }
-        }
-    };
-}
-
-/// Lets serde read and write types that others keep in their own files.
-macro_rules! serde_by_json {
-    ($($type:ident),+) => {$(
-        impl<'de> serde::Deserialize<'de> for $type {
-            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let value = serde_json::Value::deserialize(deserializer)?;
-                <$type as $crate::json::JsonType>::read(&value)
-                    .map_err(|mistakes| serde::de::Error::custom(&mistakes[0]))
-            }
-        }
-
-        impl serde::Serialize for $type {
-            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                $crate::json::JsonType::write(self).serialize(serializer)
-            }
-        }
-    )+};
-}
-
-/// Reads and writes types as serde does.
-macro_rules! json_by_serde {
-    ($($type:ident: $schema:tt),+) => {$(
-        impl $crate::json::JsonType for $type {
-            const NAME: &'static str = stringify!($type);
-
-            fn read(value: &serde_json::Value) -> $crate::json::Read<Self> {
-                seedbed_terms::decode(value).map_err(|mistake| vec![*mistake])
-            }
-
-            fn write(&self) -> serde_json::Value {
-                serde_json::json!(self)
-            }
-
-            $crate::json::json_by_serde!(@schema $schema);
-        }
-    )+};
-    (@schema named) => {};
-    (@schema $schema:tt) => {
-        fn schema(_: &mut $crate::json::Schemas) -> serde_json::Value {
-            serde_json::json!($schema)
-        }
-    };
-}
-
-pub(crate) use {field, json_by_serde, one_key, record, serde_by_json, words};
 
 json_by_serde! {
     bool: { "type": "boolean" },

@@ -84,6 +84,7 @@ record! {
     #[derive(Eq)]
     pub struct Part {
         /// How often it is drawn, compared with the other parts.
+        #[range("0..1000000000", usual = "0..1000000")]
         weight: u32,
         /// How long it takes then.
         latency: Latency,

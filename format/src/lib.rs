@@ -26,6 +26,7 @@ pub mod error;
 pub mod expect;
 pub mod extends;
 pub mod faults;
+mod files;
 pub mod hosts;
 pub mod inputs;
 pub mod json;
@@ -41,7 +42,7 @@ pub mod set;
 pub mod spec;
 pub mod speed;
 pub mod study;
-pub use seedbed_terms::{path, units};
+pub use seedbed_terms::{path, ranges, units};
 pub mod validate;
 pub mod wan;
 
@@ -53,13 +54,14 @@ pub use error::{Error, ErrorKind, ErrorReport, Errors};
 pub use expect::*;
 pub use extends::{DiskFiles, Files, MemoryFiles};
 pub use faults::*;
+pub use files::{FileKind, open_regular, read_regular};
 pub use hosts::*;
 pub use inputs::{Blank, Found, Given, Input, Numbers, RandomText};
 pub use json::Named;
 pub use latency::*;
 pub use network::*;
 pub use placement::*;
-pub use schema::{schema, schema_text, study_schema_text};
+pub use schema::{schema, schema_text, study_schema_text, unusual_values};
 pub use script::*;
 pub use seedbed_terms::{Path, Segment};
 pub use selector::*;
@@ -87,7 +89,7 @@ pub struct Loaded {
 /// # Errors
 /// What is wrong with it: first whether it is JSON, then its shape, then its meaning.
 pub fn load(path: &FilePath, settings: &[String], catalog: &Catalog) -> Result<Loaded, Errors> {
-    load_from(&DiskFiles, path, settings, catalog)
+    load_from(&DiskFiles::default(), path, settings, catalog)
 }
 
 /// The same with files from elsewhere.
@@ -101,7 +103,7 @@ pub fn load_from(
     catalog: &Catalog,
 ) -> Result<Loaded, Errors> {
     let loaded =
-        Document::read(files, path, settings).and_then(|read| finish(files, read, catalog));
+        Document::read(files, path, settings).and_then(|read| load_document(files, read, catalog));
     let Err(errors) = loaded else { return loaded };
     // What a setting makes wrong need not stand where it sets.
     let is_file_right = !settings.is_empty() && load_from(files, path, &[], catalog).is_ok();
@@ -119,11 +121,19 @@ pub fn load_text(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<Loaded, Errors> {
-    let document = Document::from_bytes(&DiskFiles, path, text.as_bytes(), settings)?;
-    finish(&DiskFiles, document, catalog)
+    let files = DiskFiles::default();
+    load_document(&files, Document::from_bytes(&files, path, text.as_bytes(), settings)?, catalog)
 }
 
-fn finish(files: &dyn Files, document: Document, catalog: &Catalog) -> Result<Loaded, Errors> {
+/// The stages after the first, for a document at hand.
+///
+/// # Errors
+/// As [`load`].
+pub fn load_document(
+    files: &dyn Files,
+    document: Document,
+    catalog: &Catalog,
+) -> Result<Loaded, Errors> {
     if document.value().get("scenario").is_some_and(serde_json::Value::is_string) {
         let help = Some("`sweep` takes studies".to_owned());
         let message = "this is a study, not a scenario";

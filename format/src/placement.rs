@@ -12,6 +12,7 @@ one_key! {
         /// The milestone of this name is reached for the first time.
         Milestone(String) = "milestone",
         /// This number of client operations has ended.
+        #[range("1..1000000000000", usual = "1..1000000")]
         Operations(u64) = "operations",
         /// A number of messages of one kind has been sent.
         Sent(SentCondition) = "sent",
@@ -25,6 +26,7 @@ record! {
         /// The message kind.
         kind: String,
         /// How many of them.
+        #[range("1..1000000000000", usual = "1..1000000")]
         count: u64 = 1,
     }
 }
@@ -52,6 +54,7 @@ record! {
         /// No firing at or after this; the heal, or the end, if absent.
         until: Option<Nanos>,
         /// How many firings at most.
+        #[range("1..1000000000000", usual = "1..10000")]
         times: Option<u64>,
     }
 }

@@ -1,5 +1,7 @@
 //! The JSON schema of scenario files, for editors: from the types and their doc comments.
 
+use std::sync::LazyLock;
+
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
@@ -7,8 +9,10 @@ use super::expect::{ExpectedViolation, MilestoneCheck};
 use super::json::{JsonType, Schemas};
 use super::latency::{Exponential, LogNormal, Normal, Pareto, Part};
 use super::placement::EveryObject;
+use super::ranges::{Ranges, unusual};
 use super::spec::Scenario;
 use super::study::Study;
+use super::{Catalog, ErrorReport, Errors, Loaded, Path};
 
 /// Bounds that the schema states beyond those of the types.
 const BOUNDS: &[(&str, &str, &str, u64)] = &[
@@ -22,6 +26,56 @@ const BOUNDS: &[(&str, &str, &str, u64)] = &[
     ("Blank", "files", "minimum", 1),
     ("NetworkSettings", "priorities", "maximum", 100),
 ];
+
+/// The ranges of a unit, by its name in the schema. A field may declare narrower ones.
+pub(crate) fn unit_ranges(name: &str) -> Option<Ranges> {
+    let (valid, usual) = match name {
+        // Ten years: dozens of them add up without overflow.
+        "Nanos" => ("0s..87600h", "0s..24h"),
+        "SignedNanos" => ("-876000h..876000h", "-24h..24h"),
+        "Drift" => ("-999999ppm..999999ppm", "-500000ppm..500000ppm"),
+        "Size" => ("0B..1048576GiB", "0B..1024GiB"),
+        "Bandwidth" => ("1bit..1000000gbit", "1kbit..1000gbit"),
+        "Throughput" => ("1B/s..1000000GB/s", "1kB/s..100GB/s"),
+        "Chance" => ("0%..100%", "0%..100%"),
+        "Speed" => ("0.000001..1000", "0.001..10"),
+        _ => return None,
+    };
+    Some(Ranges { valid, usual })
+}
+
+/// A warning for each value of a scenario that is outside its usual range.
+#[must_use]
+pub fn unusual_values(loaded: &Loaded, catalog: &Catalog) -> Vec<ErrorReport> {
+    static SCHEMA: LazyLock<Value> = LazyLock::new(schema);
+    let Loaded { document, scenario } = loaded;
+    let root = Path::root();
+    let mut parts = vec![(root.clone(), &*SCHEMA)];
+    let of_hosts = (0..scenario.hosts.len()).map(|index| root.key("hosts").index(index));
+    let of_faults = scenario.all_faults().into_iter().map(|(path, fault)| path.key(fault.key()));
+    let owners: Vec<Path> = [root.clone()].into_iter().chain(of_hosts).chain(of_faults).collect();
+    for name in scenario.protocol.names() {
+        let protocol = &catalog.protocols[name];
+        for path in owners.iter().map(|owner| owner.key("params")) {
+            parts.push((
+                if scenario.protocol.is_list() { path.key(name) } else { path },
+                &protocol.schema,
+            ));
+        }
+        for kind in protocol.service.iter().flat_map(|name| &catalog.services[name].workloads) {
+            let paths =
+                (0..scenario.workloads.len()).map(|index| root.key("workloads").index(index));
+            parts.extend(paths.map(|path| (path.key(&kind.name), &kind.schema)));
+        }
+    }
+    let mut warnings = Vec::new();
+    for (path, schema) in parts {
+        for (inside, message) in unusual(path.find(document.value()).unwrap_or_default(), schema) {
+            warnings.push(document.error(&path.join(&inside), message, None));
+        }
+    }
+    Errors::check(warnings).err().map(|warnings| warnings.reports()).unwrap_or_default()
+}
 
 /// Types that only `data/notations.json` refers to.
 const IN_NOTATIONS: &[fn(&mut Schemas) -> Value] = &[
@@ -72,6 +126,11 @@ fn schema_of<T: JsonType>() -> Value {
         serde_json::from_str(include_str!("../data/notations.json")).expect("JSON");
     let mut known = schemas.0;
     known.extend(notations);
+    for (name, schema) in known.iter_mut() {
+        if let Some(ranges) = unit_ranges(name) {
+            ranges.describe(schema);
+        }
+    }
     for (name, field, bound, value) in BOUNDS {
         if let Some(schema) = known.get_mut(*name) {
             schema["properties"][field][bound] = json!(value);

@@ -42,6 +42,7 @@ record! {
         /// The hosts.
         nodes: Nodes,
         /// How many more hosts there are that do not run at first.
+        #[range("0..1000000", usual = "0..1000")]
         spare: u32 = 0 => omitted,
         /// Named sets of hosts (by host name or role): `{"east": ["n1", "n2"]}`.
         zones: VecMap<String, Targets> = VecMap::new() => omitted,

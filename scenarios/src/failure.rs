@@ -7,12 +7,13 @@
 use std::path::Path;
 
 use seedbed_sim::VecMap;
-use seedbed_sim::rng::STREAM_LAYOUT;
+use seedbed_sim::rng::{STREAM_LAYOUT, hash_name};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::canonical::{self, hex};
-use crate::run::{Recording, RunOutput, signature};
+use crate::format::{Given, read_regular};
+use crate::run::{Recording, RunOutput};
 use crate::sweep::Unit;
 
 /// The version of the file's layout that this build writes and reads.
@@ -76,7 +77,7 @@ pub struct Failure {
     pub event: u64,
     /// When, in virtual nanoseconds.
     pub virtual_time_ns: u64,
-    /// What failures of one cause most likely share: the property, and a hash of what led there.
+    /// The group of the failure: see [`signature`].
     pub signature: String,
     /// The digest when the run stopped.
     pub digest: String,
@@ -126,7 +127,7 @@ impl Study {
             protocol: unit.protocol.clone(),
             seed,
             point: unit.point.clone(),
-            signature: format!("{property}/{}", signature(&property, recording)),
+            signature: signature(&property, record.message.as_deref().unwrap_or_default()),
             property,
             message: record.message.clone().unwrap_or_default(),
             event: at.map_or(record.events, |at| at.event),
@@ -144,6 +145,19 @@ impl Study {
             faults_active: output.faults_active.clone(),
         }
     }
+}
+
+/// The group of a failure: its property, and a hash of the first line of its message.
+///
+/// The hash ignores punctuation and every word with a digit: hosts, numbers and times. It also
+/// ignores `and` and a plural `s`, which depend on how many of those there are.
+#[must_use]
+pub fn signature(property: &str, message: &str) -> String {
+    let line = message.lines().next().unwrap_or_default();
+    let words = line.split(|letter: char| !letter.is_alphanumeric());
+    let words = words.filter(|word| *word != "and" && !word.contains(char::is_numeric));
+    let text: String = words.map(|word| word.trim_end_matches('s')).collect();
+    format!("{property}/{:08x}", hash_name(&text) >> 32)
 }
 
 /// Evenly spread, and always the last event: from it the tail is numbered.
@@ -171,6 +185,11 @@ impl Failure {
             known.insert(*event, read_digest(digest, || format!("checkpoints[{index}][1]"))?);
         }
         let last = self.checkpoints.last().map_or(0, |(event, _)| *event);
+        if last >= 1 << 40 {
+            return Err(format!(
+                "checkpoints: event {last} is out of range: a run has fewer than 2^40"
+            ));
+        }
         let before_tail = last.checked_sub(self.tail.len() as u64).ok_or_else(|| {
             let count = self.tail.len();
             format!("tail: holds {count} digests, but the run had {last} events")
@@ -200,11 +219,8 @@ impl Failure {
     /// # Errors
     /// Why it cannot be used.
     pub fn read(path: &Path) -> Result<Failure, String> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|error| format!("cannot read the failure file: {error}"))?;
-        let failure = Failure::parse(&text)?;
-        failure.check_inputs(path.parent().unwrap_or(Path::new("")))?;
-        Ok(failure)
+        let bytes = read_regular(path).map_err(|error| format!("cannot read it: {error}"))?;
+        Failure::parse(&String::from_utf8_lossy(&bytes))
     }
 
     /// Reads a text, strictly: the version first, then the checksum, then every field.
@@ -260,16 +276,18 @@ impl Failure {
         Ok(failure)
     }
 
-    /// Whether every file that the run reads is what it was. They are looked for from where the
-    /// command runs, and then from `folder`.
-    fn check_inputs(&self, folder: &Path) -> Result<(), String> {
+    /// Compares the input files that the scenario reads now with those of the failing run.
+    ///
+    /// # Errors
+    /// The first file that is missing or has changed.
+    pub fn check_inputs(&self, given: &Given) -> Result<(), String> {
         for (path, stated) in &self.inputs {
-            let here = Path::new(path);
-            let at = if here.exists() { here.to_owned() } else { folder.join(path) };
-            let actual = canonical::hash_file(&at)
-                .map_err(|error| format!("inputs.{path}: cannot read it: {error}"))?;
-            if hex(actual) != *stated {
-                return Err(format!("inputs.{path}: the file has changed since the failure"));
+            let name = Path::new(path).file_name();
+            let Some((_, bytes)) = given.read_files().find(|(it, _)| it.file_name() == name) else {
+                return Err(format!("inputs: `{path}` is not among the scenario's input files"));
+            };
+            if hex(canonical::hash_content(bytes)) != *stated {
+                return Err(format!("inputs: `{path}` has changed since the failure"));
             }
         }
         Ok(())

@@ -110,21 +110,10 @@ fn the_tail_is_numbered_from_the_last_event() {
 }
 
 #[test]
-fn a_missing_and_a_changed_input_are_refused() {
-    let folder = std::env::temp_dir().join(format!("seedbed-inputs-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
-    let path = folder.join("failure.json");
-    let with_input = |hash: u64| {
-        let inputs = VecMap::from([("table.csv".to_owned(), hex(hash))]);
-        std::fs::write(&path, Failure { inputs, ..failure() }.to_text()).unwrap();
-        Failure::read(&path)
-    };
-    let missing = with_input(1).unwrap_err().to_string();
-    assert!(missing.starts_with("inputs.table.csv: cannot read it"), "{missing}");
-    std::fs::write(folder.join("table.csv"), "1,2").unwrap();
-    let changed = with_input(1).unwrap_err().to_string();
-    assert!(changed.contains("has changed"), "{changed}");
-    let right = canonical::hash_file(&folder.join("table.csv")).unwrap();
-    assert!(with_input(right).is_ok());
-    std::fs::remove_dir_all(&folder).unwrap();
+fn signatures_ignore_hosts_numbers_and_times() {
+    let of = |message| signature("agree", message);
+    let one = of("script[1](round 2): 7 is on 1 host (n1) after 1.5s");
+    assert_eq!(one, of("script[1](round 31): 80 is on 3 hosts (n2, n4 and n5) after 20ms"));
+    assert_ne!(one, of("script[1](round 2): 7 is not on 1 host (n1) after 1.5s"));
+    assert_ne!(of("n1 failed"), signature("ask", "n1 failed"));
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, Service, VecMap};
+use seedbed_terms::ranges::invalid;
 use seedbed_terms::{AnyProtocol, AnyService, Bug, Described, OptionsError};
 use serde_json::Value;
 
@@ -160,8 +161,13 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         bugs: entries(&bugs),
         invariants: entries(&words.invariants),
         measures: bounds(&measures),
+        schema: protocol.options(),
         params: Some(OptionsCheck::new(|document, path, value| {
-            let wrong = document.mistakes_at(path, value, &|value| protocol.params(value).err());
+            let mut wrong =
+                document.mistakes_at(path, value, &|value| protocol.params(value).err());
+            if wrong.is_empty() {
+                wrong = out_of_range(document, path, value, &protocol.options());
+            }
             match protocol.params(value) {
                 Ok(params) if wrong.is_empty() => {
                     wrong_options(document, path, value, params.check().err())
@@ -177,6 +183,9 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         }))),
         names_cores,
         liveness_bound: Some(Answer(Arc::new(|params, hosts| {
+            if !invalid(params, &protocol.options()).is_empty() {
+                return None;
+            }
             let params = protocol.params(params).ok()?;
             let hosts = usize::try_from(hosts).unwrap_or(usize::MAX);
             let bound = params.convergence_bound(hosts) + params.liveness_bound(hosts);
@@ -198,15 +207,20 @@ fn names_cores(protocol: Protocol, roles: &[Described]) -> bool {
 }
 
 fn service_entry(service: &'static dyn AnyService) -> ServiceEntry {
-    let workload = |(name, about): Described| {
+    let workload = |((name, about), schema): (Described, Value)| {
+        let ranges = schema.clone();
         let options = OptionsCheck::new(move |document, path, options| {
             if options.is_array() {
                 return vec![document.error(path, "expected an object, found a list", None)];
             }
+            let wrong = out_of_range(document, path, options, &ranges);
+            if !wrong.is_empty() {
+                return wrong;
+            }
             let wrong = service.plan(name, options).and_then(Result::err);
             wrong_options(document, path, options, wrong)
         });
-        Entry { options: Some(options), ..Entry::new(name, about) }
+        Entry { options: Some(options), schema, ..Entry::new(name, about) }
     };
     ServiceEntry {
         workloads: service.workloads().into_iter().map(workload).collect(),
@@ -223,6 +237,16 @@ fn service_entry(service: &'static dyn AnyService) -> ServiceEntry {
         }))),
         ..ServiceEntry::default()
     }
+}
+
+fn out_of_range(
+    document: &Document,
+    path: &Path,
+    options: &Value,
+    schema: &Value,
+) -> Vec<format::Error> {
+    let error = |(inside, message)| document.error(&path.join(&inside), message, None);
+    invalid(options, schema).into_iter().map(error).collect()
 }
 
 fn wrong_options(

@@ -1,9 +1,13 @@
 //! The same run again, compared event by event with what is known of the first one.
 
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use crate::canonical;
 use crate::failure::{Build, Failure};
-use crate::run::{RunOptions, RunOutput, TraceLevel, Verdict};
+use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
 use crate::sweep::{Runs, Unit};
+use crate::threads::share;
 use seedbed_sim::VecMap;
 
 /// Where two runs went different ways.
@@ -61,13 +65,36 @@ pub fn replay_failure(
     let divergence = (output.record.digest != wanted)
         .then(|| diverges_from(&known, digests_of(&output)).unwrap_or(Divergence::AtTheEnd));
     let build_differences = differences(&failure.build, build);
-    let record = &output.record;
-    let violated_again = record.verdict == Verdict::Fail
-        && (record.property.as_ref() == Some(&failure.property)
-            || record.also.contains(&failure.property));
+    let violated_again = output.record.violates(&failure.property);
     let must_agree = digest.is_some() || failure.build.executable == build.executable;
     let is_broken = must_agree && divergence.is_some();
     Ok(Replay { output, divergence, violated_again, build_differences, is_broken })
+}
+
+/// How many other seeds `replay` tries before it reports that a failure is gone.
+pub const OTHER_SEEDS: usize = 200;
+
+/// Runs the seeds after that of a failure, up to the first one that violates its property.
+#[must_use]
+pub fn try_other_seeds(
+    failure: &Failure,
+    unit: &Unit,
+    runs: &dyn Runs,
+    jobs: usize,
+) -> Vec<RunRecord> {
+    let (slots, found) = (vec![OnceLock::new(); OTHER_SEEDS], AtomicBool::new(false));
+    share(jobs, OTHER_SEEDS, &|index| {
+        let seed = failure.seed.wrapping_add(index as u64 + 1);
+        let record =
+            slots[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
+        found.fetch_or(record.violates(&failure.property), Ordering::Relaxed);
+        !found.load(Ordering::Relaxed)
+    });
+    let mut records: Vec<RunRecord> = slots.into_iter().map_while(OnceLock::into_inner).collect();
+    // Other threads may have finished later seeds. The result must not depend on that.
+    let first = records.iter().position(|record| record.violates(&failure.property));
+    records.truncate(first.map_or(OTHER_SEEDS, |index| index + 1));
+    records
 }
 
 /// Runs a seed twice.

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::format::names::suggest;
 use crate::format::{
     Catalog, DiskFiles, Document, Drawn, Error, Errors, Loaded, Path, PublishedCurve, Quantity,
-    Scenario, Study, Varied, load,
+    Scenario, Study, Varied, load_from,
 };
 use crate::sweep::{Vary, grid_points};
 
@@ -25,20 +25,16 @@ pub struct LoadedStudy {
     pub vary: Vec<Vary>,
 }
 
-/// Whether a file is a study rather than a scenario: it names a scenario.
-#[must_use]
-pub fn is_study(path: &FilePath) -> bool {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
-    let value: Value = serde_json::from_str(&text).unwrap_or_default();
-    value.get("scenario").is_some_and(Value::is_string)
-}
-
 /// Reads a study file: first its shape, then its scenario, then whether the two fit.
 ///
 /// # Errors
 /// What is wrong with either, with places.
-pub fn load_study(path: &FilePath, catalog: &Catalog) -> Result<LoadedStudy, Errors> {
-    let document = Document::read(&DiskFiles, path, &[])?;
+pub fn load_study(
+    files: &DiskFiles,
+    path: &FilePath,
+    catalog: &Catalog,
+) -> Result<LoadedStudy, Errors> {
+    let document = Document::read(files, path, &[])?;
     let study = document.decode_study()?;
     let folder = path.parent().unwrap_or(FilePath::new(""));
     let scenario = folder.join(&study.scenario);
@@ -47,14 +43,14 @@ pub fn load_study(path: &FilePath, catalog: &Catalog) -> Result<LoadedStudy, Err
         let help = Some("`scenario` is relative to the study's own file".to_owned());
         return Err(document.error(&Path::root().key("scenario"), message, help).into());
     }
-    let base = load(&scenario, &[], catalog)?;
+    let base = load_from(files, &scenario, &[], catalog)?;
     let varied = study.vary.iter().map(|varied| varied.path.clone()).collect();
     let mut checker = Checker { study: &study, document: &document, varied, errors: Vec::new() };
     checker.check_head();
     let set: Vec<(String, Value)> = study.set.clone().into_iter().collect();
     let vary = checker.check_grid(&set);
     if checker.errors.is_empty() {
-        checker.check_values(&scenario, catalog);
+        checker.check_values(files, &scenario, catalog);
     }
     checker.check_measures(&base, catalog);
     checker.check_published();
@@ -131,7 +127,7 @@ impl Checker<'_> {
     }
 
     /// Every value must make a scenario that is right, beside the first values of the others.
-    fn check_values(&mut self, scenario: &FilePath, catalog: &Catalog) {
+    fn check_values(&mut self, files: &DiskFiles, scenario: &FilePath, catalog: &Catalog) {
         let study = self.study;
         let varied = study.vary.iter().filter_map(|it| Some((&it.path, it.values.first()?)));
         let firsts: VecMap<&String, &Value> = study.set.iter().chain(varied).collect();
@@ -140,7 +136,7 @@ impl Checker<'_> {
             point.insert(path, value);
             let settings: Vec<String> =
                 point.iter().map(|(path, value)| format!("{path}={value}")).collect();
-            if let Err(errors) = load(scenario, &settings, catalog) {
+            if let Err(errors) = load_from(files, scenario, &settings, catalog) {
                 self.add(place, errors.list()[0].message(), None);
             }
         };

@@ -285,11 +285,13 @@ pub struct Limits {
     pub events: u64,
     /// Events at one instant: catches a protocol that talks to itself without end.
     pub events_per_instant: u64,
+    /// Estimated memory in bytes: hosts, nodes, disks, clients, pending events and the history.
+    pub memory: u64,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Limits { events: 50_000_000, events_per_instant: 1_000_000 }
+        Limits { events: 50_000_000, events_per_instant: 1_000_000, memory: 4 << 30 }
     }
 }
 

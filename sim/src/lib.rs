@@ -157,8 +157,8 @@ pub use invariant::{
     Broken, Check, Invariant, Observation, Watch, broken, ensure, invariant, state_invariant,
 };
 pub use kernel::{
-    ClockFault, Condition, CrashPoint, Fault, Kernel, NODE_PANICKED, SharpPoint, Stop, Submission,
-    Violation,
+    ClockFault, Condition, CrashPoint, Fault, Kernel, Limit, NODE_PANICKED, SharpPoint, Stop,
+    Submission, Violation, panic_message,
 };
 pub use lift::lift;
 pub use milestone::{Held, Milestone};

@@ -47,6 +47,9 @@ pub(crate) trait Nodes {
     /// From now on milestones count as reached after heal: asks again which hold.
     fn heal(&mut self, core: &mut Core);
 
+    /// The encoded size of all nodes and of all payloads.
+    fn encoded_bytes(&self) -> u64;
+
     fn as_any(&self) -> &dyn Any;
     fn as_any_mut(&mut self) -> &mut dyn Any;
 }

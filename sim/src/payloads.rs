@@ -30,6 +30,10 @@ impl<M: Clone> Payloads<M> {
         self.entries.get(slot & !SHARED)
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &M> {
+        self.entries.iter()
+    }
+
     /// Lets `more` further messages carry the payload. Returns its name from now on.
     pub(crate) fn share(&mut self, slot: u32, more: u32) -> u32 {
         let place = (slot & !SHARED) as usize;

@@ -327,6 +327,11 @@ impl<N: Node> Nodes for TypedNodes<N> {
         }
     }
 
+    fn encoded_bytes(&self) -> u64 {
+        let nodes = self.hosts.iter().filter_map(|host| host.node.as_ref()).map(codec::size_of);
+        nodes.sum::<u64>() + self.effects.payloads.iter().map(codec::size_of).sum::<u64>()
+    }
+
     fn as_any(&self) -> &dyn Any {
         self
     }

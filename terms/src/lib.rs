@@ -2,13 +2,16 @@
 //! files, which faults a protocol tolerates, and how JSON values are read.
 
 pub mod decode;
+mod encode;
 mod inputs;
 pub mod path;
 mod protocol;
+pub mod ranges;
 mod tolerance;
 pub mod units;
 
 pub use decode::{DecodeError, decode};
+pub use encode::encode;
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use protocol::{

@@ -34,6 +34,8 @@ pub trait AnyProtocol: Sync {
     fn name(&self) -> &'static str;
     /// One line about it.
     fn about(&self) -> &'static str;
+    /// The JSON schema of its `params`, with their [ranges](crate::ranges).
+    fn options(&self) -> Json;
     /// Published bugs that `params.bug` plants.
     fn bugs(&self) -> &'static [Bug];
     /// The service that it offers to clients.
@@ -176,8 +178,8 @@ pub trait AnyService: Sync {
     fn about(&self) -> &'static str;
     /// How clients repeat an attempt that is not answered in time.
     fn retry(&self) -> Retry;
-    /// The workloads.
-    fn workloads(&self) -> Vec<Described>;
+    /// The workloads, each with the JSON schema of its options.
+    fn workloads(&self) -> Vec<(Described, Json)>;
     /// Reads the options of a workload; `None` for an unknown workload.
     fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>>;
     /// The operations that every client repeats after heal until each is `ok`.

@@ -1,17 +1,17 @@
 //! `check`: reports errors in scenario and study files.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
+use seedbed_scenarios::format::unusual_values;
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{Point, plan_units};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::files::{Files, find_files};
 use crate::halt::{draw, list};
 use crate::{Console, Exit, Halt, Laboratory};
-
-use super::sweep::load_all;
 
 /// The arguments of `check`.
 #[derive(Debug, Args)]
@@ -23,13 +23,30 @@ pub struct Arguments {
 
 impl Arguments {
     pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
-        let Files { scenarios, studies } = find_files(&self.paths)?;
-        let (right, mut wrong) = load_all(&scenarios, &[Point::new()], laboratory);
-        let of_studies = studies.iter().map(|file| load_study(file, &laboratory.bench.catalog));
+        let files = find_files(&self.paths)?;
+        files.report_skipped(console);
+        let Files { scenarios, studies, .. } = files;
+        let (mut right, mut wrong, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
+        for file in &scenarios {
+            match laboratory.load(file, &[]) {
+                Ok(loaded) => {
+                    warnings.extend(unusual_values(&loaded, &laboratory.bench.catalog));
+                    right.push(vec![(Point::new(), loaded.scenario, Value::Null)]);
+                }
+                Err(errors) => wrong.push(errors),
+            }
+        }
+        // Several files may extend the same one.
+        let mut seen = BTreeSet::new();
+        warnings.retain(|warning| seen.insert(warning.to_string()));
+        let of_studies = studies
+            .iter()
+            .map(|file| load_study(&laboratory.files, file, &laboratory.bench.catalog));
         wrong.extend(of_studies.filter_map(Result::err));
         let (bad, all) = (wrong.len(), scenarios.len() + studies.len());
         let fine = all - bad;
         let text = || {
+            warnings.iter().for_each(|warning| console.complain(&format!("warning: {warning}\n")));
             console.complain(&draw(&wrong, console));
             let sort = if studies.is_empty() { "scenario " } else { "" };
             let files = |count: usize| if count == 1 { "file" } else { "files" };
@@ -38,7 +55,9 @@ impl Arguments {
                 _ => format!("{bad} {sort}{} wrong, {fine} fine\n", files(bad)),
             }
         };
-        let to_json = || json!({ "files": all, "fine": fine, "errors": list(&wrong) });
+        let errors = list(&wrong);
+        let to_json =
+            || json!({ "files": all, "fine": fine, "errors": errors, "warnings": warnings });
         console.print_result(to_json, text);
         if bad > 0 {
             return Ok(Exit::BadFile);

@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use seedbed_reports::compare::compare;
+use seedbed_scenarios::format::FileKind;
 use serde_json::json;
 
+use crate::files::expect_kind;
 use crate::{Console, Exit, Halt};
 
 /// The arguments of `compare`.
@@ -21,6 +23,8 @@ pub struct Arguments {
 
 impl Arguments {
     pub fn execute(&self, console: &Console) -> Result<Exit, Halt> {
+        expect_kind(&self.first, FileKind::Results)?;
+        expect_kind(&self.second, FileKind::Results)?;
         let comparison = compare(&self.first, &self.second)?;
         console.print_result(|| json!(comparison), || comparison.to_string());
         if comparison.groups.is_empty() {

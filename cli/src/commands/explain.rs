@@ -7,6 +7,8 @@ use seedbed_scenarios::causality::{Causality, CausalityOptions, MOMENTS_MAX, cau
 use seedbed_scenarios::explain::{Explanation, Without, explain};
 use seedbed_scenarios::format::{Nanos, Nodes};
 use seedbed_scenarios::run::TraceLine;
+use seedbed_scenarios::run::{RUN_PANICKED, RunOptions};
+use seedbed_scenarios::sweep::Runs;
 use serde_json::{Value, json};
 
 use crate::progress::new_bar;
@@ -50,6 +52,12 @@ impl Arguments {
             (laboratory.unit_of_failure(path, &failure)?, failure.seed)
         };
         let Some(explanation) = explain(laboratory, &unit, seed) else {
+            let record = laboratory.run(&unit, seed, &RunOptions::default()).record;
+            if record.violates(RUN_PANICKED) {
+                let message = record.message.unwrap_or_default();
+                console.print_aside(&format!("{message}\nSet RUST_BACKTRACE=1 to see where.\n"));
+                return Ok(Exit::Violated);
+            }
             console.print(&format!("{} seed {seed} violates nothing\n", unit.scenario.name));
             return Ok(Exit::Unproven);
         };

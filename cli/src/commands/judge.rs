@@ -10,7 +10,9 @@ use seedbed_checkers::formats::{self, Format as HistoryFormat, Source};
 use seedbed_checkers::judge::{Initial, Level, MODELS, ModelKind, Question, judge};
 use seedbed_checkers::{Budget, Value};
 use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::format::{FileKind, read_regular};
 
+use crate::files::expect_kind;
 use crate::{Console, Exit, Halt};
 
 use super::judge_text::{Judged, list_models, to_json};
@@ -139,7 +141,7 @@ impl Arguments {
         let mut bytes = Vec::new();
         let read = match path == Path::new("-") {
             true => io::stdin().lock().read_to_end(&mut bytes).map(|_| ()),
-            false => fs::read(path).map(|read| bytes = read),
+            false => read_regular(path).map(|read| bytes = read),
         };
         read.map_err(|error| Halt::bad_file(path, error))?;
         if bytes.starts_with(&GZIP) {
@@ -150,7 +152,10 @@ impl Arguments {
             let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
             Halt::bad_file(path, format!("line {line}: this is no text in UTF-8"))
         })?;
-        formats::read(&text, self.input).map_err(|error| Halt::bad_file(path, error))
+        formats::read(&text, self.input).or_else(|error| {
+            expect_kind(path, FileKind::History)?;
+            Err(Halt::bad_file(path, error))
+        })
     }
 }
 

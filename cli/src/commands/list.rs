@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::Entry;
 use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::reference::words::option_lines;
 use seedbed_scenarios::reference::{faults, pretty};
 use seedbed_scenarios::study::load_study;
 use serde_json::{Value, json};
@@ -46,7 +47,7 @@ const LIBRARY: &str = "scenarios/library";
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service roles selectors milestones message_kinds invariants \
                       bugs protocol bug property source area details models fields example needs \
-                      evidence drawn";
+                      evidence drawn params workloads";
 
 impl Arguments {
     pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
@@ -77,11 +78,11 @@ impl Kind {
             Kind::Scenarios | Kind::Studies if !Path::new(LIBRARY).is_dir() => return Ok(vec![]),
             Kind::Scenarios | Kind::Studies => {}
         }
-        let Files { scenarios, studies } = find_files(&[PathBuf::from(LIBRARY)])?;
+        let Files { scenarios, studies, .. } = find_files(&[PathBuf::from(LIBRARY)])?;
         let mut items = Vec::new();
         for path in if self == Kind::Studies { studies } else { scenarios } {
             let (name, about) = if self == Kind::Studies {
-                let study = load_study(&path, &laboratory.bench.catalog)?.study;
+                let study = load_study(&laboratory.files, &path, &laboratory.bench.catalog)?.study;
                 (study.name, study.about)
             } else {
                 let scenario = laboratory.load(&path, &[])?.scenario;
@@ -102,6 +103,11 @@ fn protocols(laboratory: &Laboratory) -> Vec<Value> {
     let names =
         |entries: &[Entry]| -> Value { entries.iter().map(|entry| entry.name.as_str()).collect() };
     let protocols = laboratory.bench.catalog.protocols.iter().map(|(name, entry)| {
+        let service = entry.service.iter().map(|name| &laboratory.bench.catalog.services[name]);
+        let workloads = service.flat_map(|service| &service.workloads).flat_map(|kind| {
+            let options = option_lines(&format!("{}.", kind.name), &kind.schema);
+            [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
+        });
         json!({
             "name": name,
             "about": entry.about,
@@ -112,6 +118,8 @@ fn protocols(laboratory: &Laboratory) -> Vec<Value> {
             "message_kinds": entry.kinds,
             "invariants": names(&entry.invariants),
             "bugs": names(&entry.bugs),
+            "params": option_lines("", &entry.schema),
+            "workloads": workloads.collect::<Vec<String>>(),
         })
     });
     protocols.collect()

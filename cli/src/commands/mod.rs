@@ -17,6 +17,7 @@ mod sweep;
 mod sweep_text;
 
 use std::num::NonZeroUsize;
+use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
@@ -36,9 +37,12 @@ const DETERMINISM: &str = "digests-of-runs";
 #[derive(Debug, Parser)]
 #[command(after_help = AFTER_HELP, max_term_width = 100)]
 pub struct CommandLine {
-    /// For whom results are written.
+    /// Output format.
     #[arg(long, global = true, value_enum, default_value_t, value_name = "FORMAT")]
     pub format: Format,
+    /// Lets scenarios read `inputs` below this folder, not only below their own.
+    #[arg(long, global = true, value_name = "DIR")]
+    pub allow_read: Vec<PathBuf>,
     /// What to do.
     #[command(subcommand)]
     pub command: Command,

@@ -1,24 +1,30 @@
 //! `replay`: repeats a run, and compares it with the first one.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::failure::Failure;
-use seedbed_scenarios::replay::{Replay, Twice, replay_failure, run_twice};
+use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::replay::{
+    OTHER_SEEDS, Replay, Twice, replay_failure, run_twice, try_other_seeds,
+};
 use seedbed_scenarios::run::Verdict;
-use serde_json::{Value, json};
+use seedbed_scenarios::sweep::{Unit, study, write_failure};
+use serde_json::json;
 
+use crate::files::expect_kind;
+use crate::text::failure_block;
 use crate::{Console, Exit, Halt, Laboratory};
 
+use super::cores;
 use super::run::exit_of;
 
 /// The arguments of `replay`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// A failure file, or a scenario with a seed.
+    /// A failure file, or a scenario with a seed. If a failure does not recur, 200 other seeds run.
     file: PathBuf,
     /// The seed, for a scenario: it is run twice.
     #[arg(long)]
@@ -76,10 +82,36 @@ impl Arguments {
             (true, _) if self.bisect => Exit::Skip,
             (true, _) => Exit::Nondeterministic,
             (false, true) => Exit::Violated,
-            // The run proves nothing.
-            (false, false) if self.bisect && record.verdict != Verdict::Pass => Exit::Skip,
-            (false, false) => Exit::Fine,
+            (false, false) => self.search(&failure, &unit, laboratory, console)?,
         })
+    }
+
+    /// Looks for the failure with other seeds. A changed program makes another run of the same
+    /// seed, so one run that passes does not show a fix.
+    fn search(
+        &self,
+        failure: &Failure,
+        unit: &Unit,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, Halt> {
+        let records = try_other_seeds(failure, unit, laboratory, cores());
+        if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
+            let (_, study) = study(laboratory, unit, found.seed, &laboratory.build()?);
+            let path = write_failure(Path::new("failures"), &unit.file_stem, &study.failure)
+                .map_err(|error| Halt::new(Exit::Internal, error))?;
+            let block = failure_block(console, &study, &unit.scenario.name, None, &path);
+            console.print_aside(&format!("reproduced with another seed:\n{block}"));
+            return Ok(Exit::Violated);
+        }
+        let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();
+        let (pass, fail) = (count(Verdict::Pass), count(Verdict::Fail));
+        console.print_aside(&format!(
+            "not reproduced in {OTHER_SEEDS} seeds: {pass} pass, {fail} fail in another way, {} \
+             unknown or vacuous\n",
+            OTHER_SEEDS - pass - fail
+        ));
+        Ok(if self.bisect && pass == 0 { Exit::Skip } else { Exit::Fine })
     }
 
     /// Reports two runs of a seed, and returns the exit code.
@@ -114,15 +146,15 @@ pub fn read_failure(path: &Path, help: &str) -> Result<Failure, Halt> {
             let message = format!("`{}` is a scenario: {help}", path.display());
             Halt::new(Exit::CommandLine, message)
         }
-        false => Halt::bad_file(path, error),
+        false => expect_kind(path, FileKind::Failure)
+            .err()
+            .unwrap_or_else(|| Halt::bad_file(path, error)),
     })
 }
 
-/// Whether a file is JSON that looks more like a scenario than like a failure.
+/// Whether a file is a scenario.
 pub fn is_scenario(path: &Path) -> bool {
-    let text = fs::read_to_string(path).unwrap_or_default();
-    let value: Value = serde_json::from_str(&text).unwrap_or_default();
-    value.get("nodes").is_some() || value.get("extends").is_some()
+    FileKind::of_file(path) == Some(FileKind::Scenario)
 }
 
 fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
@@ -142,7 +174,7 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
     }
     let word = match replay.violated_again {
         true => console.red("violated again"),
-        false => console.green("not violated any more"),
+        false => "not violated in this run".to_owned(),
     };
     let (property, seed) = (&failure.property, failure.seed);
     text += &format!("{} seed {seed}: {property} {word}\n", record.scenario);

@@ -7,9 +7,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_reports::{Plotted, plot, plots, results};
+use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
 use serde_json::{Value, json};
 
+use crate::files::expect_kind;
 use crate::{Console, Exit, Halt};
 
 /// The arguments of `report`.
@@ -42,6 +44,7 @@ impl Arguments {
             );
             return Err(Halt::new(Exit::CommandLine, message));
         }
+        self.paths.iter().try_for_each(|path| expect_kind(path, FileKind::Results))?;
         let results = results::read(&self.paths)?;
         if results.groups.iter().all(|group| group.runs == 0) {
             return Err(Halt::new(Exit::NothingRan, "these results contain no runs"));

@@ -15,7 +15,7 @@ use seedbed_sim::VecMap;
 use serde_json::json;
 
 use crate::text::{failure_block, indented, push_field, seconds};
-use crate::{Console, Exit, Format, Halt, Laboratory};
+use crate::{Console, Exit, Halt, Laboratory};
 
 /// The arguments of `run`.
 #[derive(Debug, Args)]
@@ -135,11 +135,11 @@ impl Arguments {
         let headline = headline.unwrap_or_else(|| describe_verdict(console, record));
         console.print_result(|| json!(record), || headline + &details(&output));
         for (host, state) in &output.shown {
-            let text = format!("{host}: {state:#}\n");
-            match console.format {
-                Format::Human => console.print(&text),
-                Format::Json => console.complain(&text),
-            }
+            let text = match state.is_null() {
+                true => format!("{host} is down\n"),
+                false => format!("{host}: {state:#}\n"),
+            };
+            console.print_aside(&text);
         }
         Ok(exit)
     }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::canonical;
-use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::format::{Nanos, read_regular};
 use seedbed_scenarios::shrink::{Case, Extent, ShrinkOptions, Shrunk, shrink, text_of};
 use serde_json::{Value, json};
 
-use crate::text::shell_path;
+use crate::text::{allow_inputs, shell_path};
 use crate::{Console, Exit, Halt, Laboratory};
 
 use super::cores;
@@ -38,13 +38,17 @@ impl Arguments {
     pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
         let path = &self.file;
         let failure = read_failure(path, "run it, and shrink the failure file that it leaves")?;
+        laboratory.unit_of_failure(path, &failure)?;
         let output = self.output.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let jobs = self.jobs.map_or_else(cores, NonZeroUsize::get);
         let seconds = self.time.duration().as_secs_f64();
         let options = ShrinkOptions { seconds, runs: u64::MAX, jobs };
         // Every step is written, so that a killed process can continue.
         let progress = output.with_extension("progress");
-        let from = read_step(&progress, &failure.digest);
+        // The step must not read files that the failure may not read.
+        let from = read_step(&progress, &failure.digest).filter(|(step, _)| {
+            step.get("extends").is_none() && allow_inputs(step) == allow_inputs(&failure.scenario)
+        });
         if from.is_some() {
             console.complain(&format!("goes on from where {} was left\n", output.display()));
         }
@@ -90,7 +94,7 @@ impl Arguments {
 
 /// The last step of an earlier process that shrank this failure.
 fn read_step(path: &Path, digest: &str) -> Option<(Value, u64)> {
-    let mut step: Value = serde_json::from_str(&fs::read_to_string(path).ok()?).ok()?;
+    let mut step: Value = serde_json::from_slice(&read_regular(path).ok()?).ok()?;
     let seed = step["seed"].as_u64()?;
     (step["of"] == digest).then(|| (step["scenario"].take(), seed))
 }
@@ -120,5 +124,6 @@ fn describe(shrunk: &Shrunk, output: &Path, console: &Console) -> String {
     }
     let (program, file, seed) = (&console.program, shell_path(output), shrunk.after.seed);
     let scenario = text_of(&shrunk.after.scenario);
-    text + &format!("\n{scenario}\n{program} run {file} --seed {seed}\n")
+    let inputs = allow_inputs(&shrunk.after.scenario);
+    text + &format!("\n{scenario}\n{program} run {file} --seed {seed}{inputs}\n")
 }

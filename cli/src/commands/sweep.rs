@@ -19,6 +19,7 @@ use seedbed_scenarios::sweep::{
 };
 use serde_json::{Value, json};
 
+use crate::console::entropy;
 use crate::files::{Files, find_files};
 use crate::laboratory::read_settings;
 use crate::progress::Reporter;
@@ -40,8 +41,8 @@ pub struct Arguments {
     /// Takes the first seed from a text, such as a commit's hash.
     #[arg(long, value_name = "TEXT")]
     seed_from: Option<String>,
-    /// Starts no new run after this long: `10m`. Without --seeds, goes round the scenarios until
-    /// then.
+    /// Starts no new run after this long: `10m`. Scenarios take turns. Without --seeds, they
+    /// continue until then.
     #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse)]
     time_max: Option<Nanos>,
     /// How many threads; as many as there are cores by default.
@@ -123,7 +124,7 @@ impl Arguments {
             return Err(Halt::new(Exit::CommandLine, message));
         }
         let asked = self.read_scenarios(laboratory, console)?;
-        let units = asked.load_units(laboratory)?;
+        let (units, invalid) = asked.load_units(laboratory)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
         let (shard, service) = self.shard.unwrap_or((Shard::WHOLE, None));
         if let Some(service) = service {
@@ -145,7 +146,7 @@ impl Arguments {
         let options = self.options();
         signals::catch().map_err(Halt::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
-        let known = regressions::replay_all(laboratory, console)?;
+        let known = regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
         let mut exit = if known.is_empty() { Exit::Fine } else { Exit::Violated };
         if self.paths.iter().any(|path| path.is_dir()) {
             canary::check(laboratory)?;
@@ -172,7 +173,10 @@ impl Arguments {
         if outcome.ended == Ended::Interrupted {
             exit = exit.or(Exit::Interrupted);
         }
-        let copied = self.copy_results(console, &known, &plan, &outcome);
+        let copied = self.copy_results(console, &known, &plan, &outcome, &invalid);
+        if !invalid.is_empty() {
+            exit = exit.or(Halt::Scenarios(invalid).report(console));
+        }
         Ok(exit.or(copied).or(sweep_text::exit_of(&outcome.judgements, &outcome.summary)))
     }
 
@@ -180,7 +184,9 @@ impl Arguments {
     fn read_scenarios(&self, laboratory: &Laboratory, console: &Console) -> Result<Asked, Halt> {
         let setting = self.strategy.setting().map(|(path, value)| format!("{path}={value}"));
         let set: Vec<String> = setting.into_iter().chain(self.set.iter().cloned()).collect();
-        let Files { scenarios: mut files, studies } = find_files(&self.paths)?;
+        let found = find_files(&self.paths)?;
+        found.report_skipped(console);
+        let Files { scenarios: mut files, studies, .. } = found;
         // Studies take long, so those in a folder are skipped.
         let Some(named) = studies.iter().find(|study| self.paths.contains(study)) else {
             if files.is_empty() {
@@ -198,7 +204,7 @@ impl Arguments {
         } else if !set.is_empty() || !self.vary.is_empty() {
             "it says itself what is set and varied"
         } else {
-            let loaded = load_study(named, &laboratory.bench.catalog)?;
+            let loaded = load_study(&laboratory.files, named, &laboratory.bench.catalog)?;
             let (files, study) = (vec![loaded.scenario], Some(loaded.study));
             return Ok(Asked { files, set: loaded.set, vary: loaded.vary, study });
         };
@@ -214,11 +220,12 @@ impl Arguments {
         known: &BTreeSet<String>,
         plan: &Plan,
         outcome: &SweepOutcome,
+        invalid: &[Errors],
     ) -> Exit {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
         let mut exit = kept.map_or_else(|halt| halt.report(console), |()| Exit::Fine);
         if let Some(path) = &self.junit
-            && let Err(error) = fs::write(path, services::junit(console, plan, outcome))
+            && let Err(error) = fs::write(path, services::junit(console, plan, outcome, invalid))
         {
             exit = exit.or(Halt::disk(path)(error).report(console));
         }
@@ -298,13 +305,6 @@ impl Arguments {
     }
 }
 
-/// A random seed from the system, the only input of a sweep that is not reproducible.
-#[expect(clippy::disallowed_types, reason = "`--seeds random:N` asks for it")]
-fn entropy() -> u64 {
-    use std::hash::{BuildHasher, Hasher, RandomState};
-    RandomState::new().build_hasher().finish()
-}
-
 /// The failed seeds of a file of results.
 fn pick_failed(file: &Path, units: &[Unit], strategy: Strategy) -> Result<Seeds, Halt> {
     // The scenarios contain the settings of the other strategies.
@@ -367,15 +367,16 @@ pub struct Asked {
 }
 
 impl Asked {
-    /// Reads every file at every point of the grid.
-    pub fn load_units(&self, laboratory: &Laboratory) -> Result<Vec<Unit>, Halt> {
+    /// Reads every file at every point of the grid. An invalid file does not stop the others: its
+    /// errors are returned beside their units.
+    fn load_units(&self, laboratory: &Laboratory) -> Result<(Vec<Unit>, Vec<Errors>), Halt> {
         let points = grid_points(&self.set, &self.vary);
         let points = points.map_err(|error| Halt::new(Exit::CommandLine, error))?;
         let (scenarios, wrong) = load_all(&self.files, &points, laboratory);
-        if !wrong.is_empty() {
+        if scenarios.is_empty() || wrong.iter().any(Errors::is_command_line) {
             return Err(Halt::Scenarios(wrong));
         }
-        plan_units(scenarios).map_err(|error| Halt::new(Exit::BadFile, error))
+        Ok((plan_units(scenarios).map_err(|error| Halt::new(Exit::BadFile, error))?, wrong))
     }
 }
 
@@ -402,7 +403,7 @@ fn keep_suitable(
 }
 
 /// Reads scenario files at some points of the grid, and returns the errors of the others.
-pub fn load_all(
+fn load_all(
     files: &[PathBuf],
     points: &[Point],
     laboratory: &Laboratory,
@@ -413,7 +414,8 @@ pub fn load_all(
             let setting = |(path, value): (&String, &Value)| format!("{path}={value}");
             let settings: Vec<String> = point.iter().map(setting).collect();
             let loaded = laboratory.load(file, &settings)?;
-            Ok((point.clone(), loaded.scenario, loaded.document.value().clone()))
+            let json = loaded.scenario.given.locate(loaded.document.value());
+            Ok((point.clone(), loaded.scenario, json))
         };
         match points.iter().map(load).collect() {
             Ok(scenario) => right.push(scenario),

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_scenarios::format::units::Chance;
+use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::{
     Broken, Ended, Judgement, Merged, Plan, Point, Slot, Summary, SweepOutcome, Unit, Written,
 };
@@ -30,8 +31,10 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
 
 /// The result of a sweep: failures by signature, a line for each scenario, the counts.
 pub fn describe(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> String {
-    let is_unexpected =
-        |written: &&Written| !plan.units[written.job.unit].standard.expects_violation();
+    let is_unexpected = |written: &&Written| {
+        !plan.units[written.job.unit].standard.expects_violation()
+            || written.study.failure.property == RUN_PANICKED
+    };
     let mut text = String::new();
     let mut shown = 0;
     for signature in &outcome.summary.signatures {
@@ -55,6 +58,24 @@ pub fn describe(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> Strin
         + &counts(&outcome.summary)
         + &fault_table(plan, outcome)
         + &milestone_table(plan, outcome)
+        + &uncovered_table(plan, outcome)
+}
+
+/// The seeds that a sweep has not run because it stopped early.
+fn uncovered_table(plan: &Plan, outcome: &SweepOutcome) -> String {
+    let mut rows = Vec::new();
+    for ((unit, count), judgement) in plan.units.iter().zip(&plan.counts).zip(&outcome.judgements) {
+        let wanted = if plan.total.is_some() {
+            *count
+        } else {
+            plan.shard.count_of(unit.standard.own_seeds())
+        };
+        if judgement.runs < wanted {
+            let missing = format!("{} of {wanted} seeds", wanted - judgement.runs);
+            rows.push(vec![unit_name(plan, unit), missing]);
+        }
+    }
+    titled("not covered", rows)
 }
 
 fn counts(summary: &Summary) -> String {

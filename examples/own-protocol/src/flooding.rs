@@ -13,9 +13,10 @@
 
 use std::time::Duration;
 
+use seedbed::protocols::services::options::options;
 use seedbed::protocols::services::{Broadcast, BroadcastOp, BroadcastRet};
 use seedbed::protocols::units::Nanos;
-use seedbed::protocols::{Bug, Protocol, Tolerance};
+use seedbed::protocols::{Bug, Protocol, Schema, Tolerance};
 use seedbed::sim::{
     Context, Invariant, Message, Milestone, Node, NodeId, Observation, OpId, VecMap, VecSet, Watch,
     ensure, invariant,
@@ -34,21 +35,16 @@ pub struct Flooding {
     owed: VecMap<NodeId, VecSet<u64>>,
 }
 
-/// The scenario's `params`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Params {
-    /// Who is whose neighbour.
-    pub topology: Topology,
-    /// How long a host waits for acknowledgements before it tells its neighbours again.
-    pub retry: Nanos,
-    /// A bug to plant.
-    pub bug: Option<PlantedBug>,
-}
-
-impl Default for Params {
-    fn default() -> Self {
-        Params { topology: Topology::Total, retry: Nanos::from_millis(100), bug: None }
+options! {
+    /// The scenario's `params`.
+    pub struct Params {
+        /// Who is whose neighbour.
+        pub topology: Topology = Topology::Total,
+        /// How long a host waits for acknowledgements before it tells its neighbours again.
+        #[range("1ns..1000h", usual = "10ms..1min")]
+        pub retry: Nanos = Nanos::from_millis(100),
+        /// A bug to plant.
+        pub bug: Option<PlantedBug> = None,
     }
 }
 
@@ -231,6 +227,7 @@ impl Topology {
 impl Protocol for Flooding {
     const NAME: &'static str = "flooding";
     const ABOUT: &'static str = "broadcast by flooding with acknowledgements";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         vec![acked_is_durable(), delivered_once()]

@@ -73,6 +73,7 @@ fault! {
         /// How far it jumps: backwards first if negative.
         by: SignedNanos,
         /// The time from one jump to the next.
+        #[range("1ns..87600h", usual = "1ms..1min")]
         period: Nanos,
     }
     lasts: "How long; until a heal if absent.",
@@ -88,7 +89,6 @@ impl FaultKind for ClockStrobe {
     fn check(&self, at: &At<'_>) {
         at.key("by").refuse(self.by.0 == 0, "a jump of nothing has no effect");
         let at = at.key("period");
-        at.refuse(self.period == Nanos::ZERO, "a period is longer than nothing");
         let is_too_long = self.duration.is_some_and(|lasts| lasts < self.period);
         at.refuse(is_too_long, "it never jumps back: the period is above `for`");
     }

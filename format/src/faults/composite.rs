@@ -54,18 +54,21 @@ record! {
         /// Which kinds to draw from.
         kinds: Vec<RandomKind>,
         /// How many, at least and at most.
+        #[range("0..10000", usual = "0..1000")]
         times: (u32, u32),
         /// How long each lasts, at least and at most.
         duration as "for": (Nanos, Nanos),
         /// The drawn faults follow one another: none begins before the one before it has ended and
         /// all has been well for so long. A fault that is due earlier waits; one for which no time
         /// is left before `until` is dropped. Without it, faults may overlap.
+        #[range("1ns..87600h", usual = "10ms..1h")]
         stable: Option<Nanos>,
         /// The hosts it may strike; all if absent.
         select: Option<Targets>,
         /// Only these of the faults that are drawn, by their numbers from 1 on. The others are
         /// drawn and do not happen, so that these are the same as without it: what `shrink` leaves
         /// of them.
+        #[range("1..10000", usual = "1..1000")]
         only: Option<Vec<u32>>,
         /// A name for reports, and for its own random stream.
         name: Option<String>,

@@ -30,6 +30,7 @@ macro_rules! striking_fault {
                 /// The chance for each operation.
                 chance: Chance,
                 /// No more often than this on each disk.
+                #[range("1..1000000000", usual = "1..1000")]
                 times: Option<u32>,
                 /// Only files whose names begin with this; all of them if absent.
                 files: Option<String>,
@@ -42,7 +43,6 @@ macro_rules! striking_fault {
         impl FaultKind for $name {
             fn check(&self, at: &At<'_>) {
                 check_chance(self.chance, at);
-                at.key("times").refuse(self.times == Some(0), "it never happens");
                 check_files(self.files.as_ref(), at);
             }
         }
@@ -131,10 +131,12 @@ fault! {
         select: Targets,
         /// How many bits, each in another record of the protocol within the contract; one if
         /// absent.
+        #[range("1..10000", usual = "1..100")]
         places: u32 = 1 => omitted,
         /// Only files whose names begin with this; all of them if absent.
         files: Option<String>,
         /// Only bytes from the first to before the second of these offsets.
+        #[range("0..1000000000000", usual = "0..1073741824")]
         bytes: Option<(u64, u64)>,
     }
     lasts: "How long until the bits are as before: the rot is a mask over good bytes. For ever if \
@@ -149,7 +151,6 @@ fault! {
 
 impl FaultKind for BitRot {
     fn check(&self, at: &At<'_>) {
-        at.key("places").refuse(self.places == 0, "no place rots");
         check_files(self.files.as_ref(), at);
         if let Some((start, end)) = self.bytes
             && start >= end
@@ -191,6 +192,7 @@ fault! {
         /// Whose disks.
         select: Targets,
         /// So many times as long; to the hundredth.
+        #[range("1..1000000", usual = "1..10000")]
         factor: Option<f64>,
         /// So much longer, after the factor.
         by: Option<Nanos>,
@@ -204,12 +206,6 @@ fault! {
 
 impl FaultKind for DiskSlow {
     fn check(&self, at: &At<'_>) {
-        if let Some(factor) = self.factor
-            && !(1.0..=FACTOR_MAX).contains(&factor)
-        {
-            let message = format!("{factor} is no factor of slowness: 1 to {FACTOR_MAX}");
-            at.key("factor").wrong(message);
-        }
         let factor = self.factor.is_none_or(|factor| factor == 1.0);
         if factor && self.by.is_none_or(|by| by == Nanos::ZERO) {
             let help = "write a `factor` above 1, or `by`";
@@ -231,9 +227,6 @@ fault! {
 }
 
 impl FaultKind for DiskStuck {}
-
-/// No disk is a million times as slow.
-const FACTOR_MAX: f64 = 1e6;
 
 fn check_files(files: Option<&String>, at: &At<'_>) {
     if files.is_some_and(String::is_empty) {

@@ -171,6 +171,7 @@ fault! {
         /// Fields of `params` that are different for each from its restart on.
         params: Option<Value>,
         /// How long each is down.
+        #[range("1ns..87600h", usual = "1ms..1h")]
         down: Nanos = Nanos::from_millis(500),
         /// The time from the boot of one to the stop of the next.
         gap: Nanos = Nanos::from_secs(2),
@@ -185,11 +186,6 @@ fault! {
 impl FaultKind for RollingRestart {
     fn params(&self) -> Option<&Value> {
         self.params.as_ref()
-    }
-
-    fn check(&self, at: &At<'_>) {
-        let never = self.down == Nanos::ZERO;
-        at.key("down").refuse(never, "a host that restarts is down for a while");
     }
 }
 

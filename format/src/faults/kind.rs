@@ -168,6 +168,7 @@ macro_rules! fault {
         pub struct $name:ident {
             $(
                 $(#[doc = $doc:literal])+
+                $(#[range($valid:literal, usual = $usual:literal)])?
                 $field:ident $(as $key:literal)?: $type:ty
                     $(= $default:expr $(=> $omitted:ident)?)?,
             )*
@@ -180,10 +181,12 @@ macro_rules! fault {
             pub struct $name {
                 $(
                     $(#[doc = $doc])+
+                    $(#[range($valid, usual = $usual)])?
                     $field $(as $key)?: $type $(= $default $(=> $omitted)?)?,
                 )*
                 $(
                     #[doc = $lasts]
+                    #[range("1ns..87600h", usual = "1us..24h")]
                     duration as "for": Option<$crate::units::Nanos>,
                 )?
                 /// The time at which it happens.

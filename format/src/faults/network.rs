@@ -66,6 +66,7 @@ fault! {
         select: Option<Targets>,
         /// How long from the first clog until the last unclog. In its first half hosts are clogged,
         /// in its second half they are let go.
+        #[range("1ns..87600h", usual = "1ms..24h")]
         duration as "for": Nanos,
     }
     models: "A network that fails and comes back piece by piece, so that what hosts have heard of \
@@ -92,6 +93,7 @@ fault! {
         /// The message kind; what clients ask and hear is `client-request` and `client-reply`.
         kind: String,
         /// Which of them, from 1.
+        #[range("1..1000000000000", usual = "1..100000")]
         nth: u64 = 1,
         /// What happens to it.
         action as "do": MessageAction,
@@ -105,7 +107,6 @@ fault! {
 impl FaultKind for MessageFault {
     fn check(&self, at: &At<'_>) {
         at.key("kind").require(Sort::Kind, &self.kind);
-        at.key("nth").refuse(self.nth == 0, "messages are counted from 1");
         let at = at.key("do");
         let is_none = self.action == MessageAction::Delay(Nanos::ZERO);
         at.key("delay").refuse(is_none, "what takes no longer is not delayed");

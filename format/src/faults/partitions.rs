@@ -106,8 +106,10 @@ record! {
     #[derive(Copy, Eq)]
     pub struct Flap {
         /// How long it cuts, at least and at most.
+        #[range("1ns..87600h", usual = "1ms..1h")]
         on: (Nanos, Nanos),
         /// How long it lets up, at least and at most.
+        #[range("1ns..87600h", usual = "1ms..1h")]
         off: (Nanos, Nanos),
     }
 }
@@ -218,7 +220,6 @@ fn check_flap(flap: &Flap, at: &At<'_>) {
     for (key, (shortest, longest)) in [("on", flap.on), ("off", flap.off)] {
         let at = at.key(key);
         check_range(shortest, longest, &at);
-        at.refuse(shortest == Nanos::ZERO, "it would come and go in no time");
     }
 }
 

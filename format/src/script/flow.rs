@@ -32,6 +32,7 @@ record! {
     pub struct Repeat {
         /// How often. Beside the script it may be left out: then it ends with the script, or when
         /// the script comes to a `finish`, after the round that has begun.
+        #[range("0..1000000000000", usual = "0..100000")]
         times: Option<Times>,
         /// What.
         steps: Vec<Step>,
@@ -99,6 +100,7 @@ record! {
     /// meanwhile, what was demanded was too much, and all are taken again.
     pub struct InOneTerm {
         /// How often they are tried.
+        #[range("1..1000000", usual = "1..100")]
         tries: u64,
         /// How long it waits before it tries again.
         pause: Nanos = Nanos::ZERO,
@@ -111,6 +113,7 @@ record! {
     /// Takes steps beside the script, which goes on at once.
     pub struct Beside {
         /// How many do the same, each for itself: what one binds and draws is its own.
+        #[range("1..100000", usual = "1..20000")]
         programs: u32 = 1 => omitted,
         /// The steps.
         steps: Vec<Step>,

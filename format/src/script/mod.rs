@@ -73,7 +73,7 @@ macro_rules! steps {
             fn schema(schemas: &mut Schemas) -> Value {
                 schemas.define(Self::NAME, &|schemas| {
                     let mut forms = vec![
-                        $(schema_under($name, <$type>::schema(schemas), &[$($doc),+]),)+
+                        $(schema_under($name, <$type>::schema(schemas), None, &[$($doc),+]),)+
                         Fault::schema(schemas),
                     ];
                     let known = [Step::NAMES, Fault::NAMES].concat();

@@ -18,6 +18,7 @@ record! {
         /// for each host and each time, `"$random:5000B"` a text of 5,000 bytes.
         op: Value,
         /// How many operations each host is handed at once: before it has answered any.
+        #[range("0..100000", usual = "0..10000")]
         times: Times = Times::ONCE => omitted,
         /// What the answer to the submission must be.
         expect: Option<ExpectReply>,

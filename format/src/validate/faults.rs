@@ -47,8 +47,6 @@ pub(super) fn check_fault(fault: &Fault, at: &At<'_>, place: Where) {
             at.wrong_key("`random` draws its own times, so it cannot be a step", Some(help));
         }
     }
-    let is_over_at_once = fault.duration() == Some(Nanos::ZERO);
-    at.key("for").refuse(is_over_at_once, "a fault of no duration has no effect");
     check_effect_on_streams(fault.key(), at);
     fault.check_kind(at);
     if let Some(params) = fault.params() {
@@ -113,20 +111,16 @@ fn check_before_end(time: Nanos, key: &str, at: &At<'_>) {
 fn check_condition(condition: &Condition, at: &At<'_>) {
     match condition {
         Condition::Milestone(name) => at.key("milestone").require(Sort::Milestone, name),
-        Condition::Operations(count) => {
-            at.key("operations").refuse(*count == 0, "no operation is at once: write `at`");
-        }
+        Condition::Operations(_) => {}
         Condition::Sent(sent) => {
             let at = at.key("sent");
             at.key("kind").require(Sort::Kind, &sent.kind);
-            at.key("count").refuse(sent.count == 0, "no message is at once: write `at`");
         }
     }
 }
 
 fn check_every(every: &Every, at: &At<'_>) {
     at.key("period").refuse(every.period == Nanos::ZERO, "a period is longer than nothing");
-    at.key("times").refuse(every.times == Some(0), "it never happens");
     let first = every.from.unwrap_or(every.period);
     if let Some(until) = every.until {
         check_before(first, until, at);
@@ -157,10 +151,6 @@ pub(crate) fn check_random(random: &RandomFaults, at: &At<'_>) {
     let (shortest, longest) = random.duration;
     check_range(shortest, longest, &at.key("for"));
     at.key("for").refuse(longest == Nanos::ZERO, "a fault of no duration has no effect");
-    if random.stable == Some(Nanos::ZERO) {
-        let help = "leave it out, and drawn faults may overlap";
-        at.key("stable").wrong_help("all is well for no time", help);
-    }
     let at = at.key("kinds");
     at.refuse(random.kinds.is_empty(), "`kinds` must name at least one kind");
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {

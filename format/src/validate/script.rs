@@ -8,8 +8,8 @@ use crate::faults::{Fault, check_kinds};
 use crate::json::Named;
 use crate::names::suggest;
 use crate::script::{
-    Ask, Beside, ExpectReply, If, MeasureSteps, RandomValue, Repeat, Step, StepCondition, Submit,
-    Times, with_random,
+    Ask, ExpectReply, If, MeasureSteps, RandomValue, Repeat, Step, StepCondition, Submit, Times,
+    with_random,
 };
 use crate::selector::Selector;
 
@@ -97,8 +97,9 @@ fn check_step(step: &Step, scope: &mut Scope, outer: &At<'_>) {
         Step::Wait(wait) => check_range(wait.low, wait.high, at),
         Step::Repeat(repeat) => check_repeat(repeat, scope, at),
         Step::If(condition) => check_if(condition, scope, at),
-        Step::InOneTerm(step) => at.key("tries").refuse(step.tries == 0, NEVER),
-        Step::Beside(beside) => check_beside(beside, scope, at),
+        Step::Beside(_) if scope.is_beside => {
+            at.wrong_key("this is beside the script already", None)
+        }
         Step::Finish(_) if scope.is_beside => {
             at.wrong_key("only the script itself waits for what is beside it", None);
         }
@@ -117,7 +118,12 @@ fn check_step(step: &Step, scope: &mut Scope, outer: &At<'_>) {
                 at.key("files").wrong_help("this names no file", "leave it out for all files");
             }
         }
-        Step::Chance(_) | Step::Finish(_) | Step::ExpectOneTerm(_) | Step::ExpectMemory(_) => {}
+        Step::Chance(_)
+        | Step::Beside(_)
+        | Step::InOneTerm(_)
+        | Step::Finish(_)
+        | Step::ExpectOneTerm(_)
+        | Step::ExpectMemory(_) => {}
         Step::Bind(names) => {
             at.refuse(names.is_empty(), "no name is bound");
             names.keys().for_each(|name| bind(name, &mut scope.hosts, &at.key(name)));
@@ -148,13 +154,6 @@ fn check_repeat(repeat: &Repeat, scope: &Scope, at: &At<'_>) {
             at.wrong_help("`times` is missing", help);
         }
     }
-}
-
-fn check_beside(beside: &Beside, scope: &Scope, at: &At<'_>) {
-    if scope.is_beside {
-        at.wrong_key("this is beside the script already", None);
-    }
-    at.key("programs").refuse(beside.programs == 0, NEVER);
 }
 
 fn check_submit(submit: &Submit, scope: &mut Scope, at: &At<'_>) {

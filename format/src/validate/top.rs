@@ -36,9 +36,6 @@ pub(super) fn check(root: &At<'_>) {
     }
     check_reseeds(&root.key("reseeds"));
     root.key("seeds").refuse(scenario.seeds == 0, "a sweep of no seed shows nothing");
-    let (limits, at) = (scenario.limits, root.key("limits"));
-    at.key("events").refuse(limits.events == 0, "no event may happen");
-    at.key("events_per_instant").refuse(limits.events_per_instant == 0, "no event may happen");
 }
 
 fn check_reseeds(at: &At<'_>) {

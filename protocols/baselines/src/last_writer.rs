@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use seedbed_services::kv::{Held, Keys, Text};
 use seedbed_services::options::options;
-use seedbed_services::protocol::Protocol;
+use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::units::Nanos;
 use seedbed_services::{Kv, KvOp, KvRet};
 use seedbed_services::{Strain, Tolerance};
@@ -37,7 +37,7 @@ options! {
     /// The options of the protocol.
     pub struct Params {
         /// How often a host tells another one, drawn at random, everything that it has.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "10ms..10s")]
         pub exchange: Nanos = Nanos::from_millis(200),
     }
 }
@@ -126,6 +126,7 @@ impl LastWriterWins {
 impl Protocol for LastWriterWins {
     const NAME: &'static str = "last-writer-wins";
     const ABOUT: &'static str = "a baseline: every host answers at once, and the latest clock wins";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()

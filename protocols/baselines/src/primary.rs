@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::store::Store;
 use seedbed_services::options::options;
-use seedbed_services::protocol::{Protocol, Selector};
+use seedbed_services::protocol::{Protocol, Schema, Selector};
 use seedbed_services::units::Nanos;
 use seedbed_services::{Kv, KvOp, KvRet};
 use seedbed_services::{Strain, Tolerance};
@@ -58,10 +58,10 @@ options! {
     /// The options of the protocol.
     pub struct Params {
         /// How often hosts say that they are alive.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "1ms..10s")]
         pub heartbeat: Nanos = Nanos::from_millis(50),
         /// After how long a silent host is taken for dead.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_millis(250),
         /// Whether the answer to each client's latest operation is remembered, so that asking again
         /// does no harm. Without that only puts with versions are safe to repeat.
@@ -304,6 +304,7 @@ impl PrimaryBackup {
 impl Protocol for PrimaryBackup {
     const NAME: &'static str = "primary-backup";
     const ABOUT: &'static str = "a baseline: a primary with backups, and nobody asks a majority";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         self.store.iter().map(|store| store.applied).collect()

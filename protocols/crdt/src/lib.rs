@@ -57,7 +57,7 @@ pub use node::{Message, Replicated};
 pub use params::{Exchange, Params};
 pub use set::{GSet, OrSet};
 
-use seedbed_services::protocol::Protocol;
+use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::{ASKED_IN, AnyProtocol, Strain, Tolerance, entry, logarithm};
 
 /// The protocols of this package, for the registry.
@@ -76,6 +76,7 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 impl<C: Crdt> Protocol for Replicated<C> {
     const NAME: &'static str = C::NAME;
     const ABOUT: &'static str = C::ABOUT;
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         vec![self.remembered() as u64]

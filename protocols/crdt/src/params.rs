@@ -10,7 +10,7 @@ options! {
     /// How replicas hear of each other's changes.
     pub struct Params {
         /// How often a host talks to another one, drawn at random.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_millis(200),
         /// What it tells.
         pub exchange: Exchange = Exchange::Deltas,

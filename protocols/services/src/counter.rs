@@ -10,12 +10,11 @@ use std::collections::BTreeSet;
 use seedbed_checkers::{CounterOp, CounterRet, Explanation, Outcome, Verdict, scans};
 use seedbed_sim::{NodeId, OpId, Service, Target};
 use seedbed_terms::AnyService;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::history::translated;
 use crate::mix::{OperationMix, client_config};
-use crate::options::{chance, number, seconds};
+use crate::options::{chance, options};
 use crate::service::{
     CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan, parse_options,
 };
@@ -44,6 +43,7 @@ impl Tested for Counter {
         vec![WorkloadKind {
             name: "adds",
             about: "each client adds small numbers at random hosts, and reads now and then",
+            options: Options::schema,
             build: |options| plan(&parse_options(options)?),
         }]
     }
@@ -86,28 +86,29 @@ impl Tested for Counter {
     }
 }
 
-/// The options of the workload `adds`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Options {
-    /// How many clients.
-    #[serde(default = "number::<3>")]
-    clients: u32,
-    /// How many operations there are in a time, over all clients.
-    rate: Rate,
-    /// How many of them read.
-    #[serde(default)]
-    reads: Chance,
-    /// How many of the others take away. A counter that only grows refuses them.
-    #[serde(default)]
-    decrements: Chance,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<1>")]
-    timeout: Nanos,
+options! {
+    /// The options of the workload `adds`.
+    struct Options {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 3,
+        /// How many operations there are in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+        /// How many of them read.
+        #[range("0%..100%", usual = "0%..100%")]
+        reads: Chance = Chance::NEVER,
+        /// How many of the others take away. A counter that only grows refuses them.
+        #[range("0%..100%", usual = "0%..100%")]
+        decrements: Chance = Chance::NEVER,
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(1),
+    }
 }
 
 fn plan(options: &Options) -> Result<WorkloadPlan<Counter>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout)?;
+    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let decrements = chance(options.decrements);
     let mix = OperationMix::<Counter>::new()
         .share(options.reads, Target::Any, |_| CounterOp::Read)

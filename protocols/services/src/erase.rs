@@ -16,7 +16,7 @@ use seedbed_sim::{
 use seedbed_terms::{
     AnyParams, AnyProtocol, AnyRun, AnyService, Asked, Availability, Bug, ClientHistory,
     ClientPlan, DecodeError, Delivered, Described, FileRange, HostPlace, InputFile, OptionsError,
-    Setup, Strain, Tolerance, Verdict, Vocabulary, decode,
+    Setup, Strain, Tolerance, Verdict, Vocabulary, decode, encode,
 };
 use serde_json::Value as Json;
 
@@ -49,6 +49,10 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
 
     fn about(&self) -> &'static str {
         P::ABOUT
+    }
+
+    fn options(&self) -> Json {
+        P::OPTIONS()
     }
 
     fn bugs(&self) -> &'static [Bug] {
@@ -207,7 +211,7 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
     }
 
     fn node(&self, host: NodeId) -> Option<Json> {
-        serde_json::to_value(self.sim.view().node(host)?).ok()
+        self.sim.view().node(host).map(encode)
     }
 
     fn memory(&self, host: NodeId) -> u64 {
@@ -278,8 +282,8 @@ impl<S: Tested> AnyService for Typed<S> {
         S::RETRY
     }
 
-    fn workloads(&self) -> Vec<Described> {
-        S::workloads().iter().map(|kind| (kind.name, kind.about)).collect()
+    fn workloads(&self) -> Vec<(Described, Json)> {
+        S::workloads().iter().map(|kind| ((kind.name, kind.about), (kind.options)())).collect()
     }
 
     fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>> {
@@ -341,11 +345,11 @@ impl<S: Tested> AnyService for Typed<S> {
     }
 
     fn op_json(&self, op: &Value) -> Json {
-        serde_json::to_value(op.get::<S::Op>()).unwrap_or_default()
+        encode(op.get::<S::Op>())
     }
 
     fn ret_json(&self, ret: &Value) -> Json {
-        serde_json::to_value(ret.get::<S::Ret>()).unwrap_or_default()
+        encode(ret.get::<S::Ret>())
     }
 
     fn check_ret(&self, ret: &Json) -> Result<(), Box<DecodeError>> {

@@ -13,10 +13,12 @@ use seedbed_sim::{
     ClientConfig, ClientView, HistoryEvent, Next, NodeId, Retry, Rng, Service, Target, VecMap,
     Workload,
 };
+use seedbed_terms::ranges::invalid;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::history::checkable;
+use crate::options::options;
 use crate::service::{
     CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
@@ -43,30 +45,26 @@ pub enum JobOp {
     Wait,
 }
 
-/// A job.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct JobSpec {
-    /// The program.
-    pub run: String,
-    /// The input files whose names begin like this; all of them if absent.
-    #[serde(default)]
-    pub input: String,
-    /// A word for the program: what `grep` looks for.
-    #[serde(default)]
-    pub argument: String,
-    /// Into how many parts the output is divided.
-    #[serde(default = "ten")]
-    pub reduces: u32,
-    /// Files that are longer are cut into pieces of this size; none are if absent.
-    #[serde(default)]
-    pub split: Option<Size>,
-    /// The folder of the output under `out/`; named after the program if absent.
-    #[serde(default)]
-    pub output: String,
-    /// Whether a line is passed over that has crashed two workers.
-    #[serde(default)]
-    pub skip_bad_lines: bool,
+options! {
+    /// A job.
+    pub struct JobSpec {
+        /// The program.
+        pub run: String = String::new(),
+        /// The input files whose names begin like this; all of them if absent.
+        pub input: String = String::new(),
+        /// A word for the program: what `grep` looks for.
+        pub argument: String = String::new(),
+        /// Into how many parts the output is divided.
+        #[range("1..65535", usual = "1..5000")]
+        pub reduces: u32 = 10,
+        /// Files that are longer are cut into pieces of this size; none are if absent.
+        #[range("1B..1024GiB", usual = "256B..1GiB")]
+        pub split: Option<Size> = None,
+        /// The folder of the output under `out/`; named after the program if absent.
+        pub output: String = String::new(),
+        /// Whether a line is passed over that has crashed two workers.
+        pub skip_bad_lines: bool = false,
+    }
 }
 
 /// What a completed operation returns.
@@ -139,14 +137,8 @@ impl JobSpec {
         let known = P::known();
         if !known.iter().any(|(name, _)| *name == self.run) {
             let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-            let message = format!("there is no program `{}`: {}", self.run, names.join(", "));
+            let message = format!("`run` must name a program: {}", names.join(", "));
             return Err(OptionsError::new("run", message));
-        }
-        if !(1..=65535).contains(&self.reduces) {
-            return Err(OptionsError::new("reduces", "expected 1 to 65535"));
-        }
-        if self.split == Some(Size(0)) {
-            return Err(OptionsError::new("split", "pieces of no bytes never come to an end"));
         }
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         if !self.output.chars().all(is_plain) || self.output.starts_with('.') {
@@ -154,10 +146,6 @@ impl JobSpec {
         }
         Ok(self)
     }
-}
-
-fn ten() -> u32 {
-    10
 }
 
 impl fmt::Display for JobOp {
@@ -194,6 +182,7 @@ impl<P: Programs> Tested for Jobs<P> {
         vec![WorkloadKind {
             name: "job",
             about: "a client hands in a job, and waits until it is over",
+            options: JobSpec::schema,
             build: |options| plan::<P>(parse_options(options)?),
         }]
     }
@@ -223,6 +212,9 @@ impl<P: Programs> Tested for Jobs<P> {
             return Ok(JobOp::Wait);
         }
         let spec: JobSpec = parse_options(value)?;
+        if let Some((path, message)) = invalid(value, &JobSpec::schema()).pop() {
+            return Err(OptionsError::new(path.to_string(), message));
+        }
         Ok(JobOp::Run(Box::new(spec.check::<P>()?)))
     }
 }

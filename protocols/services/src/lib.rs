@@ -44,7 +44,9 @@ pub use membership::{
     Membership, MembershipOp, MembershipRet, Opinion, Roll as MembershipRoll, Standing,
     no_resurrection, roll_share,
 };
-pub use protocol::{Bug, CLIENTS_FINISHED, Delivered, FileRange, HostPlace, Protocol, Selector};
+pub use protocol::{
+    Bug, CLIENTS_FINISHED, Delivered, FileRange, HostPlace, Protocol, Schema, Selector,
+};
 pub use seedbed_terms::{AnyProtocol, Content, InputFile, Strain, Tolerance, units};
 pub use service::{
     Amends, CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,

@@ -128,6 +128,7 @@ impl Tested for Log {
             WorkloadKind {
                 name: "log",
                 about: "clients that append commands, each of them unique",
+                options: LogOptions::schema,
                 build: |options| parse_options::<LogOptions>(options)?.plan(),
             },
             operator::workload(),
@@ -236,31 +237,30 @@ options! {
     /// read.
     pub struct LogOptions {
         /// How many clients. Each has at most one operation outstanding.
+        #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 1,
         /// How many appends all clients together begin in a time, at random moments; without it
         /// each client begins its next append when its last one has ended.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
         /// Which share of the operations are reads, each at a random host. An answer has the whole
         /// log, so reads of a long log are slow.
+        #[range("0%..100%", usual = "0%..100%")]
         pub reads: Chance = Chance::default(),
         /// Pads every command to at least this size; without it commands are numbers.
+        #[range("0B..1MiB", usual = "0B..64KiB")]
         pub payload: Option<Size> = None,
         /// How long a client waits for an answer before the operation ends `info`. Shorter than an
         /// election, and most operations that meet one end that way.
+        #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(1),
     }
 }
 
-/// No command may be padded beyond this (1 MiB).
-const PAYLOAD_BYTES_MAX: u64 = 1 << 20;
-
 impl LogOptions {
     /// The group of clients that these options describe.
     pub fn plan(&self) -> Result<WorkloadPlan<Log>, OptionsError> {
-        let config = client_config(self.clients, self.rate, self.timeout)?;
-        if self.payload.is_some_and(|payload| payload.0 > PAYLOAD_BYTES_MAX) {
-            return Err(OptionsError::new("payload", "a payload is at most 1MiB"));
-        }
+        let config = client_config(self.clients, self.rate, self.timeout);
         // A final read is asked again until it is answered: on a lossy network what counts is how
         // soon a lost answer is noticed. (Seed 26703 of the quickstart lost five.)
         let config = eight_attempts(config);
@@ -275,7 +275,8 @@ impl LogOptions {
                 None => Command::Number(number * COMMANDS_PER_CLIENT + count),
                 Some(bytes) => {
                     let name = format!("c{number}-{count} ");
-                    Command::Text(format!("{name:.<bytes$}").into())
+                    let padding = ".".repeat(bytes.saturating_sub(name.len()));
+                    Command::Text((name + &padding).into())
                 }
             })
         });

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Service, Target, Workload};
 
 use crate::options::chance;
-use crate::service::{OptionsError, WorkloadPlan};
+use crate::service::WorkloadPlan;
 use crate::units::{Chance, Nanos, Rate};
 
 /// The operations that clients choose from: the first one that applies is asked for.
@@ -143,19 +143,9 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
 
 /// The settings of `clients` that share a rate. Without one, each begins its next operation when
 /// its last has ended.
-pub(crate) fn client_config(
-    clients: u32,
-    rate: Option<Rate>,
-    timeout: Nanos,
-) -> Result<ClientConfig, OptionsError> {
-    if clients == 0 {
-        return Err(OptionsError::new("clients", "must be at least 1"));
-    }
-    if timeout == Nanos::ZERO {
-        return Err(OptionsError::new("timeout", "must be greater than 0"));
-    }
+pub(crate) fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
     let interval = rate.map(|rate| rate.interval(clients));
-    Ok(ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() })
+    ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() }
 }
 
 /// The same settings, with eight attempts in the time of an operation.

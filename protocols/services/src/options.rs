@@ -1,53 +1,72 @@
-//! Checks that the options of several protocols share.
+//! Options of protocols and workloads: their defaults, their ranges and their schema.
 
-use serde::de::Error;
-use serde::{Deserialize, Deserializer};
+pub use seedbed_terms::encode;
+pub use seedbed_terms::ranges::Ranges;
+use serde_json::json;
 
-use crate::units::Nanos;
+/// A JSON schema of options, made by [`options!`](crate::options!). The default allows anything.
+pub type Schema = serde_json::Value;
 
-/// A time after which something is done again.
-pub fn period<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Nanos, D::Error> {
-    let time = Nanos::deserialize(deserializer)?;
-    if time == Nanos::ZERO {
-        return Err(D::Error::custom("a period of zero leaves time for nothing else"));
-    }
-    Ok(time)
-}
-
-/// The same for something that need not be done at all.
-pub fn optional_period<'de, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<Option<Nanos>, D::Error> {
-    let time = Option::<Nanos>::deserialize(deserializer)?;
-    if time == Some(Nanos::ZERO) {
-        return Err(D::Error::custom("a period of zero leaves time for nothing else"));
-    }
-    Ok(time)
-}
-
-/// Declares the options of a protocol or a workload, each with its default.
+/// Declares the options of a protocol or a workload: a struct, its `Default`, and its `schema()`.
+///
+/// Give `schema` to [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) or to a
+/// [`WorkloadKind`](crate::WorkloadKind). Scenarios with a value outside its range are then
+/// refused, and `check` warns of a value outside `usual`. Both ends of a range are included.
+///
+/// ```
+/// use seedbed_services::{options, units::Nanos};
+///
+/// options! {
+///     /// The options of a protocol.
+///     pub struct Params {
+///         /// The time between two heartbeats.
+///         #[range("1ns..24h", usual = "10ms..10s")]
+///         pub heartbeat: Nanos = Nanos::from_millis(50),
+///     }
+/// }
+/// assert_eq!(Params::schema()["properties"]["heartbeat"]["default"], "50ms");
+/// ```
+///
+/// - `#[nested(Gossip::schema)]` marks a field that holds options itself.
+/// - In both attributes, `in = "tree"` at the end names the variant of an enum that they describe.
+/// - A field with `#[serde(skip)]` is not an option.
 #[macro_export]
 macro_rules! options {
-    ($(#[$about:meta])* $vis:vis struct $name:ident {
-        $($(#[$meta:meta])* $field_vis:vis $field:ident: $type:ty = $default:expr,)*
+    ($(#[$about:meta])* $vis:vis struct $name:ident $(<$param:ident>)? {
+        $(
+            $(#[doc = $doc:literal])*
+            $(#[range($valid:literal, usual = $usual:literal $(, in = $variant:literal)?)])*
+            $(#[nested($nested:expr $(, in = $nested_variant:literal)?)])?
+            $(#[serde($($serde:tt)+)])?
+            $field_vis:vis $field:ident: $type:ty = $default:expr,
+        )*
     }) => {
-        $(#[$about])*
-        #[derive(
-            Clone,
-            Debug,
-            PartialEq,
-            Eq,
-            serde::Serialize,
-            serde::Deserialize,
-        )]
+        #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
         #[serde(deny_unknown_fields, default)]
-        $vis struct $name {
-            $($(#[$meta])* $field_vis $field: $type,)*
+        $(#[$about])*
+        $vis struct $name $(<$param>)? {
+            $($(#[doc = $doc])* $(#[serde($($serde)+)])? $field_vis $field: $type,)*
         }
 
-        impl Default for $name {
+        impl $(<$param: Default>)? Default for $name $(<$param>)? {
             fn default() -> Self {
                 $name { $($field: $default,)* }
+            }
+        }
+
+        impl $(<$param: Default + serde::Serialize>)? $name $(<$param>)? {
+            /// The schema of these options.
+            $vis fn schema() -> $crate::options::Schema {
+                let fields = const { &[$($crate::options::OptionField {
+                    name: stringify!($field),
+                    about: concat!($($doc),*),
+                    ranges: &[$((
+                        concat!($($variant)?),
+                        $crate::options::Ranges { valid: $valid, usual: $usual },
+                    )),*],
+                    nested: &[$((concat!($($nested_variant)?), $nested))?],
+                }),*] };
+                $crate::options::schema_of(fields, &$crate::options::encode(&Self::default()))
             }
         }
     };
@@ -55,14 +74,38 @@ macro_rules! options {
 
 pub use crate::options;
 
-/// A default for `#[serde(default = "..")]`.
-pub fn number<const N: u32>() -> u32 {
-    N
+/// A field as the macro saw it.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct OptionField {
+    pub name: &'static str,
+    pub about: &'static str,
+    pub ranges: ByVariant<Ranges>,
+    pub nested: ByVariant<fn() -> Schema>,
 }
 
-/// The same for times.
-pub fn seconds<const N: u64>() -> Nanos {
-    Nanos::from_secs(N)
+/// An empty name stands for the whole field.
+type ByVariant<T> = &'static [(&'static str, T)];
+
+#[doc(hidden)]
+pub fn schema_of(fields: &[OptionField], defaults: &Schema) -> Schema {
+    fn part<'s>(schema: &'s mut Schema, variant: &str) -> &'s mut Schema {
+        if variant.is_empty() { schema } else { &mut schema["properties"][variant] }
+    }
+    let mut whole = Schema::Null;
+    for field in fields {
+        let Some(default) = defaults.get(field.name) else { continue };
+        let schema = part(&mut whole, field.name);
+        for (variant, nested) in field.nested {
+            *part(schema, variant) = nested();
+        }
+        for (variant, ranges) in field.ranges {
+            ranges.describe(part(schema, variant));
+        }
+        schema["description"] = json!(field.about.trim());
+        schema["default"] = default.clone();
+    }
+    whole
 }
 
 /// A chance as random streams take it.

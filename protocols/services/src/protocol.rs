@@ -9,6 +9,7 @@ use seedbed_terms::{InputFile, OptionsError, Strain, Tolerance};
 use serde::de::DeserializeOwned;
 
 use crate::measure::{Flow, Measure};
+pub use crate::options::Schema;
 use crate::service::Tested;
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and what it promises.
@@ -18,6 +19,9 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     /// One line about it.
     const ABOUT: &'static str;
 
+    /// The schema of its `params`, with their ranges: `Params::schema`, if
+    /// [`options!`](crate::options!) declares them. Without it, no range is checked.
+    const OPTIONS: fn() -> Schema = Schema::default;
     /// Whether it keeps files, so that a scenario may give it some.
     const TAKES_INPUTS: bool = false;
 

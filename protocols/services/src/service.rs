@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::history::checkable;
 use crate::measure::Measure;
+use crate::options::Schema;
 
 /// A service that the laboratory can load and judge.
 pub trait Tested: Service + Sized {
@@ -96,7 +97,9 @@ pub struct WorkloadKind<S: Service> {
     pub name: &'static str,
     /// One line about it.
     pub about: &'static str,
-    /// Reads its options.
+    /// The schema of its options; `Schema::default` if they have no ranges.
+    pub options: fn() -> Schema,
+    /// Reads its options, which are within their valid ranges.
     pub build: fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>,
 }
 

@@ -8,12 +8,11 @@
 use seedbed_checkers::{SetOp, SetRet};
 use seedbed_sim::{NodeId, Service, Target};
 use seedbed_terms::AnyService;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::finals::{Finals, readings};
 use crate::mix::{OperationMix, client_config};
-use crate::options::{number, seconds};
+use crate::options::options;
 use crate::service::{
     CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
@@ -43,6 +42,7 @@ impl Tested for Set {
         vec![WorkloadKind {
             name: "elements",
             about: "each client adds values of its own at random hosts, and takes some out again",
+            options: Options::schema,
             build: |options| plan(&parse_options(options)?),
         }]
     }
@@ -92,26 +92,27 @@ fn finals(records: &[HistoryRecord<Set>]) -> Finals {
     Finals::of::<Set>(records, SetOp::clone, SetRet::clone)
 }
 
-/// The options of the workload `elements`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Options {
-    /// How many clients.
-    #[serde(default = "number::<3>")]
-    clients: u32,
-    /// How many operations there are in a time, over all clients.
-    rate: Rate,
-    /// How many of them take out a value that the same client has added. A set that only grows
-    /// refuses them.
-    #[serde(default)]
-    removals: Chance,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<1>")]
-    timeout: Nanos,
+options! {
+    /// The options of the workload `elements`.
+    struct Options {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 3,
+        /// How many operations there are in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+        /// How many of them take out a value that the same client has added. A set that only grows
+        /// refuses them.
+        #[range("0%..100%", usual = "0%..100%")]
+        removals: Chance = Chance::NEVER,
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(1),
+    }
 }
 
 fn plan(options: &Options) -> Result<WorkloadPlan<Set>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout)?;
+    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let mix = OperationMix::new()
         .share_of_kept(options.removals, Target::Any, SetOp::Remove)
         .rest(Target::Any, |client| SetOp::Add(client.unique()))

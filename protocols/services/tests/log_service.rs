@@ -44,9 +44,6 @@ fn what_was_committed_reads_as_a_script_writes_it() {
 fn the_workload_reads_its_options_and_says_what_is_wrong() {
     let build = |options: Value| (Log::workloads()[0].build)(&options);
     let wrong = |options: Value| build(options).expect_err("bad options").path;
-    assert_eq!(wrong(json!({ "clients": 0 })), "clients");
-    assert_eq!(wrong(json!({ "timeout": "0" })), "timeout");
-    assert_eq!(wrong(json!({ "payload": "2MiB" })), "payload");
     assert_eq!(wrong(json!({ "rate": "fast" })), "rate");
     assert!(build(json!({ "speed": 3 })).is_err());
     let plan = build(json!({ "clients": 4, "rate": "50/s", "timeout": "2s" })).expect("options");

@@ -27,7 +27,7 @@ use crate::extents::{self, Extents};
 use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT, Listed};
 use seedbed_services::journal;
 use seedbed_services::options::options;
-use seedbed_services::protocol::{Delivered, HostPlace, Protocol};
+use seedbed_services::protocol::{Delivered, HostPlace, Protocol, Schema};
 use seedbed_services::units::Nanos;
 use seedbed_services::{Content, InputFile, Tolerance};
 
@@ -44,7 +44,7 @@ options! {
     /// The options of the protocol.
     pub struct Params {
         /// After how long a request that was not answered is sent again.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "10ms..1min")]
         pub retry: Nanos = Nanos::from_millis(200),
     }
 }
@@ -336,6 +336,7 @@ fn rotten(name: &str) -> DiskError {
 impl Protocol for Directory {
     const NAME: &'static str = "directory";
     const ABOUT: &'static str = "a plain directory on the first host, which all others ask";
+    const OPTIONS: fn() -> Schema = Params::schema;
     const TAKES_INPUTS: bool = true;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {

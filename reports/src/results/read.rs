@@ -2,11 +2,12 @@
 //! forgotten once its numbers are in a group.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::Study;
+use seedbed_scenarios::format::{open_regular, read_regular};
 use seedbed_scenarios::run::{Series, Verdict};
 use seedbed_scenarios::sweep::{Point, Spread};
 use serde::Deserialize;
@@ -222,7 +223,7 @@ fn read_summary(
     source: &mut Source,
     groups: &mut Vec<Group>,
 ) -> Result<(), ReadError> {
-    let text = fs::read(path).map_err(io_error(path))?;
+    let text = read_regular(path).map_err(io_error(path))?;
     // Lines are read from bytes as well: a second kind of input would compile every type twice.
     let summary: SummaryFile = serde_json::from_slice(&text).map_err(|error| {
         let (path, line) = (path.display().to_string(), error.line());
@@ -244,7 +245,7 @@ fn read_lines(
         line,
         problem,
     };
-    let mut reader = BufReader::with_capacity(1 << 18, File::open(path).map_err(io_error(path))?);
+    let mut reader = BufReader::with_capacity(1 << 18, open_regular(path).map_err(io_error(path))?);
     let first_group = groups.len();
     let mut text = Vec::new();
     for number in 1.. {

@@ -16,9 +16,9 @@ use std::process::ExitCode;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure, Study};
 use seedbed_scenarios::format::{Expect, load};
-use seedbed_scenarios::run::{RunOptions, TraceLevel, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
 use seedbed_scenarios::shrink::{Bench, Extent, ShrinkOptions, Workbench, shrink, text_of};
-use seedbed_scenarios::sweep::Runs;
+use seedbed_scenarios::sweep::{Runs, Unit};
 use serde_json::Value;
 
 #[path = "../measuring/mod.rs"]
@@ -86,10 +86,42 @@ fn name_of(library: &Path, file: &Path) -> String {
     name.with_extension("").display().to_string()
 }
 
+/// Counts a run as failed only if it needs the planted bug. Otherwise shrinking may end at a
+/// scenario that the correct protocol fails, too.
+struct NeedsBug<'b>(&'b Workbench);
+
+impl Bench for NeedsBug<'_> {
+    fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
+        self.0.prepare(scenario, protocol)
+    }
+}
+
+impl Runs for NeedsBug<'_> {
+    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
+        let mut output = self.0.run(unit, seed, options);
+        if output.record.verdict == Verdict::Fail {
+            let mut correct = Value::clone(&unit.json);
+            remove_bugs(&mut correct);
+            let correct = self.prepare(&correct, &unit.protocol).expect("a bug is optional");
+            if self.0.run(&correct, seed, &RunOptions::default()).record.verdict == Verdict::Fail {
+                output.record.verdict = Verdict::Unknown;
+            }
+        }
+        output
+    }
+}
+
+fn remove_bugs(value: &mut Value) {
+    if let Value::Object(fields) = value {
+        fields.remove("bug");
+        fields.values_mut().for_each(remove_bugs);
+    }
+}
+
 fn entry(bench: &Workbench, file: &Path) -> Option<Entry> {
     let failure = failure(bench, file)?;
     let options = ShrinkOptions { seconds: f64::MAX, runs: RUNS, jobs: 1 };
-    let shrunk = shrink(bench, &failure, None, options, &mut |_| ())?;
+    let shrunk = shrink(&NeedsBug(bench), &failure, None, options, &mut |_| ())?;
     let (before, after) = (shrunk.before.extent(), shrunk.after.extent());
     Some(Entry { before, after, scenario: shrunk.after.scenario })
 }

@@ -62,7 +62,7 @@ impl<'s> Words<'s> {
                     .get("default")
                     .filter(|it| is_worth_saying(it))
                     .map(Value::to_string),
-                about: self.about(schema),
+                about: self.about(schema) + &range_sentence(schema),
             })
             .collect();
         fields.sort_by_key(|field| !field.is_required);
@@ -153,6 +153,31 @@ impl<'s> Words<'s> {
             }
         }
     }
+}
+
+/// The ranges of a schema as a sentence with a space before it; empty if it has none.
+pub fn range_sentence(schema: &Value) -> String {
+    let range = |which: &str| Some(schema["range"][which].as_str()?.replace("..", " to "));
+    match range("valid").zip(range("usual")) {
+        Some((valid, usual)) if valid == usual => format!(" Valid: {valid}."),
+        Some((valid, usual)) => format!(" Valid: {valid}; usual: {usual}."),
+        None => String::new(),
+    }
+}
+
+/// A line for each option of a protocol or workload, nested ones included.
+pub fn option_lines(prefix: &str, schema: &Value) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (key, option) in schema["properties"].as_object().into_iter().flatten() {
+        let default = option
+            .get("default")
+            .filter(|it| !it.is_null() && it.as_object().is_none_or(|fields| fields.len() < 2));
+        let default = default.map(|value| format!(" (default {value})")).unwrap_or_default();
+        let about = one_line(&option["description"]) + &range_sentence(option);
+        lines.push(format!("{prefix}{key}{default}: {}", about.trim()));
+        lines.extend(option_lines(&format!("{prefix}{key}."), option));
+    }
+    lines
 }
 
 /// The name of the definition that a schema refers to.

@@ -34,7 +34,7 @@ pub(crate) fn build(
     let name = protocol.name();
     let params = read_params(protocol, "params", scenario.params_of(name))?;
     let workloads = build_workloads(protocol, scenario)?;
-    let clients = workloads.iter().map(|plan| plan.clients).sum();
+    let clients = count_clients(scenario, &workloads)?;
     let places = Places::new(scenario, clients);
     let mut hosts = empty_hosts(scenario);
     let mut host_params = vec![(params.clone(), scenario.params_of(name).clone()); hosts.len()];
@@ -69,10 +69,29 @@ pub(crate) fn build(
         limits: seedbed_sim::Limits {
             events: scenario.limits.events,
             events_per_instant: scenario.limits.events_per_instant,
+            memory: scenario.limits.memory.0,
         },
         buggify: Buggify { on: chance(scenario.buggify.on), fires: chance(scenario.buggify.fires) },
     };
     Ok(Built { config, params, host_params, workloads, places })
+}
+
+/// The number of clients, if they fit into the memory limit beside the hosts.
+fn count_clients(scenario: &Scenario, workloads: &[ClientPlan]) -> Result<u32, OptionsError> {
+    let clients: u64 = workloads.iter().map(|plan| u64::from(plan.clients)).sum();
+    // Gaps between the numbers of hosts take memory, too.
+    let last = scenario.nodes.hosts().last().map_or(0, |host| host.number);
+    let (hosts, limit) = (u64::from(last) + u64::from(scenario.spare), scenario.limits.memory);
+    let needed = seedbed_sim::Limits::initial_memory(hosts, clients);
+    u32::try_from(clients).ok().filter(|_| needed <= limit.0).ok_or_else(|| {
+        let needed =
+            format::Size(needed.next_multiple_of(if needed < 1 << 20 { 1 << 10 } else { 1 << 20 }));
+        let message = format!(
+            "{hosts} hosts and {clients} clients need about {needed} of memory, and \
+             `limits.memory` is {limit}: use fewer, or raise the limit"
+        );
+        OptionsError::new(if clients > hosts { "workloads" } else { "nodes" }, message)
+    })
 }
 
 impl Built {

@@ -1,15 +1,16 @@
 //! Drives a simulation from stop to stop: hands each to the director, judges what is due, and
 //! knows when the run is over.
 
+use std::fmt::Display;
 use std::time::Duration;
 
-use seedbed_sim::{Condition, NODE_PANICKED, SimTime, Stop, Violation};
+use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Violation};
 
 use super::director::{Director, Due};
 use super::tracer::VIOLATION;
 use super::world::World;
 use super::{CLIENTS_FINISHED, RunOptions};
-use crate::format::{Check, EndShape, MilestoneCheck, Nanos, Scenario, Since};
+use crate::format::{Check, EndShape, Limits, MilestoneCheck, Nanos, Scenario, Since, Size};
 
 /// Why a run is over.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,10 +21,30 @@ pub(crate) enum Over {
     InScript(String),
     /// A property was violated.
     Violation,
-    /// A limit was hit.
-    Limit(&'static str),
+    /// It has reached a limit. The text names the limit, and says what to do.
+    Limit(String),
     /// It was asked to stop early.
     Early,
+}
+
+impl Over {
+    pub(crate) fn at_limit(limit: Limit, scenario: &Scenario) -> Over {
+        let Limits { events, events_per_instant: instant, memory } = scenario.limits;
+        let raise = |name: &str, value: &dyn Display, higher: &dyn Display| {
+            format!("`limits.{name}` is {value}. Raise it with `--set limits.{name}={higher}`")
+        };
+        Over::Limit(match limit {
+            Limit::Events => raise("events", &events, &(events * 10)),
+            Limit::EventsPerInstant => raise("events_per_instant", &instant, &(instant * 10)),
+            Limit::Memory => raise("memory", &memory, &Size(memory.0 * 2)),
+            Limit::Queue => "the event queue holds 8,388,608 messages and as many timers. This \
+                             limit is fixed: use longer periods, lower rates or fewer hosts"
+                .to_owned(),
+            Limit::Time => "simulated time ends after 584 years. This limit is fixed: use shorter \
+                            durations"
+                .to_owned(),
+        })
+    }
 }
 
 /// A run at work.
@@ -137,7 +158,7 @@ impl<'a> Driver<'a> {
                         return Err(Over::Violation);
                     }
                 }
-                Stop::Limit(name) => return Err(Over::Limit(name)),
+                Stop::Limit(limit) => return Err(Over::at_limit(limit, self.scenario)),
             }
         }
     }
@@ -157,12 +178,11 @@ impl<'a> Driver<'a> {
                 self.world.reseed(seed);
                 self.director.reseed(seed, self.world);
             }
-            Due::Clients(bound) if !self.world.clients_finished() => {
-                let message =
-                    format!("a client has not finished its final operations {bound} after heal");
-                self.violated(CLIENTS_FINISHED, message)?;
+            Due::Clients(bound) => {
+                if let Some(client) = self.world.unfinished_client() {
+                    self.violated(CLIENTS_FINISHED, format!("{bound} after the heal, {client}"))?;
+                }
             }
-            Due::Clients(_) => {}
             Due::EndMilestone => {
                 if let Some((_, name)) = self.end_watch.clone().filter(|_| !self.end_reached) {
                     let message = format!("`{name}` was not reached by {}", self.world.now());

@@ -2,15 +2,17 @@
 
 use std::borrow::Cow;
 use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 
 use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, NodeId, SimTime, VecMap, VecSet, Violation,
+    panic_message,
 };
 use seedbed_terms::{AnyParams, AnyProtocol, AnyRun, CLIENTS_FINISHED, Verdict as Judged};
 use serde_json::Value;
 
-use super::books::{IN_ORDER, keep_books};
+use super::books::{Books, IN_ORDER, keep_books};
 use super::build::build;
 use super::director::Director;
 use super::driver::{Driver, Over};
@@ -22,7 +24,7 @@ use super::script::Script;
 use super::situations::Lookout;
 use super::tracer::{Recorder, SharedRecorder};
 use super::world::World;
-use super::{RunOptions, RunOutput, ViolationPoint};
+use super::{RUN_PANICKED, RunOptions, RunOutput, ViolationPoint};
 use crate::format::{Contract, Expect, Scenario};
 
 /// A milestone, when it was first reached, and when after heal.
@@ -45,8 +47,37 @@ struct Finished<'a> {
     violations: Vec<Violation>,
 }
 
-/// Runs a validated scenario for one of its protocols.
+/// Runs a validated scenario for one of its protocols. A panic becomes the verdict of the run.
 pub(crate) fn run(
+    protocol: &'static dyn AnyProtocol,
+    scenario: &Scenario,
+    seed: u64,
+    options: &RunOptions,
+) -> RunOutput {
+    let run = AssertUnwindSafe(|| simulate(protocol, scenario, seed, options));
+    catch_unwind(run).unwrap_or_else(|payload| {
+        let message = format!("the run panicked outside a handler: {}", panic_message(&*payload));
+        let record =
+            RunRecord::aborted(&scenario.name, protocol.name(), seed, RUN_PANICKED, message);
+        RunOutput { record: RunRecord { verdict: Verdict::Fail, ..record }, ..RunOutput::default() }
+    })
+}
+
+/// Runs the script, and then the rest of the run.
+fn drive(driver: &mut Driver<'_>, books: &Rc<RefCell<Books>>) -> Over {
+    driver.start();
+    if driver.in_script {
+        let script = Script::new(driver, books);
+        match script.run() {
+            Err(Over::End) => return Over::InScript(script.at()),
+            Err(over) => return over,
+            Ok(()) => driver.in_script = false,
+        }
+    }
+    driver.finish()
+}
+
+fn simulate(
     protocol: &'static dyn AnyProtocol,
     scenario: &Scenario,
     seed: u64,
@@ -81,17 +112,12 @@ pub(crate) fn run(
     let bound = judges(scenario, &*params, CLIENTS_FINISHED)
         .then(|| world.convergence + params.liveness_bound(hosts));
     let mut driver = Driver::new(&mut world, director, scenario, options, bound);
-    driver.start();
-    let mut over = None;
-    if driver.in_script {
-        let script = Script::new(&mut driver, &books);
-        over = match script.run() {
-            Err(Over::End) => Some(Over::InScript(script.at())),
-            done => done.err(),
-        };
-        driver.in_script = false;
-    }
-    let over = over.unwrap_or_else(|| driver.finish());
+    // The director and the script call the kernel between events, and may reach its limits there.
+    let over = catch_unwind(AssertUnwindSafe(|| drive(&mut driver, &books)));
+    let over = over.unwrap_or_else(|payload| match payload.downcast_ref() {
+        Some(limit) => Over::at_limit(*limit, scenario),
+        None => resume_unwind(payload),
+    });
     let Driver { director, violations, .. } = driver;
     let committed = (!scenario.script.is_empty()).then(|| books.borrow().operations());
     let run = Finished { scenario, seed, options, world, director, over, committed, violations };
@@ -127,12 +153,10 @@ impl Finished<'_> {
             time_ns: first.time.nanos(),
             host: recorder.as_ref().and_then(|it| it.borrow().host_of(first.event)),
         });
-        let event = point.as_ref().map(|point| point.event);
-        let role_of = |host| world.role_of(host);
         RunOutput {
             record,
             violation: point,
-            recording: recorder.map(|it| it.borrow_mut().finish(event, &role_of)),
+            recording: recorder.map(|it| it.borrow_mut().finish()),
             history: options.history.then(|| world.service.history_text(world.records())),
             faults_active: self.director.describe_active(world),
             shown: options.show.iter().map(|name| (name.clone(), show(run, name))).collect(),
@@ -208,7 +232,11 @@ impl Finished<'_> {
         violations.sort_by_key(|violation| violation.event);
         let found = |what: &str, message| Some((what.to_owned(), message));
         let mut unknown = match &self.over {
-            Over::Limit(name) => found("limits", format!("the limit `{name}` was hit at {time}")),
+            // The history is incomplete, so checkers and bounds could report false violations.
+            Over::Limit(limit) => {
+                let message = format!("the run reached a limit at {time}: {limit}");
+                return (violations, found("limits", message));
+            }
             Over::Early => found("until", format!("the run was stopped at {time}")),
             Over::InScript(at) => {
                 found("script", format!("the run ended at {time}, when the script was at {at}"))
@@ -260,7 +288,7 @@ fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
     }
 }
 
-/// The node on a host, as it would be serialized.
+/// The node on a host, as JSON; `null` while the host is down.
 fn show(run: &dyn AnyRun, name: &str) -> Value {
     let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
     let index = number.and_then(|number| number.checked_sub(1));

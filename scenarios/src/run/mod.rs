@@ -24,10 +24,13 @@ mod world;
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, measure_names};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
-pub use recording::{CausalEvent, Recording, TraceLevel, TraceLine, signature};
+pub use recording::{Recording, TraceLevel, TraceLine};
 pub use seedbed_terms::CLIENTS_FINISHED;
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use situations::Situation;
+
+/// The property that a run violates if it panics outside the handlers of nodes.
+pub const RUN_PANICKED: &str = "run-panicked";
 
 /// The invariants that the runner has for every protocol: name and a line about each.
 pub const INVARIANTS: &[(&str, &str)] = &[(
@@ -39,6 +42,7 @@ pub const INVARIANTS: &[(&str, &str)] = &[(
 /// line about it.
 pub const PROPERTIES: &[(&str, &str)] = &[
     (seedbed_sim::NODE_PANICKED, "a handler of a node panicked"),
+    (RUN_PANICKED, "a workload, a checker, an invariant or the simulator panicked"),
     (CLIENTS_FINISHED, "after heal every client gets its final operations through in time"),
     ("submit", "a script's submission is answered as its step expects"),
     ("ask", "hosts answer in time what a script asks, and as it expects"),
@@ -78,7 +82,7 @@ pub struct RunOptions {
 }
 
 /// What comes of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct RunOutput {
     /// What is kept.
     pub record: RunRecord,

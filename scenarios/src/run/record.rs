@@ -61,6 +61,34 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    /// The record of a run that left no counters: it panicked or never returned.
+    pub(crate) fn aborted(
+        scenario: &str,
+        protocol: &str,
+        seed: u64,
+        property: &str,
+        message: String,
+    ) -> RunRecord {
+        RunRecord {
+            format_version: RECORD_VERSION,
+            scenario: scenario.to_owned(),
+            protocol: protocol.to_owned(),
+            seed,
+            verdict: Verdict::Unknown,
+            property: Some(property.to_owned()),
+            message: Some(message),
+            digest: crate::canonical::hex(0),
+            ..RunRecord::default()
+        }
+    }
+
+    /// Whether the run has violated a property, first or later.
+    #[must_use]
+    pub fn violates(&self, property: &str) -> bool {
+        let mut violated = self.property.iter().chain(&self.also);
+        self.verdict == Verdict::Fail && violated.any(|name| name == property)
+    }
+
     /// The number that scenarios judge under this name: a measure, or the time of a milestone in
     /// nanoseconds, as `milestones.NAME` or `milestones_after_heal.NAME`.
     #[must_use]

@@ -6,10 +6,7 @@ use std::rc::Rc;
 
 use seedbed_sim::{Entry, NodeId, Tracer, What};
 
-use super::recording::{CausalEvent, Recording, TraceLevel, TraceLine};
-
-/// How many events of the causal past make the signature.
-const TAIL: usize = 12;
+use super::recording::{Recording, TraceLevel, TraceLine};
 
 /// The kind under which the runner reports what it found violated: `property: message`.
 pub(crate) const VIOLATION: &str = "violation";
@@ -17,16 +14,6 @@ pub(crate) const VIOLATION: &str = "violation";
 /// The lines with which something begins on a host. Most events have one.
 const BEGINNINGS: [&str; 6] =
     ["boot", "handled", "disconnected", "timer-fired", "durable", "invoke"];
-
-/// What one event was, for causal pasts.
-#[derive(Clone, Copy, Debug)]
-struct EventNode {
-    host: NodeId,
-    /// The line with which it began, by its index.
-    line: usize,
-    /// The event before it on the same host.
-    before: Option<u64>,
-}
 
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
 #[derive(Debug, Default)]
@@ -37,8 +24,8 @@ pub(crate) struct Recorder {
     sent: BTreeMap<u32, u64>,
     /// The event in which a timer of a host was set.
     set: BTreeMap<(NodeId, u32), u64>,
-    nodes: BTreeMap<u64, EventNode>,
-    latest: BTreeMap<NodeId, u64>,
+    /// The host on which each event began.
+    hosts: BTreeMap<u64, NodeId>,
 }
 
 /// A handle on a recorder that the simulation can own.
@@ -88,11 +75,7 @@ impl Recorder {
             line.text = message.to_owned();
         }
         if let Some(host) = entry.host.filter(|_| BEGINNINGS.contains(&what)) {
-            let event = entry.event;
-            let before = self.latest.insert(host, event).filter(|before| *before != event);
-            let node = EventNode { host, line: self.recording.lines.len(), before };
-            // Of two things in one event the first is what it was.
-            self.nodes.entry(event).or_insert(node);
+            self.hosts.entry(entry.event).or_insert(host);
         }
         self.recording.lines.push(line);
     }
@@ -118,46 +101,11 @@ impl Recorder {
 
     /// The host in the middle of an event.
     pub(crate) fn host_of(&self, event: u64) -> Option<String> {
-        self.nodes.get(&event).map(|node| node.host.to_string())
+        self.hosts.get(&event).map(NodeId::to_string)
     }
 
-    /// The recording, with the causal past of the violation in `event`. Where no host is in the
-    /// middle of it (a client did not finish), everything is its past.
-    pub(crate) fn finish(
-        &mut self,
-        event: Option<u64>,
-        role_of: &dyn Fn(NodeId) -> String,
-    ) -> Recording {
-        let past = match event {
-            Some(event) if self.nodes.contains_key(&event) => self.past_of(event),
-            Some(_) => self.nodes.values().copied().collect(),
-            None => Vec::new(),
-        };
-        let mut recording = std::mem::take(&mut self.recording);
-        for node in &past[past.len().saturating_sub(TAIL)..] {
-            let TraceLine { what, kind, .. } = &recording.lines[node.line];
-            recording.causal_tail.push(CausalEvent {
-                event: what.clone(),
-                message: kind.clone().filter(|_| what == "handled").unwrap_or_default(),
-                role: role_of(node.host),
-            });
-        }
-        recording
-    }
-
-    /// The event and everything that it follows from, in order.
-    fn past_of(&self, event: u64) -> Vec<EventNode> {
-        let mut found = BTreeMap::new();
-        let mut open = vec![event];
-        while let Some(event) = open.pop() {
-            if let Some(node) = self.nodes.get(&event)
-                && found.insert(event, *node).is_none()
-            {
-                open.extend(node.before);
-                open.extend(self.recording.lines[node.line].cause);
-            }
-        }
-        found.into_values().collect()
+    pub(crate) fn finish(&mut self) -> Recording {
+        std::mem::take(&mut self.recording)
     }
 }
 

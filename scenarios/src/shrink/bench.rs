@@ -5,13 +5,15 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::Registry;
-use crate::format::{Catalog, load_text};
+use crate::format::{Catalog, DiskFiles, Document, load_document};
 use crate::run::{RunOptions, RunOutput};
 use crate::sweep::{Point, Runs, Unit, plan_units};
 
 /// What makes runs of scenarios that are at hand as JSON.
 pub trait Bench: Runs {
     /// The scenario as something that can run; none if something is wrong with it.
+    ///
+    /// Its inputs may lie anywhere. So it must derive from a scenario that was loaded before.
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit>;
 }
 
@@ -42,7 +44,9 @@ impl Runs for Workbench {
 impl Bench for Workbench {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         let text = scenario.to_string();
-        let loaded = load_text(Path::new("shrunk"), &text, &[], &self.catalog).ok()?;
+        let files = DiskFiles { allowed: vec!["/".into()] };
+        let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
+        let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
         self.registry.plans(&loaded.scenario).ok()?;
         let json = loaded.scenario.given.locate(loaded.document.value());
         let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;

@@ -11,7 +11,7 @@ use super::*;
 use crate::failure::Build;
 use crate::format::Scenario;
 use crate::run::{
-    CausalEvent, RECORD_VERSION, Recording, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
+    RECORD_VERSION, Recording, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
     ViolationPoint,
 };
 
@@ -74,15 +74,8 @@ impl Runs for Fake {
         output.record.digest = crate::canonical::hex(digest);
         output.violation =
             failed.then(|| ViolationPoint { event: events, time_ns: 7, host: Some("n1".into()) });
-        output.recording = (options.trace != TraceLevel::Off).then(|| Recording {
-            digests,
-            lines: Vec::new(),
-            causal_tail: vec![CausalEvent {
-                event: "handled".into(),
-                message: format!("kind-{}", seed % 2),
-                role: "follower".into(),
-            }],
-        });
+        output.recording =
+            (options.trace != TraceLevel::Off).then(|| Recording { digests, lines: Vec::new() });
         output
     }
 }
@@ -100,7 +93,8 @@ pub(super) fn output_of(
         seed,
         verdict,
         property: property.map(str::to_owned),
-        message: property.map(|property| format!("{property} in {seed}")),
+        message: property
+            .map(|property| format!("{property} in {} {seed}", ["even", "odd"][seed as usize % 2])),
         virtual_time_ns: 1_000_000,
         milestones: if seed.is_multiple_of(2) {
             VecMap::from([("even".to_owned(), 5)])
@@ -111,18 +105,7 @@ pub(super) fn output_of(
         faults: VecMap::from([("crash".to_owned(), seed % 3)]),
         ..RunRecord::default()
     };
-    RunOutput {
-        record,
-        violation: None,
-        recording: None,
-        history: None,
-        faults_active: Vec::new(),
-        shown: Vec::new(),
-        drawn: Vec::new(),
-        decisions: Vec::new(),
-        situations: Vec::new(),
-        files: Vec::new(),
-    }
+    RunOutput { record, ..RunOutput::default() }
 }
 
 /// A scenario with some fields of its own.

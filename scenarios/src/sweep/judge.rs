@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::plan::Slot;
 use super::tally::UnitTally;
 use crate::format::{Chance, Expect, Measure, Scenario, Statistic};
+use crate::run::RUN_PANICKED;
 use crate::run::judge::describe;
 
 /// What a scenario as a whole must show. It stands in the header of results, so that shards can be
@@ -116,6 +117,8 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
         Expect::Pass => judge_runs(tally, &mut findings),
         Expect::Violation(expected) => {
             shown = tally.shown.map(|(_, seed)| (tally.shown_count, seed));
+            let panic = tally.first_panic.as_ref().filter(|_| expected.property != RUN_PANICKED);
+            findings.extend(panic.map(|it| violated(format!("seed {}: {}", it.seed, it.why))));
             let (property, ran) = (&expected.property, tally.early);
             let seeds = count(expected.within_seeds, "seed");
             if whole && shown.is_none() {
@@ -137,8 +140,8 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
         }
     }
     // A unit of which nothing ran says nothing, unless it should have shown something.
-    let silent = tally.runs == 0 && findings.is_empty();
-    let decided = !silent && (whole || !standard.expects_violation());
+    let decided =
+        !findings.is_empty() || (tally.runs > 0 && (whole || !standard.expects_violation()));
     Judgement {
         slot: slot.clone(),
         runs: tally.runs,

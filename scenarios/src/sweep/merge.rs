@@ -64,7 +64,7 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<Merged, StoreError> {
     let (failures, without_file) = copy_failures(&shards, out, &slots, collected.shelf)?;
     store.publish_part()?;
     store.finish(&header)?;
-    let judgements = judge_all(&slots, &collected.tally, true);
+    let judgements = judge_all(&slots, &collected.tally, true, false);
     let summary = Summary::new(&collected.tally, &judgements, HostSummary::default());
     write_summary(out, &summary)?;
     let missing = missing(&slots, &seeds, &collected.known);
@@ -141,17 +141,16 @@ fn copy_failures(
 /// How many runs nobody made, and the first of them. A sweep that went round until its time was up
 /// has no number of runs.
 fn missing(slots: &[Slot], seeds: &Seeds, known: &BTreeSet<Job>) -> Option<(u64, Slot, u64)> {
-    let mut count = 0;
+    let mut count = 0_u64;
     let mut first = None;
     for (unit, slot) in slots.iter().enumerate() {
         let own = slot.standard.own_seeds();
-        for position in 0..seeds.count(unit, own)? {
-            let Some(seed) = seeds.at(unit, own, position) else { break };
-            if !known.contains(&Job { unit, position, seed }) {
-                count += 1;
-                first.get_or_insert_with(|| (slot.clone(), seed));
-            }
-        }
+        let planned = seeds.count(unit, own)?;
+        count = count.saturating_add(planned);
+        let mut jobs = (0..planned).map_while(|position| {
+            Some(Job { unit, position, seed: seeds.at(unit, own, position)? })
+        });
+        first = first.or_else(|| Some((slot.clone(), jobs.find(|job| !known.contains(job))?.seed)));
     }
-    first.map(|(slot, seed)| (count, slot, seed))
+    first.map(|(slot, seed)| (count - known.len() as u64, slot, seed))
 }

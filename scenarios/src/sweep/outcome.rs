@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 
 use seedbed_sim::VecMap;
@@ -92,13 +92,22 @@ pub fn run_sweep(
     let resumed = take_up(plan, &slots, header, options, &mut collected)?;
     let (events_before, runs_before) = (collected.tally.events, collected.tally.runs());
     let begun = Stopwatch::start();
-    let (next, collected) = (AtomicU64::new(0), Mutex::new(collected));
-    let work = Work { plan, runs, build, options, watch, next, collected, begun };
+    let collected = Mutex::new(collected);
+    let work = Work {
+        plan,
+        runs,
+        build,
+        options,
+        watch,
+        jobs: Mutex::new(Box::new(plan.jobs())),
+        collected,
+        begun,
+    };
     work.run_all()?;
     let took = begun.seconds();
     let collected = work.collected.into_inner().unwrap_or_else(PoisonError::into_inner);
     if let Some(error) = collected.error {
-        return Err(error);
+        return Err(StoreError::Stopped(Box::new(error)));
     }
     let ended = ending(plan, &collected, options);
     let Collected { tally, shelf, store, seconds, broken, digests, .. } = collected;
@@ -109,7 +118,7 @@ pub fn run_sweep(
     if let Some(store) = store {
         store.finish(header)?;
     }
-    let judgements = judge_all(&slots, &tally, plan.shard.is_whole());
+    let judgements = judge_all(&slots, &tally, plan.shard.is_whole(), ended != Ended::Complete);
     let summary = Summary::new(&tally, &judgements, host);
     if let Some(out) = &options.out {
         write_summary(out, &summary)?;
@@ -168,9 +177,19 @@ fn ending(plan: &Plan, collected: &Collected, options: &SweepOptions<'_>) -> End
     }
 }
 
-/// Judges every unit.
-pub(super) fn judge_all(slots: &[Slot], tally: &Tally, whole: bool) -> Vec<Judgement> {
-    slots.iter().zip(&tally.units).map(|(slot, tally)| judge(slot, tally, whole)).collect()
+/// Judges every unit. If the sweep has stopped early, an expected violation stays open until it
+/// is found or all of its seeds have run.
+pub(super) fn judge_all(
+    slots: &[Slot],
+    tally: &Tally,
+    whole: bool,
+    stopped_early: bool,
+) -> Vec<Judgement> {
+    let judge = |(slot, tally): (&Slot, &UnitTally)| {
+        let is_open = tally.shown.is_none() && tally.runs < slot.standard.own_seeds();
+        judge(slot, tally, whole && !(stopped_early && is_open))
+    };
+    slots.iter().zip(&tally.units).map(judge).collect()
 }
 
 /// Writes `summary.json`.

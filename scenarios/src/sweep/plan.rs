@@ -69,8 +69,8 @@ pub struct Plan {
     pub seeds: Seeds,
     /// Which part of them runs here.
     pub shard: Shard,
-    /// For each unit, the number of its first job; unused when going round.
-    starts: Vec<u64>,
+    /// How many runs of each unit this shard makes; `u64::MAX` if the sweep is endless.
+    pub counts: Vec<u64>,
     /// How many runs there are; `None` if the sweep is endless.
     pub total: Option<u64>,
 }
@@ -138,15 +138,15 @@ impl Plan {
     /// Lays out the runs of `units`.
     #[must_use]
     pub fn new(units: Vec<Unit>, seeds: Seeds, shard: Shard) -> Plan {
-        let mut starts = Vec::with_capacity(units.len());
+        let mut counts = Vec::with_capacity(units.len());
         let mut total = Some(0_u64);
         for (index, unit) in units.iter().enumerate() {
-            starts.push(total.unwrap_or(0));
             let count = seeds.count(index, unit.standard.own_seeds());
             let count = count.map(|count| shard.count_of(count));
+            counts.push(count.unwrap_or(u64::MAX));
             total = total.zip(count).map(|(total, count)| total.saturating_add(count));
         }
-        Plan { units, seeds, shard, starts, total }
+        Plan { units, seeds, shard, counts, total }
     }
 
     /// What results say of the units.
@@ -161,27 +161,15 @@ impl Plan {
         self.units.iter().map(slot_of).collect()
     }
 
-    /// Run number `index`; `None` past the last.
-    #[must_use]
-    pub fn job(&self, index: u64) -> Option<Job> {
-        if self.units.is_empty() {
-            return None;
-        }
-        let (unit, own_index) = match self.total {
-            Some(total) if index >= total => return None,
-            // The last unit that starts at or before the index: units without seeds start where
-            // the next one does.
-            Some(_) => {
-                let unit = self.starts.partition_point(|start| *start <= index) - 1;
-                (unit, index - self.starts[unit])
-            }
-            None => {
-                let count = self.units.len() as u64;
-                ((index % count) as usize, index / count)
-            }
-        };
-        let position = self.shard.position(own_index);
-        let own = self.units[unit].standard.own_seeds();
-        Some(Job { unit, position, seed: self.seeds.at(unit, own, position)? })
+    /// All runs in the order in which they start. Units take turns, so that a sweep that stops
+    /// early has covered each of them.
+    pub fn jobs(&self) -> impl Iterator<Item = Job> + Send {
+        let rounds = 0..self.counts.iter().copied().max().unwrap_or(0);
+        rounds.map_while(|round| self.shard.position(round)).flat_map(move |position| {
+            (0..self.units.len()).filter_map(move |unit| {
+                let own = self.units[unit].standard.own_seeds();
+                Some(Job { unit, position, seed: self.seeds.at(unit, own, position)? })
+            })
+        })
     }
 }

@@ -7,6 +7,9 @@ use serde_json::{Value, json};
 
 use crate::canonical;
 
+/// The greatest number of random seeds. A sweep keeps a table of them.
+pub(super) const RANDOM_MAX: u64 = 10_000_000;
+
 /// What `--seeds` says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SeedRange {
@@ -62,7 +65,10 @@ impl SeedRange {
     /// What is wrong with the text.
     pub fn parse(text: &str) -> Result<SeedRange, String> {
         if let Some(count) = text.strip_prefix("random:") {
-            return Ok(SeedRange::Random(number(count)?));
+            return match number(count)? {
+                count @ ..=RANDOM_MAX => Ok(SeedRange::Random(count)),
+                _ => Err(format!("at most {RANDOM_MAX} seeds can be random: use --seed-from")),
+            };
         }
         let Some((from, until)) = text.split_once("..") else {
             return Ok(SeedRange::Count(number(text)?));

@@ -86,8 +86,9 @@ impl Shard {
         let of = |name: &str| read(variable, &format!("SLURM_ARRAY_TASK_{name}"));
         let (id, count, min, max) = (of("ID")?, of("COUNT")?, of("MIN")?, of("MAX")?);
         let step = if variable("SLURM_ARRAY_TASK_STEP").is_some() { of("STEP")? } else { 1 };
-        let is_whole =
-            count > 1 && step > 0 && Some(max) == (count - 1).checked_mul(step).map(|it| it + min);
+        let is_whole = count > 1
+            && step > 0
+            && Some(max) == (count - 1).checked_mul(step).and_then(|it| it.checked_add(min));
         if !is_whole || id < min || !(id - min).is_multiple_of(step) {
             return Err(format!(
                 "this Slurm array has {count} of its tasks, so they do not say which shard this \
@@ -119,13 +120,13 @@ impl Shard {
     #[must_use]
     pub fn count_of(self, count: u64) -> u64 {
         // Position p belongs to part p % parts + 1.
-        (count + self.parts - self.part) / self.parts
+        count.saturating_sub(self.part - 1).div_ceil(self.parts)
     }
 
-    /// The position of this shard's run number `index`.
+    /// The position of this shard's run number `index`; `None` beyond 2^64.
     #[must_use]
-    pub fn position(self, index: u64) -> u64 {
-        index * self.parts + self.part - 1
+    pub fn position(self, index: u64) -> Option<u64> {
+        index.checked_mul(self.parts)?.checked_add(self.part - 1)
     }
 }
 
@@ -150,7 +151,7 @@ mod tests {
             let mut all: Vec<u64> = Vec::new();
             for part in 1..=parts {
                 let shard = Shard::parse(&format!("{part}/{parts}")).unwrap();
-                all.extend((0..shard.count_of(count)).map(|index| shard.position(index)));
+                all.extend((0..shard.count_of(count)).filter_map(|index| shard.position(index)));
             }
             all.sort();
             assert_eq!(all, (0..count).collect::<Vec<u64>>(), "{count} in {parts}");

@@ -17,10 +17,10 @@ use super::explorer::Strategy;
 use super::grid::{Point, Vary, grid_points};
 use super::judge::Standard;
 use super::plan::{Job, Plan, Slot};
-use super::seeds::Seeds;
+use super::seeds::{RANDOM_MAX, Seeds};
 use crate::canonical;
 use crate::failure::Build;
-use crate::format::Study;
+use crate::format::{Study, open_regular};
 use crate::run::{RunRecord, SeriesOptions};
 
 /// The version of the layout of the header and of rows.
@@ -57,6 +57,9 @@ pub enum StoreError {
     /// A failure file cannot be written or read, or a thread cannot be started.
     #[error(transparent)]
     Other(#[from] io::Error),
+    /// A row could not be written, so the sweep has stopped.
+    #[error("{0}. Earlier runs are saved: fix this, and repeat the command with --resume")]
+    Stopped(Box<StoreError>),
     /// A file is not what a sweep writes, or a folder has none.
     #[error("{0}")]
     Damaged(String),
@@ -202,8 +205,7 @@ impl Row {
         canonical::line(&value)
     }
 
-    fn parse(text: &str) -> Result<Row, String> {
-        let mut value: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    fn parse(mut value: Value) -> Result<Row, String> {
         let fields = value.as_object_mut().ok_or("a row is a JSON object")?;
         let point = fields.remove("point").ok_or("there is no `point`")?;
         let signature = fields.remove("signature").ok_or("there is no `signature`")?;
@@ -237,10 +239,10 @@ pub fn read_rows(
     let damaged = |line: usize, problem: String| {
         StoreError::Damaged(format!("{}:{line}: {problem}", path.display()))
     };
-    let mut reader = BufReader::new(File::open(path).map_err(StoreError::io(path))?);
-    let mut line = String::new();
-    reader.read_line(&mut line).map_err(StoreError::io(path))?;
-    let header: Option<Value> = serde_json::from_str(&line).ok();
+    let mut reader = BufReader::new(open_regular(path).map_err(StoreError::io(path))?);
+    let mut line = Vec::new();
+    reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;
+    let header: Option<Value> = serde_json::from_slice(&line).ok();
     let header =
         header.filter(Value::is_object).ok_or_else(|| damaged(1, "there is no header".into()))?;
     if header.get("format_version").and_then(Value::as_u64) != Some(u64::from(RESULTS_VERSION)) {
@@ -249,12 +251,18 @@ pub fn read_rows(
     }
     for number in 2.. {
         line.clear();
-        reader.read_line(&mut line).map_err(StoreError::io(path))?;
+        reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;
         // A process that was killed may leave a piece of a last line: that run is made again.
-        if !line.ends_with('\n') {
+        if !line.ends_with(b"\n") {
             break;
         }
-        Row::parse(&line).and_then(&mut take).map_err(|problem| damaged(number, problem))?;
+        let row = match serde_json::from_slice(&line) {
+            Ok(value) => Row::parse(value),
+            // A full disk or a power failure tears rows anywhere. Those runs are made again, too.
+            Err(_) if path.ends_with(PART) => continue,
+            Err(error) => Err(error.to_string()),
+        };
+        row.and_then(&mut take).map_err(|problem| damaged(number, problem))?;
     }
     Ok(Header(header))
 }
@@ -302,11 +310,7 @@ impl PartStore {
         files: impl Iterator<Item = PathBuf>,
         mut take: impl FnMut(Job, &Row) -> bool,
     ) -> Result<PartStore, StoreError> {
-        fs::create_dir_all(folder).map_err(StoreError::io(folder))?;
-        let path = folder.join(format!("{PART}.new"));
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create(true).truncate(true).open(&path);
-        let file = file.map_err(StoreError::io(&path))?;
+        let file = create_part(folder)?;
         let mut store =
             PartStore { folder: folder.to_owned(), file, length: 0, places: Vec::new() };
         store.write_line(&header.line())?;
@@ -330,6 +334,21 @@ impl PartStore {
         fs::rename(self.folder.join(format!("{PART}.new")), &path).map_err(StoreError::io(&path))
     }
 
+    /// Writes the part file again if it was removed. Its rows are still in the open file.
+    pub(super) fn restore(&mut self) -> Result<(), StoreError> {
+        let path = self.folder.join(PART);
+        if path.exists() {
+            return Ok(());
+        }
+        let mut file = create_part(&self.folder)?;
+        self.file
+            .rewind()
+            .and_then(|()| io::copy(&mut self.file, &mut file))
+            .map_err(StoreError::io(&path))?;
+        self.file = file;
+        self.publish_part()
+    }
+
     /// Writes down a run.
     pub(super) fn append(&mut self, job: Job, line: &str) -> Result<(), StoreError> {
         let start = self.length;
@@ -340,7 +359,9 @@ impl PartStore {
 
     fn write_line(&mut self, line: &str) -> Result<(), StoreError> {
         let whole = format!("{line}\n");
-        let written = self.file.write_all(whole.as_bytes()).and_then(|()| self.file.flush());
+        // After a write that failed halfway, the next row replaces the fragment.
+        let written = self.file.seek(SeekFrom::Start(self.length));
+        let written = written.and_then(|_| self.file.write_all(whole.as_bytes()));
         written.map_err(StoreError::io(&self.folder.join(PART)))?;
         self.length += whole.len() as u64;
         Ok(())
@@ -348,6 +369,7 @@ impl PartStore {
 
     /// Writes `results.jsonl`, in order, and drops the part file.
     pub(super) fn finish(mut self, header: &Header) -> Result<(), StoreError> {
+        self.restore()?;
         self.places.sort();
         let new = self.folder.join(format!("{RESULTS}.new"));
         let path = self.folder.join(RESULTS);
@@ -371,11 +393,19 @@ impl PartStore {
     }
 }
 
+/// Creates a part file under its temporary name.
+fn create_part(folder: &Path) -> Result<File, StoreError> {
+    fs::create_dir_all(folder).map_err(StoreError::io(folder))?;
+    let path = folder.join(format!("{PART}.new"));
+    let file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&path);
+    file.map_err(StoreError::io(&path))
+}
+
 /// The header of a file of results, without a look at its rows; `None` if there is none.
 #[must_use]
 pub fn peek_header(path: &Path) -> Option<Header> {
     let mut line = String::new();
-    BufReader::new(File::open(path).ok()?).read_line(&mut line).ok()?;
+    BufReader::new(open_regular(path).ok()?).read_line(&mut line).ok()?;
     Some(Header(serde_json::from_str(&line).ok()?))
 }
 
@@ -396,7 +426,8 @@ impl<'a> Locator<'a> {
             ((slot.scenario.as_str(), slot.protocol.as_str(), point), index)
         });
         let count = if let Seeds::Random { count, .. } = seeds { *count } else { 0 };
-        let drawn = (0..count).filter_map(|place| Some((seeds.at(0, count, place)?, place)));
+        let drawn = (0..count.min(RANDOM_MAX))
+            .filter_map(|place| Some((seeds.at(0, count, place)?, place)));
         Locator { slots, seeds, units: units.collect(), drawn: drawn.collect() }
     }
 

@@ -10,7 +10,7 @@ use super::spread::Spread;
 use super::store::Row;
 use crate::format::Expect;
 use crate::histogram::Histogram;
-use crate::run::{OPERATIONS_COMMITTED, RunRecord, Verdict};
+use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, RunRecord, Verdict};
 
 /// Counts over the runs of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,6 +33,8 @@ pub struct UnitTally {
     pub shown_count: u64,
     /// The first run without a verdict.
     pub first_unknown: Option<Unproven>,
+    /// The first run that panicked outside a handler.
+    pub first_panic: Option<Unproven>,
     /// The first run that proved nothing.
     pub first_vacuous: Option<Unproven>,
     /// What they did, in all.
@@ -126,6 +128,9 @@ impl UnitTally {
                 keep_first(&mut self.first_unknown, position, record);
             }
             Verdict::Fail => self.fail += 1,
+        }
+        if record.violates(RUN_PANICKED) {
+            keep_first(&mut self.first_panic, position, record);
         }
         if let Expect::Violation(expected) = &standard.expect
             && position < expected.within_seeds

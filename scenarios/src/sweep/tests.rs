@@ -272,8 +272,7 @@ fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
     let units = plan_units(vec![scenario("a", json!({})), scenario("b", json!({}))]).unwrap();
     let plan = Plan::new(units, Seeds::Rounds { from: 5 }, Shard::WHOLE);
     assert_eq!(plan.total, None);
-    let jobs: Vec<(usize, u64)> =
-        (0..5).map(|index| plan.job(index).unwrap()).map(|job| (job.unit, job.seed)).collect();
+    let jobs: Vec<(usize, u64)> = plan.jobs().take(5).map(|job| (job.unit, job.seed)).collect();
     assert_eq!(jobs, [(0, 5), (1, 5), (0, 6), (1, 6), (0, 7)]);
     let fake = Fake { stop_after: 40, ..Fake::new(|_, _| (Verdict::Pass, "")) };
     let folder = Folder::new("rounds");
@@ -286,7 +285,7 @@ fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
 #[test]
 fn shards_together_are_the_whole() {
     let whole = two_scenarios();
-    let all = |plan: &Plan| -> Vec<Job> { (0..).map_while(|index| plan.job(index)).collect() };
+    let all = |plan: &Plan| -> Vec<Job> { plan.jobs().collect() };
     let mut shared: Vec<Job> = Vec::new();
     for part in 1..=3 {
         let shard = Shard::parse(&format!("{part}/3")).unwrap();
@@ -295,7 +294,7 @@ fn shards_together_are_the_whole() {
         assert_eq!(jobs.len() as u64, plan.total.unwrap());
         shared.extend(jobs);
     }
-    shared.sort();
+    shared.sort_by_key(|job| (job.position, job.unit));
     assert_eq!(shared, all(&whole));
 }
 
@@ -388,8 +387,8 @@ fn runs_without_a_verdict_are_findings_of_a_scenario_that_should_pass() {
     assert_eq!(
         findings(json!({}), 10, mixed),
         [
-            "1 run came to no verdict (unknown); seed 0: linearizable: linearizable in 0",
-            "2 runs proved nothing (vacuous); seed 1: partition: partition in 1"
+            "1 run came to no verdict (unknown); seed 0: linearizable: linearizable in even 0",
+            "2 runs proved nothing (vacuous); seed 1: partition: partition in odd 1"
         ]
     );
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,10 +14,9 @@ use super::shelf::{Shelf, study};
 use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
-use crate::canonical;
 use crate::failure::{Build, Study};
 use crate::replay::{digests_of, first_difference, run_with_digests};
-use crate::run::{RECORD_VERSION, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
+use crate::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::threads::STACK_BYTES;
 
 /// How often somebody looks at what the threads are at, and whether it ends.
@@ -117,7 +116,7 @@ pub(super) struct Work<'a> {
     pub(super) build: &'a Build,
     pub(super) options: &'a SweepOptions<'a>,
     pub(super) watch: &'a dyn Watch,
-    pub(super) next: AtomicU64,
+    pub(super) jobs: Mutex<Box<dyn Iterator<Item = Job> + Send + 'a>>,
     pub(super) collected: Mutex<Collected>,
     pub(super) begun: Stopwatch,
 }
@@ -146,8 +145,8 @@ impl Work<'_> {
 
     fn run_some(&self) {
         while !self.is_over() {
-            let index = self.next.fetch_add(1, Ordering::Relaxed);
-            let Some(job) = self.plan.job(index) else { return };
+            let next = self.jobs.lock().unwrap_or_else(PoisonError::into_inner).next();
+            let Some(job) = next else { return };
             if !self.locked().known.contains(&job) {
                 self.run_one(job);
             }
@@ -220,6 +219,10 @@ impl Work<'_> {
             // Held until the watch has done what it does: if that is the end of the process, nobody
             // is in the middle of a line. Meanwhile no run ends, either.
             let mut collected = self.locked();
+            if let Some(store) = &mut collected.store {
+                // A removal may still be under way. The end of the sweep reports a lasting error.
+                let _ = store.restore();
+            }
             let running =
                 |(job, watch): (&Job, &Stopwatch)| Running { job: *job, seconds: watch.seconds() };
             let runs: Vec<Running> = collected.running.iter().map(running).collect();
@@ -234,17 +237,14 @@ impl Work<'_> {
     fn give_up(&self, run: &Running, collected: &mut Collected) {
         let unit = &self.plan.units[run.job.unit];
         let seconds = run.seconds;
-        let record = RunRecord {
-            format_version: RECORD_VERSION,
-            scenario: unit.scenario.name.clone(),
-            protocol: unit.protocol.clone(),
-            seed: run.job.seed,
-            verdict: Verdict::Unknown,
-            property: Some(NEVER_ENDS.to_owned()),
-            message: Some(format!("the run had not ended after {seconds:.0} s of real time")),
-            digest: canonical::hex(0),
-            ..RunRecord::default()
-        };
+        let message = format!("the run had not ended after {seconds:.0} s of real time");
+        let record = RunRecord::aborted(
+            &unit.scenario.name,
+            &unit.protocol,
+            run.job.seed,
+            NEVER_ENDS,
+            message,
+        );
         let row = Row { record, point: unit.point.clone(), signature: None };
         // If it ends after all, that comes too late.
         if collected.take_up(&unit.standard, run.job, &row) {

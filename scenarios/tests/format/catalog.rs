@@ -128,3 +128,8 @@ pub fn catalog() -> Catalog {
         ..Catalog::default()
     }
 }
+
+/// The catalog of the standard protocols. The sample must be valid for users, so it uses this one.
+pub fn standard() -> Catalog {
+    seedbed_scenarios::Registry::from_iter(seedbed_protocols::standard()).catalog()
+}

@@ -87,9 +87,9 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"clients\": { \"select\": \"n1\", \"from\": [\"leader\", \"c1\"] }",
     ),
     (
-        "a partition that flaps in no time",
+        "a partition that flaps in a reversed range",
         "\"for\": \"3s\"",
-        "\"flap\": { \"on\": [\"2s\", \"1s\"], \"off\": [\"0\", \"1s\"] }",
+        "\"flap\": { \"on\": [\"2s\", \"1s\"], \"off\": [\"1s\", \"1s\"] }",
     ),
     (
         "kinds that are not sent there",
@@ -235,12 +235,12 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "a disk fault that never happens",
         "\"crash\": { \"at\": \"6s\",",
-        "\"write_errors\": { \"chance\": 0, \"times\": 0, \"files\": \"\", \"at\": \"6s\",",
+        "\"write_errors\": { \"chance\": 0, \"files\": \"\", \"at\": \"6s\",",
     ),
     (
         "rot of nothing",
         "\"crash\": { \"at\": \"6s\",",
-        "\"bit_rot\": { \"places\": 0, \"bytes\": [9, 9], \"at\": \"6s\",",
+        "\"bit_rot\": { \"bytes\": [9, 9], \"at\": \"6s\",",
     ),
     ("a disk full in no way", "\"crash\": { \"at\": \"6s\",", "\"disk_full\": { \"at\": \"6s\","),
     (
@@ -477,7 +477,7 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "a rolling restart with wrong params",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
-        "\"rolling_restart\": { \"at\": \"6s\", \"select\": \"all\", \"down\": \"0\", \
+        "\"rolling_restart\": { \"at\": \"6s\", \"select\": \"all\", \
          \"params\": { \"bug\": \"vote-thrice\" } }",
     ),
     (
@@ -540,7 +540,7 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "several things of meaning at once",
         "[[\"leader\"], [\"rest\"]], \"for\": \"3s\"",
-        "[[\"boss\"], [\"n9\"]], \"for\": \"0s\"",
+        "[[\"boss\"], [\"n9\"]], \"after\": \"1s\"",
     ),
 ];
 

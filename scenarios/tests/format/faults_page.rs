@@ -275,7 +275,7 @@ impl Page<'_> {
         let definition = &self.schema["$defs"][name];
         let description = words::one_line(&definition["description"]);
         if !description.is_empty() {
-            self.line(&sentence(&description));
+            self.line(&(sentence(&description) + &words::range_sentence(definition)));
         }
         if name == "Fault" {
             return self.line("One object with one key: any of the kinds above.");

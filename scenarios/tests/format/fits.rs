@@ -52,7 +52,7 @@ pub fn fits(value: &Value, schema: &Value, root: &Value) -> bool {
         "minimum" => value.as_f64().is_none_or(|n| n >= wanted.as_f64().expect("a number")),
         "maximum" => value.as_f64().is_none_or(|n| n <= wanted.as_f64().expect("a number")),
         "pattern" | "uniqueItems" | "$defs" | "$schema" | "title" | "description" | "default"
-        | "format" => true,
+        | "format" | "range" => true,
         unknown => panic!("this test does not know `{unknown}`"),
     })
 }

@@ -9,7 +9,7 @@ use seedbed_scenarios::format::{
 use seedbed_sim::{VecMap, VecSet};
 use serde_json::Value;
 
-use crate::catalog::catalog;
+use crate::catalog::{catalog, standard};
 
 /// The sample that says everything.
 pub fn sample_path() -> PathBuf {
@@ -26,7 +26,7 @@ fn expect_loaded(result: Result<Loaded, seedbed_scenarios::format::Errors>) -> L
 
 fn load_sample(settings: &[&str]) -> Loaded {
     let settings: Vec<String> = settings.iter().map(|text| (*text).to_owned()).collect();
-    expect_loaded(load(&sample_path(), &settings, &catalog()))
+    expect_loaded(load(&sample_path(), &settings, &standard()))
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn the_sample_is_read_as_it_is_meant() {
 fn what_is_written_back_is_the_same_scenario() {
     let scenario = load_sample(&[]).scenario;
     let text = serde_json::json!(scenario).to_string();
-    let again = expect_loaded(load_text(Path::new("again.json"), &text, &[], &catalog()));
+    let again = expect_loaded(load_text(Path::new("again.json"), &text, &[], &standard()));
     assert_eq!(again.scenario, scenario);
 }
 

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use proptest::prelude::*;
-use seedbed_scenarios::format::{Catalog, Errors, Loaded, Path, Segment, load, load_text};
+use seedbed_scenarios::format::{
+    Catalog, Errors, FileKind, Loaded, Path, Segment, load, load_text,
+};
 use serde_json::Value;
 
-use crate::catalog::catalog;
+use crate::catalog::standard;
 use crate::loading::sample_path;
 
 fn sample_text() -> String {
@@ -16,7 +18,7 @@ fn sample_text() -> String {
 
 /// Loads bytes in the place of the sample, so that what it extends is found.
 fn load_bytes(bytes: &[u8]) -> Result<Loaded, Errors> {
-    load_text(&sample_path(), &String::from_utf8_lossy(bytes), &[], &catalog())
+    load_text(&sample_path(), &String::from_utf8_lossy(bytes), &[], &standard())
 }
 
 /// Draws every error, as a terminal would: its place must lie in the text.
@@ -132,7 +134,7 @@ proptest! {
 
     #[test]
     fn strange_settings_never_panic(text in "[a-z\\[\\]\"=.0-9{}]{0,24}") {
-        draw(load(&sample_path(), &[text], &catalog()));
+        draw(load(&sample_path(), &[text], &standard()));
     }
 }
 
@@ -219,7 +221,7 @@ fn misspell(
 #[test]
 fn one_wrong_letter_in_any_key_is_found() {
     let text = sample_text();
-    let (path, catalog) = (sample_path(), catalog());
+    let (path, catalog) = (sample_path(), standard());
     // What workloads, verbs and operations are called only the sample's own catalogue knows.
     let mut free = BTreeSet::from(["append".to_owned()]);
     free_names(&serde_json::from_str(&text).expect("the sample is JSON"), &mut free);
@@ -252,7 +254,7 @@ fn one_wrong_letter_in_a_key_of_the_library_is_found() {
             continue;
         }
         let is_json = path.extension().is_some_and(|extension| extension == "json");
-        if !is_json || seedbed_scenarios::study::is_study(&path) {
+        if !is_json || FileKind::of_file(&path) == Some(FileKind::Study) {
             continue;
         }
         let text = std::fs::read_to_string(&path).expect("a readable scenario");
@@ -276,10 +278,10 @@ fn one_wrong_letter_in_a_key_of_the_library_is_found() {
 #[test]
 fn depth_has_an_end() {
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
-    draw(load_text(std::path::Path::new("deep.json"), &deep, &[], &catalog()));
+    draw(load_text(std::path::Path::new("deep.json"), &deep, &[], &standard()));
     let steps = format!("{}{}", r#"{"repeat":{"times":1,"steps":["#.repeat(40), "]}}".repeat(40));
     let text = format!(
         r#"{{"format_version":1,"name":"x","protocol":"raft","nodes":3,"script":[{steps}]}}"#
     );
-    draw(load_text(std::path::Path::new("deep.json"), &text, &[], &catalog()));
+    draw(load_text(std::path::Path::new("deep.json"), &text, &[], &standard()));
 }

@@ -3,7 +3,7 @@
 use seedbed_scenarios::format::{load, schema_text, study_schema_text};
 use serde_json::Value;
 
-use crate::catalog::catalog;
+use crate::catalog::standard;
 use crate::fits::fits;
 use crate::golden::assert_golden;
 use crate::loading::sample_path;
@@ -45,7 +45,7 @@ fn the_schema_takes_the_sample_and_no_wrong_key() {
     let text = std::fs::read_to_string(sample_path()).expect("the sample is there");
     let sample: Value = serde_json::from_str(&text).expect("the sample is JSON");
     assert!(fits(&sample, &schema, &schema), "the sample does not fit");
-    let loaded = load(&sample_path(), &[], &catalog()).expect("the sample loads");
+    let loaded = load(&sample_path(), &[], &standard()).expect("the sample loads");
     let written = serde_json::json!(loaded.scenario);
     assert!(fits(&written, &schema, &schema), "what is written does not fit");
     for (right, wrong) in [

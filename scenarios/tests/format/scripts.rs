@@ -33,7 +33,7 @@ pub const CASES: &[(&str, &str, &str)] = &[
     (
         "company that has company",
         WAIT,
-        r#"{ "beside": { "programs": 0, "steps": [
+        r#"{ "beside": { "programs": 2, "steps": [
       { "beside": { "steps": [ { "wait": "1s" } ] } }, { "finish": {} } ] } }"#,
     ),
     (

@@ -71,14 +71,3 @@ fn anti_entropy_reaches_everybody() {
         }
     }
 }
-
-/// What would leave no time for anything, or never come about, is refused.
-#[test]
-fn nothing_is_done_all_the_time() {
-    use seedbed_protocols::gossip::epidemic::Params;
-    let refusal = |options: Value| serde_json::from_value::<Params>(options).map(|_| ());
-    assert!(refusal(json!({ "cycle": "1ms", "rumors": { "k": 1 } })).is_ok());
-    let told = refusal(json!({ "cycle": "0s" })).expect_err("no time is left").to_string();
-    assert!(told.contains("a period of zero leaves time for nothing else"), "{told}");
-    assert!(refusal(json!({ "rumors": { "k": 0 } })).is_err());
-}

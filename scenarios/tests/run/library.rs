@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Expect, load, load_text};
+use seedbed_scenarios::format::{Expect, FileKind, load, load_text};
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::study::{is_study, load_study};
+use seedbed_scenarios::study::load_study;
 
 fn scenarios(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).expect("a readable folder") {
@@ -96,9 +96,10 @@ fn labs_and_papers_can_run_and_every_study_fits_its_scenario() {
         scenarios(&Path::new(LIBRARY).join(folder), &mut found);
     }
     let (studies, found): (Vec<PathBuf>, Vec<PathBuf>) =
-        found.into_iter().partition(|path| is_study(path));
+        found.into_iter().partition(|path| FileKind::of_file(path) == Some(FileKind::Study));
     for path in &studies {
-        load_study(path, &registry.catalog()).unwrap_or_else(|errors| panic!("{errors}"));
+        load_study(&Default::default(), path, &registry.catalog())
+            .unwrap_or_else(|errors| panic!("{errors}"));
     }
     for path in &found {
         let loaded = load(path, &[], &registry.catalog());
@@ -193,4 +194,14 @@ fn operations_name_hosts_that_there_are() {
         assert!(errors.contains(&format!("there is no host `{wrong}`")), "{errors}");
         assert!(errors.contains("script[0].submit.op"), "{errors}");
     }
+}
+
+/// Host n3 boots on a disk that is 2,048 times slower. Its reads must end with the fault.
+#[test]
+fn a_slow_read_does_not_outlast_its_fault() {
+    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library/raft/faults/disk-storm.json");
+    let scenario = load(&path, &[], &registry.catalog()).expect("it loads").scenario;
+    let output = registry.run(&scenario, "raft", 196, &RunOptions::default()).expect("a run");
+    assert_eq!(output.record.message, None);
 }

@@ -1,5 +1,6 @@
 //! Runs of scenarios: most of them of a protocol that is small enough to know what must happen.
 
+mod boundaries;
 mod contract;
 mod disks;
 mod ends;
@@ -11,6 +12,7 @@ mod gossip;
 mod hosts;
 mod labs;
 mod library;
+mod limits;
 mod links;
 mod network;
 mod partitions;

@@ -89,6 +89,7 @@ impl Tested for Numbers {
         vec![WorkloadKind {
             name: "adds",
             about: "clients that add numbers",
+            options: Default::default,
             build: |options| {
                 let adds: Adds = parse_options(options)?;
                 let wait = Duration::from_millis(20);

@@ -1,6 +1,6 @@
 //! The same again: digests do not depend on what is written down, and traces say what caused what.
 
-use seedbed_scenarios::run::{RunOptions, TraceLevel, signature};
+use seedbed_scenarios::run::{RunOptions, TraceLevel, TraceLine};
 use serde_json::{Value, json};
 
 use super::{plan, run, traced};
@@ -63,19 +63,12 @@ fn lines_name_the_event_that_caused_them() {
 }
 
 #[test]
-fn a_violation_has_a_causal_past_and_a_signature() {
+fn a_violation_names_its_host() {
     let output = traced(json!({ "params": { "calm": 50 } }));
     let point = output.violation.expect("a violation");
-    let host = point.host.expect("a host in the middle of it");
-    let recording = output.recording.expect("a trace");
-    let tail = &recording.causal_tail;
-    assert_eq!(tail.len(), 12);
-    assert_eq!((tail[11].event.as_str(), tail[11].message.as_str()), ("handled", "tick"));
-    assert_eq!(tail[11].role, if host == "n1" { "leader" } else { "" });
-    let signature_of_this = signature("calm", &recording);
-    let again = traced(json!({ "params": { "calm": 50 } })).recording.expect("a trace");
-    assert_eq!(signature_of_this, signature("calm", &again));
-    assert_ne!(signature_of_this, signature("storm", &again));
+    let handled = |line: &&TraceLine| line.event == point.event && line.what == "handled";
+    let lines = output.recording.expect("a trace").lines;
+    assert_eq!(lines.iter().find(handled).expect("a tick").host, point.host);
 }
 
 #[test]
@@ -86,7 +79,6 @@ fn what_the_runner_finds_is_in_the_trace() {
     let found = found.expect("a violation");
     assert_eq!((found.kind.as_deref(), found.time_ns), (Some("never"), 1_000_000_000));
     assert_eq!(found.text, "`never` was not reached within 1s of the start");
-    assert_eq!(output.recording.expect("a trace").causal_tail.len(), 12);
 }
 
 #[test]

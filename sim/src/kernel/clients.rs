@@ -35,6 +35,7 @@ pub(crate) struct Client {
     state: ClientState,
     /// How often its present final operation has been given up.
     given_up: u32,
+    attempts: Attempts,
     /// Invalidates wake-ups that were meant for what the client did before.
     wake: u32,
     /// True while the program has asked to wait.
@@ -42,6 +43,20 @@ pub(crate) struct Client {
     rng: Option<Box<Rng>>,
     network: Option<Box<Rng>>,
 }
+
+/// The attempts at a client's operation. A final operation keeps them when it is repeated.
+#[derive(Default)]
+struct Attempts {
+    /// The first [`HOSTS_NAMED`] hosts that were asked.
+    hosts: Vec<NodeId>,
+    sent: u64,
+    refused: u64,
+    /// The host answered, but the outcome stayed unknown.
+    undecided: u64,
+}
+
+/// How many hosts a report about a client names.
+const HOSTS_NAMED: usize = 9;
 
 enum ClientState {
     /// Runs its program.
@@ -89,6 +104,7 @@ impl Client {
             believed_leader: None,
             state: ClientState::Working,
             given_up: 0,
+            attempts: Attempts::default(),
             wake: 0,
             waits: false,
             rng: None,
@@ -215,6 +231,11 @@ impl Kernel {
         let now = self.core.now;
         let client = &mut self.clients[number as usize];
         client.begun += 1;
+        if client.given_up == 0 {
+            let Attempts { hosts, sent, refused, undecided } = &mut client.attempts;
+            hosts.clear();
+            (*sent, *refused, *undecided) = (0, 0, 0);
+        }
         let id = OpId { client: NodeId::client(number), number: client.begun };
         // A final operation is asked again until it is ok, so a long wait is useless. But if each
         // answer takes longer than one attempt, the wait must grow, or none comes in time.
@@ -261,6 +282,11 @@ impl Kernel {
         current.asked = host;
         current.waiting = true;
         current.attempt += 1;
+        let Attempts { hosts, sent, .. } = &mut client.attempts;
+        *sent += 1;
+        if hosts.len() < HOSTS_NAMED && !hosts.contains(&host) {
+            hosts.push(host);
+        }
         let (id, op, attempt) = (current.id, current.op.clone(), current.attempt);
         let pause = client.config.attempt_timeout;
         if self.retry == Retry::SameOperation {
@@ -310,6 +336,12 @@ impl Kernel {
             self.operations.late_replies += 1;
             return;
         };
+        let attempts = &mut self.clients[number as usize].attempts;
+        match answer {
+            Answer::Refused { .. } | Answer::Rejected => attempts.refused += 1,
+            Answer::Unknown | Answer::Once(_) => attempts.undecided += 1,
+            Answer::Done(_) => {}
+        }
         match answer {
             Answer::Once(_) | Answer::Rejected if doubtful => {
                 self.end(number, Outcome::Info);
@@ -497,6 +529,24 @@ impl Kernel {
                 self.wake_client_at(number, self.core.now);
             }
         }
+    }
+
+    /// Describes the first client that has not finished: its operation and the attempts at it.
+    pub fn unfinished_client(&self) -> Option<String> {
+        let mut clients = (0..).map(NodeId::client).zip(&self.clients);
+        let (id, client) = clients.find(|(_, it)| !matches!(it.state, ClientState::Finished))?;
+        let repeated = client.last.as_ref().filter(|_| client.given_up > 0).map(|(op, _)| op);
+        let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
+            return Some(format!("{id} has not begun its next final operation"));
+        };
+        let Attempts { hosts, sent, refused, undecided } = &client.attempts;
+        let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
+        let unanswered = sent.saturating_sub(refused + undecided);
+        let op = brief(format_args!("{op:?}"));
+        Some(format!(
+            "{id} still waits for {op}. It asked {hosts}. Attempts: {refused} refused, \
+             {unanswered} not answered in time, {undecided} with unknown outcome"
+        ))
     }
 
     /// Whether every client has done all its final operations.

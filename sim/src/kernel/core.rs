@@ -16,7 +16,7 @@ use crate::invariant::{Found, Watch};
 use crate::kernel::faults::tag;
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
-use crate::kernel::{Stop, Violation};
+use crate::kernel::{Limit, Stop, Violation, limits};
 use crate::network::{Capacity, Network, Shaping};
 use crate::observer::{Observer, Seen};
 use crate::queue::{Key, Queue};
@@ -138,7 +138,9 @@ impl Slot {
             Slot::Message(slot) => (0, slot),
             Slot::Internal(slot) => (1, slot),
         };
-        assert!(slot <= SLAB_MASK, "more than 8,388,608 pending events of one sort");
+        if slot > SLAB_MASK {
+            Limit::Queue.raise();
+        }
         tag << SLAB_BITS | slot
     }
 
@@ -180,6 +182,8 @@ pub(crate) struct Core {
     /// When the current instant began, in events.
     pub(crate) instant_since: u64,
     pub(crate) limits: Limits,
+    /// The event after which limits are checked next. Invariant: `next_check <= limits.events`.
+    pub(crate) next_check: u64,
     pub(crate) shared: Shared,
     pub(crate) hosts: Vec<Host>,
     /// How many members are up or about to boot for the first time.
@@ -272,6 +276,7 @@ impl Core {
             events: 0,
             instant_since: 0,
             limits: config.limits,
+            next_check: limits::first_check(hosts.len(), config.limits),
             up: shared.members.len(),
             shared,
             crash_model: config.crash_model,

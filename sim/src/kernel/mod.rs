@@ -14,6 +14,7 @@ mod harm;
 mod holds;
 mod host;
 mod hosts;
+mod limits;
 mod links;
 mod messages;
 mod operator;
@@ -43,6 +44,7 @@ pub use self::core::Condition;
 pub(crate) use self::core::Core;
 use self::core::{HostTimes, Internal, Reached, Slot};
 pub use self::faults::Fault;
+pub use self::limits::Limit;
 pub(crate) use self::messages::ClientMessage;
 pub use self::operator::Submission;
 use self::operator::Submitted;
@@ -64,6 +66,7 @@ pub struct Kernel {
     history: Vec<Record<Value, Value>>,
     operations: OperationCounts,
     holds: holds::Holds,
+    memory: limits::MemoryCount,
     /// Hosts that have left, spare ones among them.
     away: Vec<NodeId>,
     /// Spare hosts that have joined at some time.
@@ -90,8 +93,8 @@ pub enum Stop {
     Struck(HoldId),
     /// At least one property broke; see [`Kernel::violations`].
     Violation,
-    /// A limit of the configuration was hit.
-    Limit(&'static str),
+    /// The run has reached a limit.
+    Limit(Limit),
     /// Nothing is left to happen. Time stays at the last thing that did.
     Idle,
 }
@@ -111,6 +114,12 @@ pub struct Violation {
 
 /// The name of the violation that a panic in a handler is.
 pub const NODE_PANICKED: &str = "node-panicked";
+
+/// The message of a panic that was caught.
+pub fn panic_message(payload: &(dyn std::any::Any + Send)) -> &str {
+    let formatted = payload.downcast_ref::<String>().map(String::as_str);
+    formatted.or(payload.downcast_ref().copied()).unwrap_or("a panic without a message")
+}
 
 impl fmt::Debug for Kernel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -141,6 +150,7 @@ impl Kernel {
             history: Vec::new(),
             operations: OperationCounts::default(),
             holds: holds::Holds::default(),
+            memory: limits::MemoryCount::default(),
             away: Vec::new(),
             joined: Vec::new(),
             always_slow: false,
@@ -239,12 +249,17 @@ impl Kernel {
     pub fn run(&mut self, until: SimTime) -> Stop {
         match catch_unwind(AssertUnwindSafe(|| self.run_loop(until))) {
             Ok(stop) => stop,
-            Err(payload) => match self.core.running.take() {
-                Some(host) => {
+            Err(payload) => match (payload.downcast_ref(), self.core.running.take()) {
+                (Some(limit), _) => {
+                    // The event is incomplete, so nothing may follow it.
+                    self.core.queue.clear();
+                    Stop::Limit(*limit)
+                }
+                (None, Some(host)) => {
                     self.panicked(host, &*payload);
                     Stop::Violation
                 }
-                None => resume_unwind(payload),
+                (None, None) => resume_unwind(payload),
             },
         }
     }
@@ -298,11 +313,12 @@ impl Kernel {
     /// Looks at the limits after an event, and tells the tracer.
     #[inline]
     fn event_over(&mut self) {
+        if self.core.events >= self.core.next_check {
+            self.check_limits();
+        }
         let core = &mut self.core;
-        if core.events >= core.limits.events {
-            core.attention.push(Stop::Limit("events"));
-        } else if core.events - core.instant_since >= core.limits.events_per_instant {
-            core.attention.push(Stop::Limit("events_per_instant"));
+        if core.events - core.instant_since >= core.limits.events_per_instant {
+            core.attention.push(Stop::Limit(Limit::EventsPerInstant));
         }
         if let Some(tracer) = &mut core.tracer {
             tracer.event_over(core.events, core.digest.value());
@@ -310,11 +326,7 @@ impl Kernel {
     }
 
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
-        let text = payload
-            .downcast_ref::<&str>()
-            .map(|text| (*text).to_owned())
-            .or_else(|| payload.downcast_ref::<String>().cloned())
-            .unwrap_or_else(|| "a panic without a message".to_owned());
+        let text = panic_message(payload);
         self.core.attention.clear();
         self.core.violated(vec![(NODE_PANICKED, format!("a handler of {host} panicked: {text}"))]);
         self.core.attention.clear();

@@ -56,6 +56,7 @@ impl Kernel {
     }
 
     fn begin_submission(&mut self, op: Value, before: Option<u64>, is_open: bool) -> u64 {
+        self.count_operation(op.measure().1);
         let number = self.operator.len() as u64;
         let client = match before {
             Some(before) => self.operator[before as usize].id.client,

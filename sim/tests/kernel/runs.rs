@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Buggify, Chance, ClientConfig, Condition, Entry, Limits, Milestone, SimTime, Stop, Tracer, What,
+    Buggify, Chance, ClientConfig, Condition, Entry, Limit, Limits, Milestone, SimTime, Stop,
+    Tracer, What,
 };
 
 use crate::asker::Asker;
@@ -74,10 +75,10 @@ fn limits_end_a_run() {
         );
         (world.sim.run(at(1000)), world.sim.events(), world.sim.now())
     };
-    let limits = Limits { events: 50, events_per_instant: 20 };
-    assert_eq!(chatter(0, limits), (Stop::Limit("events_per_instant"), 20, at(0)));
-    assert_eq!(chatter(1, limits), (Stop::Limit("events"), 50, at(49)));
-    let defaults = Limits { events: 50_000_000, events_per_instant: 1_000_000 };
+    let limits = Limits { events: 50, events_per_instant: 20, ..Limits::default() };
+    assert_eq!(chatter(0, limits), (Stop::Limit(Limit::EventsPerInstant), 20, at(0)));
+    assert_eq!(chatter(1, limits), (Stop::Limit(Limit::Events), 50, at(49)));
+    let defaults = Limits { events: 50_000_000, events_per_instant: 1_000_000, memory: 4 << 30 };
     assert_eq!(Limits::default(), defaults);
 }
 
@@ -195,4 +196,17 @@ fn a_run_can_go_on_with_another_seed() {
     }
     assert_eq!(drawing(Some(1))[1], other);
     assert_ne!(drawing(Some(2))[1], other);
+}
+
+#[test]
+fn a_fixed_limit_inside_a_handler_is_not_a_violation() {
+    let mut world = World::tuned(
+        1,
+        |_| {},
+        |_, _, _| {
+            let _ = seedbed_sim::SimTime::MAX + ms(1);
+        },
+    );
+    assert_eq!(world.sim.run(at(1000)), Stop::Limit(Limit::Time));
+    assert!(world.sim.violations().is_empty());
 }

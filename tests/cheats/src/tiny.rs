@@ -26,6 +26,10 @@ pub struct Params {
     pub panic_in: u64,
     /// One host in so many never returns from its handler; 0 for none.
     pub hang_in: u64,
+    /// Whether making the invariants panics, which happens outside any handler.
+    pub panic_outside: bool,
+    /// Whether checking the scenario panics.
+    pub panic_in_check: bool,
 }
 
 /// A number.
@@ -79,8 +83,10 @@ fn no_99() -> Box<dyn Invariant<Tiny>> {
 impl Protocol for Tiny {
     const NAME: &'static str = "tiny";
     const ABOUT: &'static str = "hosts that count aloud";
+    const TAKES_INPUTS: bool = true;
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
+    fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
+        assert!(!params.panic_outside, "told to panic");
         vec![no_99()]
     }
 
@@ -99,7 +105,8 @@ impl Protocol for Tiny {
         }
     }
 
-    fn liveness_bound(_: &Params, _: usize) -> Duration {
+    fn liveness_bound(params: &Params, _: usize) -> Duration {
+        assert!(!params.panic_in_check, "told to panic");
         Duration::from_millis(10)
     }
 }

@@ -61,7 +61,7 @@ pub use params::{AntiEntropy, Exchange, Loss, Params, Rumors, Withdrawals};
 use seedbed_services::ASKED_IN;
 use seedbed_services::logarithm;
 use seedbed_services::measure::Measure;
-use seedbed_services::protocol::Protocol;
+use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::{Strain, Tolerance};
 
 /// Withdrawn, not known: no host learns a value that it remembers as withdrawn (section 2).
@@ -79,6 +79,7 @@ fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
 impl Protocol for Epidemic {
     const NAME: &'static str = "epidemic";
     const ABOUT: &'static str = "rumor mongering, anti-entropy and direct mail (Demers et al.)";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         vec![self.known() as u64, self.hot() as u64]

@@ -53,13 +53,14 @@ pub use params::{HyParView, Overlay, Params, Spread};
 
 use seedbed_services::logarithm;
 use seedbed_services::measure::Measure;
-use seedbed_services::protocol::Protocol;
+use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::{ASKED_IN, delivered_once};
 use seedbed_services::{Strain, Tolerance};
 
 impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
     const ABOUT: &'static str = "broadcast trees that mend themselves (Plumtree on HyParView)";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         vec![self.known() as u64, self.missing() as u64, self.eager.len() as u64]

@@ -12,20 +12,22 @@ options! {
     /// Who is whose neighbour, and what neighbours tell each other.
     pub struct Params {
         /// Who is whose neighbour.
+        #[range("1..1000000", usual = "2..100", in = "tree")]
+        #[nested(HyParView::schema, in = "hyparview")]
         pub overlay: Overlay = Overlay::Hyparview(HyParView::default()),
         /// What a host does with a value that it has just learned.
         pub spread: Spread = Spread::Plumtree,
         /// How long a host gathers values before it passes them on: fewer messages, and later ones.
         /// Not at all if absent.
-        #[serde(deserialize_with = "seedbed_services::options::optional_period")]
+        #[range("1ns..1000h", usual = "1ms..1s")]
         pub gather: Option<Nanos> = None,
         /// How long a host that has heard of a value waits for it until it asks. Longer than a
         /// message takes through the tree, or the tree is mended where it is whole.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "10ms..10s")]
         pub graft_after: Nanos = Nanos::from_millis(500),
         /// How often a host compares what it knows with a neighbour, for what got lost on the way.
         /// Without it whatever the network loses may be lost.
-        #[serde(deserialize_with = "seedbed_services::options::optional_period")]
+        #[range("1ns..1000h", usual = "100ms..1min")]
         pub repair: Option<Nanos> = Some(Nanos::from_secs(1)),
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
@@ -59,54 +61,45 @@ pub enum Spread {
     Flood,
 }
 
-/// The sizes of a host's views, and how it keeps them up (HyParView, section 4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct HyParView {
-    /// How many neighbours a host has at most.
-    pub active: NonZeroU32,
-    /// How many others it knows, to replace them.
-    pub passive: u32,
-    /// How far a newcomer's name walks until somebody takes it for a neighbour (ARWL).
-    pub active_walk: u32,
-    /// After how many of these steps it is put among the passive ones (PRWL).
-    pub passive_walk: u32,
-    /// How often a host exchanges names with another one.
-    #[serde(deserialize_with = "seedbed_services::options::period")]
-    pub shuffle: Nanos,
-    /// How many of its neighbours it names then.
-    pub shuffle_active: u32,
-    /// How many of the others it names then.
-    pub shuffle_passive: u32,
-    /// How often a host tells its neighbours that it is there; one that is silent for three times
-    /// as long is replaced. Needed where hosts talk by datagrams. On ordered streams
-    /// (`"transport": "stream"`) a broken one tells as much.
-    #[serde(deserialize_with = "seedbed_services::options::optional_period")]
-    pub keepalive: Option<Nanos>,
-    /// How long after another hosts join in the beginning, in the order of their numbers, as in the
-    /// paper's experiments. All within a period of `shuffle` if absent.
-    pub join_every: Option<Nanos>,
-    /// How often a host takes one of those that it was configured with for a neighbour, whoever has
-    /// to make room. Without it two halves of a group that were cut apart never find each other
-    /// again; with it the tree is never at rest.
-    #[serde(deserialize_with = "seedbed_services::options::optional_period")]
-    pub reconnect: Option<Nanos>,
-}
-
-impl Default for HyParView {
-    /// As in the paper's experiments.
-    fn default() -> Self {
-        HyParView {
-            active: NonZeroU32::new(5).expect("5 is not 0"),
-            passive: 30,
-            active_walk: 6,
-            passive_walk: 3,
-            shuffle: Nanos::from_secs(1),
-            shuffle_active: 3,
-            shuffle_passive: 4,
-            keepalive: Some(Nanos::from_secs(1)),
-            join_every: None,
-            reconnect: Some(Nanos::from_secs(10)),
-        }
+options! {
+    /// The sizes of a host's views, and how it keeps them up (HyParView, section 4). The defaults
+    /// are those of the paper.
+    #[derive(Copy)]
+    pub struct HyParView {
+        /// How many neighbours a host has at most.
+        #[range("1..1000", usual = "3..20")]
+        pub active: NonZeroU32 = NonZeroU32::new(5).expect("5 is not 0"),
+        /// How many others it knows, to replace them.
+        #[range("0..10000", usual = "5..200")]
+        pub passive: u32 = 30,
+        /// How far a newcomer's name walks until somebody takes it for a neighbour (ARWL).
+        #[range("0..1000", usual = "2..10")]
+        pub active_walk: u32 = 6,
+        /// After how many of these steps it is put among the passive ones (PRWL).
+        #[range("0..1000", usual = "1..10")]
+        pub passive_walk: u32 = 3,
+        /// How often a host exchanges names with another one.
+        #[range("1ns..1000h", usual = "100ms..1min")]
+        pub shuffle: Nanos = Nanos::from_secs(1),
+        /// How many of its neighbours it names then.
+        #[range("0..1000", usual = "1..10")]
+        pub shuffle_active: u32 = 3,
+        /// How many of the others it names then.
+        #[range("0..1000", usual = "1..10")]
+        pub shuffle_passive: u32 = 4,
+        /// How often a host tells its neighbours that it is there; one that is silent for three
+        /// times as long is replaced. Needed where hosts talk by datagrams. On ordered streams
+        /// (`"transport": "stream"`) a broken one tells as much.
+        #[range("1ns..1000h", usual = "100ms..1min")]
+        pub keepalive: Option<Nanos> = Some(Nanos::from_secs(1)),
+        /// How long after another hosts join in the beginning, in the order of their numbers, as in
+        /// the paper's experiments. All within a period of `shuffle` if absent.
+        #[range("0s..1h", usual = "0s..10s")]
+        pub join_every: Option<Nanos> = None,
+        /// How often a host takes one of those that it was configured with for a neighbour, whoever
+        /// has to make room. Without it two halves of a group that were cut apart never find each
+        /// other again; with it the tree is never at rest.
+        #[range("1ns..1000h", usual = "1s..10min")]
+        pub reconnect: Option<Nanos> = Some(Nanos::from_secs(10)),
     }
 }

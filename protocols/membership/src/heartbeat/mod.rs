@@ -38,13 +38,14 @@ pub use node::{Beat, Heartbeat, Message};
 pub use params::{Detector, Params, Phi};
 
 use seedbed_services::logarithm;
-use seedbed_services::protocol::Protocol;
+use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::{ASKED_IN, Standing, no_resurrection, roll_share};
 use seedbed_services::{Strain, Tolerance};
 
 impl Protocol for Heartbeat {
     const NAME: &'static str = "heartbeat";
     const ABOUT: &'static str = "who is there: counters that grow, by gossip (van Renesse et al.)";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         vec![self.living().len() as u64]

@@ -10,18 +10,20 @@ options! {
     /// How members hear of each other, and when they give each other up.
     pub struct Params {
         /// How often a member's heart beats, and it tells another one whose hearts it has heard of.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1h", usual = "50ms..10s")]
         pub period: Nanos = Nanos::from_secs(1),
         /// When silence is death.
+        #[range("1ns..1000h", usual = "1s..5min", in = "after")]
+        #[range("1..16", usual = "3..16", in = "phi")]
         pub detector: Detector = Detector::Phi(Phi(8)),
         /// How long the dead are remembered. Twice as long as it takes to notice a death, or
         /// longer: who has not noticed yet would bring them back.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "5s..24h")]
         pub forget_after: Nanos = Nanos::from_secs(60),
         /// How often a member tries one of the hosts that it was configured with and that do not
         /// take part. Without it two halves of a group that were cut apart never find each other
         /// again.
-        #[serde(deserialize_with = "seedbed_services::options::optional_period")]
+        #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(5)),
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
@@ -43,23 +45,4 @@ pub enum Detector {
 
 /// A threshold of the phi-accrual detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "u32", into = "u32")]
 pub struct Phi(pub(super) u32);
-
-impl TryFrom<u32> for Phi {
-    type Error = String;
-
-    fn try_from(phi: u32) -> Result<Phi, String> {
-        if (1..=16).contains(&phi) {
-            Ok(Phi(phi))
-        } else {
-            Err(format!("{phi} is no threshold: expected 1 to 16"))
-        }
-    }
-}
-
-impl From<Phi> for u32 {
-    fn from(phi: Phi) -> u32 {
-        phi.0
-    }
-}

@@ -73,7 +73,7 @@ pub use roll::Claim;
 use self::roll::Roll;
 use seedbed_services::logarithm;
 use seedbed_services::measure::Measure;
-use seedbed_services::protocol::Protocol;
+use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::service::OptionsError;
 use seedbed_services::{ASKED_IN, Standing};
 use seedbed_services::{Strain, Tolerance};
@@ -98,6 +98,7 @@ fn is_true_roll(world: &View<'_, Swim>, digest: u64) -> bool {
 impl Protocol for Swim {
     const NAME: &'static str = "swim";
     const ABOUT: &'static str = "who is there: probes, suspicions and news (SWIM, with Lifeguard)";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         vec![self.roll.present() as u64, self.suspicions.count() as u64]

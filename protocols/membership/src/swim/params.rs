@@ -17,13 +17,15 @@ options! {
     pub struct Params {
         /// How often a member probes another one: the protocol period of the paper. Everything else
         /// that is counted in periods grows with it.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1h", usual = "50ms..10s")]
         pub period: Nanos = Nanos::from_secs(1),
         /// How long a member waits for the answer to a ping until it asks others to try. Well above
         /// a round trip, and well below `period`, so that others have time to help.
+        #[range("0s..1h", usual = "10ms..5s")]
         pub ping_timeout: Nanos = Nanos::from_millis(200),
         /// How many others are asked to try (k in the paper). 0 makes every lost packet an
         /// accusation.
+        #[range("0..1000", usual = "0..10")]
         pub helpers: u32 = 3,
         /// Whether members are probed in turn, each once before any comes again (section 4.3): then
         /// no failure goes unnoticed for longer than 2n - 1 periods. Else each probe is of a random
@@ -34,32 +36,38 @@ options! {
         pub synchronous: bool = false,
         /// How long a member that did not answer may object before it is declared dead (section
         /// 4.2). Without it, one failed probe is death.
+        #[range("1..100", usual = "1..10", in = "ln")]
+        #[range("1..100", usual = "1..10", in = "log10")]
         pub suspicion: Option<Patience> = Some(Patience::Ln(THREE)),
         /// How many pieces of news a message carries at most (section 4.1).
+        #[range("0..1000000", usual = "1..100")]
         pub piggyback: u32 = 6,
         /// How often a member tells each piece of news: this factor times the logarithm of the
         /// number of members (lambda in the paper). With 1 some news dies out before all have heard
         /// it.
+        #[range("1..1000", usual = "1..10")]
         pub retransmit: NonZeroU32 = THREE,
         /// Whether news also travels by itself, and not only on probes. Faster, and more messages
         /// while there is news.
+        #[nested(Gossip::schema)]
         pub gossip: Option<Gossip> = None,
         /// How often a member compares its whole roll with that of another one, for what got lost.
-        #[serde(deserialize_with = "seedbed_services::options::optional_period")]
+        #[range("1ns..1000h", usual = "1s..10min")]
         pub compare: Option<Nanos> = Some(Nanos::from_secs(30)),
         /// How often a member tries one of the hosts that it was configured with and that do not
         /// take part. Without it two halves of a group that were cut apart never find each other
         /// again.
-        #[serde(deserialize_with = "seedbed_services::options::optional_period")]
+        #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(5)),
         /// How long members remember who is gone. Much longer than anybody is out of the world and
         /// comes back with old news.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "5s..24h")]
         pub forget_after: Nanos = Nanos::from_secs(300),
         /// Whether the hosts that boot first begin with a list of all. Else each knows whom it may
         /// ask, and joins. Hosts that boot again or later always join.
         pub know_all: bool = true,
         /// What makes members doubt themselves before they doubt others.
+        #[nested(Lifeguard::schema)]
         pub lifeguard: Lifeguard = Lifeguard::default(),
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
@@ -96,23 +104,26 @@ options! {
     #[derive(Copy)]
     pub struct Gossip {
         /// How often a member that has news tells it.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_millis(200),
         /// To how many others.
+        #[range("1..1000", usual = "1..10")]
         pub fanout: NonZeroU32 = THREE,
     }
 }
 
-/// The parts of Lifeguard (Dadgar et al. 2017), each of which can be had alone.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Lifeguard {
-    /// Local health aware probe: a member that has reason to doubt itself probes less often and
-    /// waits longer for answers.
-    pub probe: bool,
-    /// Local health aware suspicion: a suspicion that few share lasts up to so many times as long
-    /// (beta; the paper has 6).
-    pub suspicion: Option<NonZeroU32>,
-    /// Buddy system: whoever probes a suspect tells it first that it is one.
-    pub buddy: bool,
+options! {
+    /// The parts of Lifeguard (Dadgar et al. 2017), each of which can be had alone.
+    #[derive(Copy)]
+    pub struct Lifeguard {
+        /// Local health aware probe: a member that has reason to doubt itself probes less often and
+        /// waits longer for answers.
+        pub probe: bool = false,
+        /// Local health aware suspicion: a suspicion that few share lasts up to so many times as
+        /// long (beta; the paper has 6).
+        #[range("1..100", usual = "1..10")]
+        pub suspicion: Option<NonZeroU32> = None,
+        /// Buddy system: whoever probes a suspect tells it first that it is one.
+        pub buddy: bool = false,
+    }
 }

@@ -60,12 +60,13 @@ pub use params::{Params, Reads};
 
 use crate::raft::Raft;
 use node::RAFT;
-use seedbed_services::protocol::{self, FileRange, Protocol, Selector};
+use seedbed_services::protocol::{self, FileRange, Protocol, Schema, Selector};
 use seedbed_services::{Strain, Tolerance};
 
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
     const ABOUT: &'static str = "a key/value store on Raft, with sessions";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         self.raft().standing()

@@ -11,11 +11,13 @@ options! {
     /// How the store is run.
     pub struct Params {
         /// The options of the Raft that replicates the log. Its planted bugs work here, too.
+        #[nested(raft::Params::schema)]
         pub raft: raft::Params = raft::Params::default(),
         /// How reads find out what is committed.
         pub reads: Reads = Reads::Barrier,
         /// How long the answer to a client's last operation is kept, in the time of the log, so
         /// that it can be given again.
+        #[range("0s..1000h", usual = "1s..24h")]
         pub session_timeout: Nanos = Nanos::from_secs(60),
         /// Plants a published bug.
         pub bug: Option<Bug> = None,

@@ -150,7 +150,7 @@ pub use progress::{Flow, Install, Progress};
 pub use snapshot::{Content, Snapshot};
 
 use seedbed_services::measure::Measure;
-use seedbed_services::protocol::{self, CLIENTS_FINISHED, FileRange, Protocol, Selector};
+use seedbed_services::protocol::{self, CLIENTS_FINISHED, FileRange, Protocol, Schema, Selector};
 
 /// Liveness is promised within so many of the longest election timeouts.
 const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
@@ -159,6 +159,7 @@ impl Protocol for Raft {
     const NAME: &'static str = "raft";
     const ABOUT: &'static str =
         "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
+    const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
         vec![self.term(), self.commit(), self.log().last_index()]

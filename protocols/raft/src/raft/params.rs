@@ -21,25 +21,26 @@ options! {
         /// 300 ms (section 9.3). The lower bound must be well above `heartbeat` plus the time that
         /// a message takes, or healthy leaders are deposed; a narrow range makes elections split
         /// again and again.
+        #[range("1ns..1000h", usual = "10ms..10s")]
         #[serde(deserialize_with = "ordered_range")]
         pub election_timeout: [Nanos; 2] = [Nanos::from_millis(150), Nanos::from_millis(300)],
         /// How often a leader tells its followers that it is alive. It also sends lost entries
         /// again and spreads the commit index, so followers lag by up to this. A third of the lower
         /// election timeout, or less, survives the loss of single messages. Much less is only
         /// traffic.
-        #[serde(deserialize_with = "seedbed_services::options::period")]
+        #[range("1ns..1000h", usual = "1ms..10s")]
         pub heartbeat: Nanos = Nanos::from_millis(50),
         /// How many entries an append-entries message carries at most. 64 keeps messages short
         /// beside what an election timeout allows; 1 makes a follower that was away take a round
         /// trip for each entry that it missed.
-        #[serde(deserialize_with = "at_least_one")]
+        #[range("1..1000000", usual = "1..10000")]
         pub batch_max: u32 = 64,
         /// How many messages with entries may be on their way to a follower before it has answered
         /// the first (thesis, section 10.2.2). With 1, what clients ask meanwhile gathers into one
         /// batch: fewer messages, and a round trip more until a busy leader's newest entry is sent.
         /// On a network that reorders, more of them in flight are more that come out of order and
         /// are sent again.
-        #[serde(deserialize_with = "at_least_one")]
+        #[range("1..1000000", usual = "1..256")]
         pub window: u32 = 4,
         /// Whether a leader sends entries to its followers while its own disk still writes them
         /// (thesis, section 10.2.1). `false` adds its disk's latency to every commit.
@@ -65,22 +66,24 @@ options! {
         pub reads: Reads = Reads::Index,
         /// With leases: by how many millionths the clock of any host may run too fast or too slow.
         /// A lease ends that much earlier. A clock that is worse makes stale reads.
-        #[serde(deserialize_with = "drift_bound")]
+        #[range("0..100000", usual = "0..20000")]
         pub clock_drift_ppm: u32 = 500,
         /// How the cluster passes from one configuration to another.
         pub membership: Membership = Membership::Joint,
         /// A host takes a snapshot after this number of applied entries (section 7).
         /// The log keeps what was appended since the snapshot before, so that followers that lag a
         /// little need none. Never, if absent.
+        #[range("1..1000000000", usual = "1..100000")]
         pub snapshot_entries: Option<NonZeroU32> = None,
         /// A host takes a snapshot when its log takes so much of its disk, and did not while it
         /// took the last one. Never, if absent. A snapshot holds all that a client can read, so its
         /// size grows with the log's history: a size well above that of a few hundred entries saves
         /// work.
+        #[range("0B..1024GiB", usual = "100B..1GiB")]
         pub snapshot_size: Option<Size> = None,
         /// A snapshot is sent in pieces of at most this size. One piece is on its way at a time, so
         /// a snapshot takes a round trip for each.
-        #[serde(deserialize_with = "some_bytes")]
+        #[range("1B..1GiB", usual = "16B..16MiB")]
         pub snapshot_chunk: Size = Size(16 << 10),
         /// Plants a published bug.
         pub bug: Option<Bug> = None,
@@ -141,37 +144,10 @@ impl Params {
 
 fn ordered_range<'de, D: Deserializer<'de>>(deserializer: D) -> Result<[Nanos; 2], D::Error> {
     let [low, high] = <[Nanos; 2]>::deserialize(deserializer)?;
-    if low == Nanos::ZERO {
-        return Err(D::Error::custom("`election_timeout` must be greater than 0"));
-    }
     if low > high {
         return Err(D::Error::custom("the lower bound comes first: [\"150ms\", \"300ms\"]"));
     }
     Ok([low, high])
-}
-
-fn at_least_one<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
-    let count = u32::deserialize(deserializer)?;
-    if count == 0 {
-        return Err(D::Error::custom("a message of at most 0 entries carries none: at least 1"));
-    }
-    Ok(count)
-}
-
-fn drift_bound<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
-    let ppm = u32::deserialize(deserializer)?;
-    if ppm > DRIFT_PPM_MAX {
-        return Err(D::Error::custom("clock drift must be at most 10 %"));
-    }
-    Ok(ppm)
-}
-
-fn some_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Size, D::Error> {
-    let size = Size::deserialize(deserializer)?;
-    if size.0 == 0 {
-        return Err(D::Error::custom("a snapshot in pieces of no size never arrives"));
-    }
-    Ok(size)
 }
 
 #[cfg(test)]
@@ -193,13 +169,7 @@ mod tests {
         let wrong =
             |text: &str| serde_json::from_str::<Params>(text).expect_err("bad options").to_string();
         assert!(wrong(r#"{ "election_timeout": ["2s", "1s"] }"#).contains("lower bound"));
-        assert!(wrong(r#"{ "election_timeout": ["0", "1s"] }"#).contains("greater than 0"));
-        assert!(wrong(r#"{ "heartbeat": "0" }"#).contains("zero"));
-        assert!(wrong(r#"{ "batch_max": 0 }"#).contains("at least 1"));
-        assert!(wrong(r#"{ "window": 0 }"#).contains("at least 1"));
         assert!(wrong(r#"{ "snapshot_entries": 0 }"#).contains("nonzero"));
-        assert!(wrong(r#"{ "snapshot_chunk": "0B" }"#).contains("no size"));
-        assert!(wrong(r#"{ "clock_drift_ppm": 200000 }"#).contains("at most 10 %"));
         assert!(wrong(r#"{ "reads": "leases" }"#).contains("unknown variant"));
         assert!(wrong(r#"{ "heart_beat": "50ms" }"#).contains("unknown field"));
         assert!(wrong(r#"{ "bug": "no-such-bug" }"#).contains("unknown variant"));

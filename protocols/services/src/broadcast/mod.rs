@@ -23,7 +23,7 @@ pub use invariants::delivered_once;
 use super::finals::{Finals, readings};
 use crate::measure::Measure;
 use crate::mix::{OperationMix, client_config};
-use crate::options::{number, seconds};
+use crate::options::options;
 use crate::service::{
     CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
@@ -75,6 +75,7 @@ impl Tested for Broadcast {
         vec![WorkloadKind {
             name: "broadcast",
             about: "each client publishes values of its own at random hosts",
+            options: Options::schema,
             build: |options| plan(&parse_options(options)?),
         }]
     }
@@ -132,28 +133,29 @@ impl Tested for Broadcast {
     }
 }
 
-/// The options of the workload `broadcast`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Options {
-    /// How many clients.
-    #[serde(default = "number::<4>")]
-    pub clients: u32,
-    /// How many values are published in a time, over all clients.
-    pub rate: Rate,
-    /// How many of the operations read what a host knows instead.
-    #[serde(default)]
-    pub reads: Chance,
-    /// How many withdraw a value instead that the same client has published.
-    #[serde(default)]
-    pub withdrawals: Chance,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<1>")]
-    pub timeout: Nanos,
+options! {
+    /// The options of the workload `broadcast`.
+    pub struct Options {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        pub clients: u32 = 4,
+        /// How many values are published in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        pub rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+        /// How many of the operations read what a host knows instead.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub reads: Chance = Chance::NEVER,
+        /// How many withdraw a value instead that the same client has published.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub withdrawals: Chance = Chance::NEVER,
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        pub timeout: Nanos = Nanos::from_secs(1),
+    }
 }
 
 fn plan(options: &Options) -> Result<WorkloadPlan<Broadcast>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout)?;
+    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let mix = OperationMix::new()
         .share(options.reads, Target::Any, |_| BroadcastOp::Read)
         .share_of_kept(options.withdrawals, Target::Any, BroadcastOp::Withdraw)

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{FileOp, FileRet, Files};
 use crate::Content;
 use crate::mix::{OperationMix, client_config};
-use crate::options::{number, seconds};
+use crate::options::options;
 use crate::service::{OptionsError, WorkloadKind, WorkloadPlan, parse_options};
 use crate::units::{Chance, Nanos, Rate, Size};
 
@@ -22,21 +22,25 @@ pub(super) fn all() -> Vec<WorkloadKind<Files>> {
         WorkloadKind {
             name: "appends",
             about: "clients append records to one file, as to a queue, and read it now and then",
+            options: Appends::schema,
             build: |options| appends(parse_options(options)?),
         },
         WorkloadKind {
             name: "writes",
             about: "each client writes its own region of one file again and again",
+            options: Writes::schema,
             build: |options| writes(parse_options(options)?),
         },
         WorkloadKind {
             name: "names",
             about: "clients make files, copy them, rename them and remove them",
+            options: Names::schema,
             build: |options| names(parse_options(options)?),
         },
         WorkloadKind {
             name: "streams",
             about: "each client reads, writes or appends as fast as it can, without looking",
+            options: Streams::schema,
             build: |options| streams(parse_options(options)?),
         },
     ]
@@ -49,84 +53,87 @@ pub(super) fn finals() -> Vec<(FileOp, Target)> {
     ops.map(|op| (op, Target::Any)).to_vec()
 }
 
-/// The options of the workload `appends`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Appends {
-    /// How many clients.
-    #[serde(default = "number::<3>")]
-    clients: u32,
-    /// How many operations there are in a time, over all clients.
-    rate: Rate,
-    /// How long a record is.
-    #[serde(default = "hundred")]
-    record: Size,
-    /// How many operations read the file instead.
-    #[serde(default)]
-    reads: Chance,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<2>")]
-    timeout: Nanos,
+options! {
+    /// The options of the workload `appends`.
+    struct Appends {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 3,
+        /// How many operations there are in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+        /// How long a record is.
+        #[range("24B..1MiB", usual = "24B..64KiB")]
+        record: Size = Size(100),
+        /// How many operations read the file instead.
+        #[range("0%..100%", usual = "0%..100%")]
+        reads: Chance = Chance::NEVER,
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(2),
+    }
 }
 
-/// The options of the workload `writes`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Writes {
-    /// How many clients.
-    #[serde(default = "number::<3>")]
-    clients: u32,
-    /// How many operations there are in a time, over all clients.
-    rate: Rate,
-    /// How long the region of a client is.
-    #[serde(default = "hundred")]
-    region: Size,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<2>")]
-    timeout: Nanos,
+options! {
+    /// The options of the workload `writes`.
+    struct Writes {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 3,
+        /// How many operations there are in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+        /// How long the region of a client is.
+        #[range("24B..1MiB", usual = "24B..64KiB")]
+        region: Size = Size(100),
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(2),
+    }
 }
 
-/// The options of the workload `names`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Names {
-    /// How many clients.
-    #[serde(default = "number::<3>")]
-    clients: u32,
-    /// How many operations there are in a time, over all clients.
-    rate: Rate,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<2>")]
-    timeout: Nanos,
+options! {
+    /// The options of the workload `names`.
+    struct Names {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 3,
+        /// How many operations there are in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(2),
+    }
 }
 
-/// The options of the workload `streams`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Streams {
-    /// How many clients.
-    clients: u32,
-    /// What each does: reads at random places of random files, writes a file of its own from
-    /// beginning to end, or appends to one that all share.
-    doing: Doing,
-    /// How many bytes an operation moves. They are blank.
-    #[serde(default = "mebibyte")]
-    piece: Size,
-    /// How many operations each client has; without an end if absent.
-    #[serde(default)]
-    times: Option<u32>,
-    /// The files that are read: their names begin like this.
-    #[serde(default)]
-    files: String,
-    /// The bytes of each of them.
-    #[serde(default = "mebibyte")]
-    size: Size,
-    /// How many of them there are.
-    #[serde(default = "number::<1>")]
-    count: u32,
-    /// When a client gives an operation up.
-    #[serde(default = "seconds::<60>")]
-    timeout: Nanos,
+options! {
+    /// The options of the workload `streams`.
+    struct Streams {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 1,
+        /// What each does: reads at random places of random files, writes a file of its own from
+        /// beginning to end, or appends to one that all share.
+        doing: Doing = Doing::Read,
+        /// How many bytes an operation moves. They are blank.
+        #[range("1B..1GiB", usual = "256B..64MiB")]
+        piece: Size = Size(1 << 20),
+        /// How many operations each client has; without an end if absent.
+        #[range("0..1000000000", usual = "1..100000")]
+        times: Option<u32> = None,
+        /// The files that are read: their names begin like this.
+        files: String = String::new(),
+        /// The bytes of each of them.
+        #[range("0B..1024GiB", usual = "1KiB..100GiB")]
+        size: Size = Size(1 << 20),
+        /// How many of them there are.
+        #[range("1..1000000", usual = "1..10000")]
+        count: u32 = 1,
+        /// When a client gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
+        timeout: Nanos = Nanos::from_secs(60),
+    }
 }
 
 /// What clients of `streams` do.
@@ -138,17 +145,9 @@ enum Doing {
     Append,
 }
 
-fn hundred() -> Size {
-    Size(100)
-}
-
-fn mebibyte() -> Size {
-    Size(1 << 20)
-}
-
 fn appends(options: Appends) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout)?;
-    let size = long_enough("record", options.record)?;
+    let config = client_config(options.clients, Some(options.rate), options.timeout);
+    let size = options.record.0;
     let mix = OperationMix::<Files>::new()
         .share(options.reads, Target::Any, |_| FileOp::Read(LOG.to_owned(), 0, u64::MAX))
         .rest(Target::Any, move |client| {
@@ -158,8 +157,8 @@ fn appends(options: Appends) -> Result<WorkloadPlan<Files>, OptionsError> {
 }
 
 fn writes(options: Writes) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout)?;
-    let size = long_enough("region", options.region)?;
+    let config = client_config(options.clients, Some(options.rate), options.timeout);
+    let size = options.region.0;
     let mix = OperationMix::<Files>::new().rest(Target::Leader, move |client| {
         let content = line(client.number, client.count(), size);
         FileOp::Write(REGIONS.to_owned(), u64::from(client.number) * size, content)
@@ -168,7 +167,7 @@ fn writes(options: Writes) -> Result<WorkloadPlan<Files>, OptionsError> {
 }
 
 fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout)?;
+    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let mix = OperationMix::<Files, String>::new()
         .rest(Target::Any, |client| {
             let fresh = format!("{NAMES}c{}.{}", client.number + 1, client.count());
@@ -196,22 +195,14 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
 
 fn streams(options: Streams) -> Result<WorkloadPlan<Files>, OptionsError> {
     let clients = options.clients;
-    let config = client_config(clients, None, options.timeout)?;
+    let config = client_config(clients, None, options.timeout);
     let program = move |_| {
         Box::new(Streamer { options: options.clone(), done: 0 }) as Box<dyn Workload<Files>>
     };
     Ok(WorkloadPlan::new(clients, config, program))
 }
 
-/// A shorter line could not tell which operation wrote it.
-const SHORTEST: u64 = 24;
-
-fn long_enough(option: &str, size: Size) -> Result<u64, OptionsError> {
-    let message = || OptionsError::new(option, format!("must be at least {SHORTEST} bytes"));
-    Some(size.0).filter(|size| *size >= SHORTEST).ok_or_else(message)
-}
-
-/// A line that only one operation writes: `c3.17;......`
+/// A line that only one operation writes: `c3.17;......`. `size` must be at least 24.
 pub(super) fn line(client: u32, number: u64, size: u64) -> Content {
     let mut line = format!("c{}.{number};", client + 1).into_bytes();
     line.resize(size as usize - 1, b'.');

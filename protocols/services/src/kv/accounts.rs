@@ -21,6 +21,7 @@ pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind {
         name: "bank",
         about: "clients that move money between accounts, and read all of them",
+        options: BankOptions::schema,
         build: |options| parse_options::<BankOptions>(options)?.plan(),
     }
 }
@@ -37,26 +38,24 @@ options! {
     /// The options of the workload `bank`.
     pub struct BankOptions {
         /// How many clients. Each has at most one operation outstanding.
+        #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
         /// How many operations all clients together begin in a time, at random moments; without it
         /// each client begins its next one when its last has ended.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
         /// How many accounts there are.
+        #[range("2..10000", usual = "2..100")]
         pub accounts: u32 = 5,
         /// How long a client waits for an answer before it gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }
 
 impl BankOptions {
     fn plan(&self) -> Result<WorkloadPlan<Kv>, OptionsError> {
-        if self.accounts < 2 {
-            return Err(OptionsError::new(
-                "accounts",
-                "must be at least 2: a transfer needs two accounts",
-            ));
-        }
-        let config = client_config(self.clients, self.rate, self.timeout)?;
+        let config = client_config(self.clients, self.rate, self.timeout);
         let accounts: Vec<Text> =
             (1..=self.accounts).map(|place| format!("account{place}").into()).collect();
         let mix = OperationMix::<Kv>::new().rest(Target::Leader, move |client| {

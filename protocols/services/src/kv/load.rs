@@ -13,6 +13,7 @@ pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind {
         name: "kv",
         about: "clients that read and write keys; every value is another",
+        options: LoadOptions::schema,
         build: |options| parse_options::<LoadOptions>(options)?.plan(),
     }
 }
@@ -21,18 +22,23 @@ options! {
     /// The options of the workload `kv`.
     pub struct LoadOptions {
         /// How many clients. Each has at most one operation outstanding.
+        #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
         /// How many operations all clients together begin in a time, at random moments; without it
         /// each client begins its next one when its last has ended.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
         /// How many keys there are: `k1`, `k2`, and so on.
+        #[range("1..1000000", usual = "1..10000")]
         pub keys: u32 = 3,
         /// How often each key is chosen.
         pub popular: Popularity = Popularity::Uniform,
         /// How often each sort of operation is chosen.
+        #[nested(Mix::schema)]
         pub mix: Mix = Mix::default(),
         /// When a client gives up an unanswered operation, which then ends `info`. Until then
         /// it asks again, eight times at most.
+        #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }
@@ -57,17 +63,23 @@ options! {
     #[derive(Copy)]
     pub struct Mix {
         /// Reads of a key.
+        #[range("0..1000000", usual = "0..100")]
         pub get: u32 = 4,
         /// Writes of a new value.
+        #[range("0..1000000", usual = "0..100")]
         pub put: u32 = 2,
         /// Additions to the value that is there.
+        #[range("0..1000000", usual = "0..100")]
         pub append: u32 = 2,
         /// Deletions.
+        #[range("0..1000000", usual = "0..100")]
         pub delete: u32 = 0,
         /// A read of a key, and then an attempt to replace what was read.
+        #[range("0..1000000", usual = "0..100")]
         pub compare_and_set: u32 = 2,
         /// A read of a key with its version, and then a put that names that version. These keys are
         /// others: `versioned-k1`, and so on.
+        #[range("0..1000000", usual = "0..100")]
         pub versioned: u32 = 0,
     }
 }
@@ -82,13 +94,10 @@ impl Mix {
 impl LoadOptions {
     /// The group of clients that these options describe.
     pub fn plan(&self) -> Result<WorkloadPlan<Kv>, OptionsError> {
-        if self.keys == 0 {
-            return Err(OptionsError::new("keys", "must be at least 1"));
-        }
         if self.mix.weights().iter().all(|weight| *weight == 0) {
             return Err(OptionsError::new("mix", "must have a weight greater than 0"));
         }
-        let config = client_config(self.clients, self.rate, self.timeout)?;
+        let config = client_config(self.clients, self.rate, self.timeout);
         let weight = |place: u32| match self.popular {
             Popularity::Uniform | Popularity::Own => 1,
             Popularity::Zipf => (1 << 32) / u64::from(place + 1),

@@ -28,6 +28,7 @@ pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind {
         name: "lock",
         about: "clients that take a lock, hold it for a while, and give it back",
+        options: LockOptions::schema,
         build: |options| parse_options::<LockOptions>(options)?.plan(),
     }
 }
@@ -44,12 +45,15 @@ options! {
     /// The options of the workload `lock`.
     pub struct LockOptions {
         /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
         /// What a client takes it with.
         pub by: Means = Means::default(),
         /// How long a client keeps the lock, and waits before it tries again.
+        #[range("0s..1000h", usual = "0s..10s")]
         pub hold: Nanos = Nanos::from_millis(10),
         /// How long a client waits for an answer before it gives an operation up.
+        #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }
@@ -67,7 +71,7 @@ pub enum Means {
 
 impl LockOptions {
     fn plan(&self) -> Result<WorkloadPlan<Kv>, OptionsError> {
-        let config = client_config(self.clients, None, self.timeout).map(eight_attempts)?;
+        let config = eight_attempts(client_config(self.clients, None, self.timeout));
         let (by, hold) = (self.by, self.hold);
         let program = move |number: u32| -> Box<dyn Workload<Kv>> {
             let mark = format!("c{}-", number + 1);

@@ -16,6 +16,7 @@ pub(super) fn workload() -> WorkloadKind<Log> {
     WorkloadKind {
         name: "operator",
         about: "an operator who changes the members, and moves the leadership",
+        options: Options::schema,
         build: |options| parse_options::<Options>(options)?.plan(),
     }
 }
@@ -24,23 +25,24 @@ options! {
     /// The options of the workload `operator`. After the heal every host takes part again.
     struct Options {
         /// How often it does something, at random moments.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 1, per: Nanos::from_secs(1) },
         /// Which share of what it does is to let another host lead. The rest are changes of the
         /// members, each drawn again: some hosts decide, some only get the log, some do neither.
+        #[range("0%..100%", usual = "0%..100%")]
         lead: Chance = Chance { parts: 1 << 30 },
         /// No fewer hosts than this decide.
+        #[range("1..1000000", usual = "1..7")]
         least: u32 = 3,
         /// How long it waits for an answer. It does not cancel a change that takes longer.
+        #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(1),
     }
 }
 
 impl Options {
     fn plan(&self) -> Result<WorkloadPlan<Log>, OptionsError> {
-        if self.least == 0 {
-            return Err(OptionsError::new("least", "must be at least 1"));
-        }
-        let config = eight_attempts(client_config(1, Some(self.rate), self.timeout)?);
+        let config = eight_attempts(client_config(1, Some(self.rate), self.timeout));
         let (lead, least) = (chance(self.lead), self.least as usize);
         let program = move |_| -> Box<dyn Workload<Log>> { Box::new(Operator { lead, least }) };
         let amends = |hosts: &[NodeId]| {

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, Target, Workload};
-use serde::{Deserialize, Serialize};
 
 use super::{Membership, MembershipOp, MembershipRet};
 use crate::mix::{OperationMix, client_config};
-use crate::options::{number, seconds};
+use crate::options::options;
 use crate::service::{WorkloadKind, WorkloadPlan, parse_options};
 use crate::units::{Nanos, Rate};
 
@@ -16,9 +15,10 @@ pub(super) fn readers() -> WorkloadKind<Membership> {
     WorkloadKind {
         name: "readers",
         about: "each client asks random hosts who takes part",
+        options: Readers::schema,
         build: |options| {
             let options: Readers = parse_options(options)?;
-            let config = client_config(options.clients, Some(options.rate), seconds::<1>())?;
+            let config = client_config(options.clients, Some(options.rate), Nanos::from_secs(1));
             let mix = OperationMix::<Membership>::new();
             Ok(mix.rest(Target::Any, |_| MembershipOp::Members).plan(options.clients, config))
         },
@@ -30,9 +30,10 @@ pub(super) fn churn() -> WorkloadKind<Membership> {
     WorkloadKind {
         name: "churn",
         about: "each client asks a random host to leave, and after a while to come back",
+        options: Churn::schema,
         build: |options| {
             let options: Churn = parse_options(options)?;
-            let config = client_config(options.clients, None, seconds::<1>())?;
+            let config = client_config(options.clients, None, Nanos::from_secs(1));
             let (away, between) = (options.away.duration(), options.between.duration());
             let plan = WorkloadPlan::new(options.clients, config, move |_| {
                 Box::new(Operator { away, between, sent_away: None, rests: true })
@@ -46,30 +47,31 @@ pub(super) fn churn() -> WorkloadKind<Membership> {
     }
 }
 
-/// The options of the workload `readers`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Readers {
-    /// How many clients.
-    #[serde(default = "number::<1>")]
-    clients: u32,
-    /// How many rolls are read in a time, over all clients.
-    rate: Rate,
+options! {
+    /// The options of the workload `readers`.
+    struct Readers {
+        /// How many clients.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 1,
+        /// How many rolls are read in a time, over all clients.
+        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+    }
 }
 
-/// The options of the workload `churn`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Churn {
-    /// How many clients: so many hosts are away at once, at most.
-    #[serde(default = "number::<1>")]
-    clients: u32,
-    /// How long a host is away.
-    #[serde(default = "seconds::<5>")]
-    away: Nanos,
-    /// How long a client waits until it sends the next host away.
-    #[serde(default = "seconds::<5>")]
-    between: Nanos,
+options! {
+    /// The options of the workload `churn`.
+    struct Churn {
+        /// How many clients: so many hosts are away at once, at most.
+        #[range("1..1000000", usual = "1..1000")]
+        clients: u32 = 1,
+        /// How long a host is away.
+        #[range("0s..1000h", usual = "100ms..10min")]
+        away: Nanos = Nanos::from_secs(5),
+        /// How long a client waits until it sends the next host away.
+        #[range("0s..1000h", usual = "100ms..10min")]
+        between: Nanos = Nanos::from_secs(5),
+    }
 }
 
 /// Sends one host away at a time.

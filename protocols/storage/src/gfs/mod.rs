@@ -90,13 +90,16 @@ use master::placement::{self, Candidate};
 use names::{Change, ChunkId, Names};
 use params::Part;
 use seedbed_services::files::{self, FileSystem, INPUT};
-use seedbed_services::protocol::{self, Delivered, FileRange, HostPlace, Protocol, Selector};
+use seedbed_services::protocol::{
+    self, Delivered, FileRange, HostPlace, Protocol, Schema, Selector,
+};
 use seedbed_services::{Content, InputFile, Strain, Tolerance, journal};
 
 impl Protocol for Gfs {
     const NAME: &'static str = "gfs";
     const ABOUT: &'static str =
         "the Google File System: chunks on many hosts, and one that knows where";
+    const OPTIONS: fn() -> Schema = Params::schema;
     const TAKES_INPUTS: bool = true;
 
     fn standing(&self) -> Vec<u64> {

@@ -88,7 +88,7 @@ use node::{COORDINATOR, WORKER};
 use seedbed_services::files::{self, FileSystem};
 use seedbed_services::jobs::{JobSpec, Programs, Task};
 use seedbed_services::measure::{Flow, Measure};
-use seedbed_services::protocol::{self, Delivered, HostPlace, Protocol};
+use seedbed_services::protocol::{self, Delivered, HostPlace, Protocol, Schema};
 use seedbed_services::{InputFile, Strain, Tolerance};
 use worker::Worker;
 
@@ -119,6 +119,11 @@ fn temporary_folder(job: u32) -> String {
 impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     const NAME: &'static str = F::MAPREDUCE.0;
     const ABOUT: &'static str = F::MAPREDUCE.1;
+    const OPTIONS: fn() -> Schema = || {
+        let mut schema = Params::<()>::schema();
+        schema["properties"]["files"]["properties"] = F::OPTIONS()["properties"].take();
+        schema
+    };
     const TAKES_INPUTS: bool = true;
 
     fn standing(&self) -> Vec<u64> {

@@ -15,6 +15,7 @@ mod program;
 mod submit;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
@@ -40,11 +41,17 @@ pub(super) struct Desk<'d, 'w> {
     rest: Option<Rest>,
     /// Where the script is.
     at: String,
+    /// The number of steps that all programs have begun.
+    steps: u64,
+    /// The time of the latest step, and the number of steps before that time.
+    instant: (SimTime, u64),
+    /// The number of programs beside the script that have not ended.
+    programs: u32,
 }
 
 /// Steps that are to be taken beside the script.
 struct Begun {
-    steps: Vec<Step>,
+    steps: Rc<[Step]>,
     path: String,
     /// What was bound by then, to submissions and to hosts.
     references: References,
@@ -83,6 +90,9 @@ impl<'d, 'w> Script<'d, 'w> {
             is_finishing: false,
             rest: None,
             at: "script".to_owned(),
+            steps: 0,
+            instant: (SimTime::ZERO, 0),
+            programs: 0,
         };
         Script { desk: RefCell::new(desk) }
     }
@@ -94,14 +104,14 @@ impl<'d, 'w> Script<'d, 'w> {
 
     /// Takes every step, and waits for what is beside them.
     pub(crate) fn run(&self) -> Result<(), Over> {
-        let steps = self.desk.borrow().driver.scenario.script.clone();
+        let steps = self.desk.borrow().driver.scenario.script.clone().into();
         let (references, bound) = (References::new(), Bound::new());
         let script = Begun { steps, path: "script".to_owned(), references, bound };
         // How many programs there were, and how many turns.
         let (mut programs, mut turns) = (0, 0);
         // The programs that have not ended, by their rest and the turn in which it began: of two
         // that rest until the same moment, the first goes on first.
-        let mut resting = VecMap::new();
+        let mut resting = BTreeMap::new();
         let now = || Rest::Until(self.desk.borrow().driver.world.now());
         resting.insert((now(), turns), self.player(script, programs));
         while let Some(((rest, _), mut player)) = resting.pop_first() {

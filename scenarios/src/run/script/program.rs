@@ -3,11 +3,12 @@
 use std::cell::{RefCell, RefMut};
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
 use seedbed_sim::rng::{Purpose, Rng, Streams};
-use seedbed_sim::{NodeId, SimTime, VecMap};
+use seedbed_sim::{Limit, NodeId, SimTime, VecMap};
 use serde_json::Value;
 
 use super::{Begun, Desk, Rest};
@@ -54,6 +55,9 @@ pub(super) struct Reference {
 const NUMBERS: u64 = 1 << 53;
 /// How long a round takes at least that repeats without an end.
 const ROUND_MIN: Duration = Duration::from_millis(1);
+
+/// The greatest number of programs that run beside the script at once.
+const PROGRAMS_MAX: u32 = 100_000;
 
 /// Steps in a row.
 pub(super) struct Program<'s, 'd, 'w> {
@@ -102,9 +106,13 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     }
 
     /// Takes all steps; the script then waits for what is beside it.
-    pub(super) async fn run(mut self, steps: Vec<Step>, path: String) -> Done {
+    pub(super) async fn run(mut self, steps: Rc<[Step]>, path: String) -> Done {
         self.steps(&steps, &path).await?;
-        if self.number == 0 { self.finish().await } else { Ok(()) }
+        if self.number == 0 {
+            return self.finish().await;
+        }
+        self.desk().programs -= 1;
+        Ok(())
     }
 
     /// Boxed, because steps hold steps.
@@ -119,6 +127,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 if self.number == 0 {
                     self.desk().at.clone_from(&path);
                 }
+                self.desk().count_step()?;
                 self.follow_seed();
                 self.step(step, &path).await?;
             }
@@ -258,9 +267,16 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 
     fn begin_beside(&mut self, step: &Beside, path: &str) -> Done {
         let mut desk = self.desk();
+        desk.programs += step.programs;
+        if desk.programs > PROGRAMS_MAX {
+            let limit =
+                format!("at most {PROGRAMS_MAX} programs run beside a script. Add a `finish`");
+            return Err(Over::Limit(limit).into());
+        }
+        let steps: Rc<[Step]> = step.steps.clone().into();
         for program in 1..=step.programs {
             let begun = Begun {
-                steps: step.steps.clone(),
+                steps: steps.clone(),
                 path: format!("{path}(program {program}).steps"),
                 references: self.references.clone(),
                 bound: desk.driver.director.bound.clone(),
@@ -408,6 +424,22 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 }
 
 impl Desk<'_, '_> {
+    /// Applies the limits on events to steps, because a step need not cause an event.
+    fn count_step(&mut self) -> Result<(), Over> {
+        let (scenario, now) = (self.driver.scenario, self.driver.world.now());
+        if now > self.instant.0 {
+            self.instant = (now, self.steps);
+        }
+        self.steps += 1;
+        if self.steps > scenario.limits.events {
+            Err(Over::at_limit(Limit::Events, scenario))
+        } else if self.steps - self.instant.1 > scenario.limits.events_per_instant {
+            Err(Over::at_limit(Limit::EventsPerInstant, scenario))
+        } else {
+            Ok(())
+        }
+    }
+
     /// The fault that stands there. Rounds of a repetition are firings of one fault.
     fn leaf_of(&mut self, fault: &Fault, path: &str) -> usize {
         let place = without_rounds(path);

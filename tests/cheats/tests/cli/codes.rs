@@ -57,10 +57,51 @@ fn two_for_a_wrong_command_line() {
 }
 
 #[test]
-fn a_folder_is_for_sweep() {
-    let said = Lab::new().run("run .");
-    assert_eq!(said.code, 3, "{}", said.stderr);
-    assert!(said.stderr.contains("a folder: `sweep`"), "{}", said.stderr);
+fn a_file_of_another_kind_names_its_command() {
+    let lab = Lab::new();
+    lab.scenario("fails.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
+    lab.write("h.edn", "{:process 0, :type :invoke, :f :read}");
+    lab.expect(100, "sweep fails.json --seeds 1 --out out");
+    for (line, words) in [
+        ("run .", "a folder: `sweep`"),
+        ("run fials.json", "did you mean `fails.json`?"),
+        ("sweep fails", "did you mean `fails.json`?"),
+        ("replay out/failurs/fails-0.json", "did you mean `out/failures/fails-0.json`?"),
+        ("replay out/results.jsonl", "results: `report`"),
+        ("shrink out/summary.json", "results: `report`"),
+        ("judge fails.json --model kv", "a scenario: `run`"),
+        ("judge fails.json", "a scenario: `run`"),
+        ("report fails.json --plots p", "a scenario: `run`"),
+        ("sweep out/failures/fails-0.json", "a failure file: `replay`"),
+        ("run h.edn", "a history: `judge`"),
+    ] {
+        lab.expect_words(3, line, words);
+    }
+    lab.expect_words(
+        0,
+        "check .",
+        "skipped, not a scenario: ./out/failures/fails-0.json and 1 more",
+    );
+}
+
+#[test]
+fn scenarios_take_turns_and_a_time_limit_is_not_a_failure() {
+    let lab = Lab::new();
+    lab.scenario("a.json", "tiny", json!({}));
+    lab.scenario("b.json", "tiny", json!({ "expect": expect_of("no-99", u64::MAX) }));
+    let line = format!("sweep . --seeds {} --for 1s --out out", u64::MAX);
+    lab.expect_words(0, &line, "not covered");
+    let results = lab.read("out/results.jsonl");
+    let [a, b] = ["a", "b"].map(|name| results.matches(&format!(r#""scenario":"{name}""#)).count());
+    assert!(b > 0 && a - b <= 1, "{a} and {b} runs");
+    lab.expect(0, &format!("sweep a.json --shard 1/{}", u64::MAX));
+}
+
+#[test]
+fn check_warns_of_unusual_values() {
+    let lab = Lab::new();
+    lab.scenario("a.json", "tiny", json!({ "network": { "latency": "25h" } }));
+    lab.expect_words(0, "check a.json", "network.latency: 25h is outside the usual range");
 }
 
 #[test]

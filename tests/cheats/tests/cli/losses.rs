@@ -123,3 +123,60 @@ fn shrinking_goes_on_from_its_last_step() {
         assert!(!lab.path(&progress).exists(), "it is done");
     }
 }
+
+#[test]
+fn torn_rows_are_run_again() {
+    let lab = Lab::new();
+    lab.failing("fails.json");
+    lab.expect(100, "sweep fails.json --out whole");
+    let whole = lab.read("whole/results.jsonl");
+    let lines: Vec<&[u8]> = whole.split_inclusive('\n').map(str::as_bytes).collect();
+    let half_a_letter = &"é".as_bytes()[..1];
+    let torn = [lines[0], lines[1], &lines[2][..50], lines[3], lines[4], half_a_letter].concat();
+    lab.write("out/results.part.jsonl", "");
+    std::fs::write(lab.path("out/results.part.jsonl"), torn).unwrap();
+    lab.expect(100, "sweep fails.json --out out --resume");
+    assert_eq!(contents(&lab, "out"), contents(&lab, "whole"));
+}
+
+#[test]
+fn results_survive_the_removal_of_their_folder_and_sigterm() {
+    let lab = Lab::new();
+    lab.scenario("fails.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
+    let mut command = lab.command("sweep fails.json --for 60s --jobs 1 --out out");
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    wait_for(&lab, "out/results.part.jsonl");
+    while lab.read("out/results.part.jsonl").lines().count() < 2 {
+        std::thread::yield_now();
+    }
+    std::fs::rename(lab.path("out"), lab.path("gone")).unwrap();
+    std::fs::remove_dir_all(lab.path("gone")).unwrap();
+    wait_for(&lab, "out/results.part.jsonl");
+    assert!(Command::new("kill").arg(child.id().to_string()).status().unwrap().success());
+    assert_eq!(said(child.wait_with_output().unwrap()).code, 130);
+    let results = lab.read("out/results.jsonl");
+    assert!(results.contains(r#""seed":0,"#));
+    assert_eq!(lab.read_json("out/summary.json")["seeds"], results.lines().count() - 1);
+    crate::first_failure(&lab.path("out/failures"));
+}
+
+#[test]
+fn a_bad_scenario_does_not_stop_the_others() {
+    let lab = Lab::new();
+    let expect = json!({ "violation": { "property": "no-99", "within_seeds": 30 } });
+    lab.scenario(
+        "s/a.json",
+        "tiny",
+        json!({ "params": { "panic_outside": true }, "expect": expect }),
+    );
+    lab.scenario("s/z.json", "tiny", json!({}));
+    let text = lab.expect_words(100, "sweep s --seeds 5", "FAIL s/a seed 0   run-panicked");
+    assert!(text.contains("replay failures/s-a-0.json") && text.contains("5 pass"), "{text}");
+    lab.expect_words(100, "replay failures/s-a-0.json", "told to panic");
+    lab.expect_words(100, "explain failures/s-a-0.json", "told to panic");
+    lab.expect(0, "shrink failures/s-a-0.json");
+    lab.scenario("s/b.json", "tiny", json!({ "params": { "panic_in_check": true } }));
+    lab.write("s/c.json", "{");
+    lab.expect_words(3, "sweep s --seeds 5 --junit junit.xml", "5 pass");
+    assert!(lab.read("junit.xml").contains(r#"failures="1" errors="2""#));
+}

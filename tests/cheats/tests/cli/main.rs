@@ -10,6 +10,7 @@ mod replays;
 mod series;
 mod shards;
 mod sweeps;
+mod untrusted;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -110,6 +111,14 @@ impl Lab {
 
     pub(crate) fn run(&self, line: &str) -> Said {
         said(self.command(line).output().unwrap())
+    }
+
+    /// Runs a command that must end with a code and print some words; returns all that it printed.
+    pub(crate) fn expect_words(&self, code: i32, line: &str, words: &str) -> String {
+        let said = self.run(line);
+        let text = said.stdout + &said.stderr;
+        assert!(said.code == code && text.contains(words), "{line}: {}\n{text}", said.code);
+        text
     }
 
     /// Runs a command that must end with a code; returns what it wrote to stdout.

@@ -127,7 +127,7 @@ fn a_failure_that_is_repaired_replays_as_fine() {
         failure["build"]["executable"] = json!("0123456789abcdef");
     });
     let text = lab.expect(0, "replay forged.json");
-    assert!(text.contains("not violated any more"), "{text}");
+    assert!(text.contains("not reproduced in 200 seeds: 200 pass"), "{text}");
 }
 
 #[test]
@@ -173,4 +173,16 @@ fn a_bisection_hears_yes_no_or_nothing() {
     lab.expect(0, "replay forged.json --bisect");
     forge(&lab, &file, |failure| failure["scenario"]["of_next_year"] = json!(true));
     lab.expect(125, "replay forged.json --bisect");
+}
+
+#[test]
+fn a_failure_that_has_only_moved_to_other_seeds_is_found_again() {
+    let (lab, file) = with_failure();
+    let passing = (0..).find(|seed| lab.run(&format!("run fails.json --seed {seed}")).code == 0);
+    forge(&lab, &file, |failure| {
+        failure["seed"] = json!(passing);
+        failure["build"]["executable"] = json!("0123456789abcdef");
+    });
+    lab.expect_words(100, "replay forged.json", "reproduced with another seed");
+    lab.expect(100, "replay forged.json --bisect");
 }

@@ -1,0 +1,17 @@
+# .github/workflows/sweep.yml for a package of your own, such as examples/own-protocol. It expects one
+# binary, a committed Cargo.lock, and your scenarios in scenarios/.
+name: sweep
+on: [push, pull_request]
+permissions: { contents: read }
+jobs:
+  sweep:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      # Caches seedbed and the other dependencies, so that later builds compile only your package.
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo run --release -- sweep scenarios --seed-from ${{ github.sha }} --for 5m --out sweep
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: sweep, path: sweep }

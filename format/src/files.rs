@@ -1,0 +1,138 @@
+//! Reading files that may come from anywhere, and telling what they are.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Take};
+use std::path::Path;
+
+use serde_json::{Map, Value};
+
+use super::names::nearest;
+use super::spec::Scenario;
+use super::study::Study;
+
+/// The longest file that is read into memory, in bytes.
+const FILE_MAX: u64 = 1 << 30;
+
+/// Opens a regular file, up to its stated length. Files in `/proc` state 0, so they read as empty.
+///
+/// # Errors
+/// If it is a folder, a device or a pipe. If it is missing, the error names the nearest file.
+pub fn open_regular(path: &Path) -> io::Result<Take<File>> {
+    let metadata = fs::metadata(path).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => {
+            let hint = nearest_path(path).map(|meant| format!("; did you mean `{meant}`?"));
+            io::Error::new(error.kind(), format!("no such file{}", hint.unwrap_or_default()))
+        }
+        _ => error,
+    })?;
+    if !metadata.is_file() {
+        let kind = if metadata.is_dir() { "a folder" } else { "a device or a pipe" };
+        let message = format!("it is {kind}, not a regular file");
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+    }
+    Ok(File::open(path)?.take(metadata.len()))
+}
+
+/// Reads a regular file.
+///
+/// # Errors
+/// As [`open_regular`], and if the file is longer than 1 GiB.
+pub fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (open_regular(path)?, Vec::new());
+    if file.limit() > FILE_MAX {
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is longer than 1GiB"));
+    }
+    file.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// The existing path that a misspelt one most likely means.
+fn nearest_path(path: &Path) -> Option<String> {
+    let mut found = std::path::PathBuf::new();
+    for part in path {
+        if found.join(part).exists() {
+            found.push(part);
+            continue;
+        }
+        let entries = fs::read_dir(Path::new(".").join(&found)).ok()?.flatten();
+        let mut names: Vec<String> = entries.flat_map(|it| it.file_name().into_string()).collect();
+        names.sort();
+        let near = |name: &str| nearest(name, names.iter().map(String::as_str));
+        let part = part.to_str()?;
+        found.push(near(part).or_else(|| near(&format!("{part}.json")))?);
+    }
+    found.exists().then(|| found.display().to_string())
+}
+
+/// A kind of file that seedbed reads or writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileKind {
+    /// A scenario, or a part of one.
+    Scenario,
+    /// A study.
+    Study,
+    /// A failure file.
+    Failure,
+    /// `results.jsonl` or `summary.json` of a sweep.
+    Results,
+    /// A history of client operations.
+    History,
+    /// Any other JSON.
+    Other,
+}
+
+impl FileKind {
+    /// The kind of a file, from its first value; `None` if that cannot be read.
+    #[must_use]
+    pub fn of_file(path: &Path) -> Option<FileKind> {
+        let mut start = Vec::new();
+        open_regular(path).ok()?.take(1 << 24).read_to_end(&mut start).ok()?;
+        let text = String::from_utf8_lossy(&start);
+        if text.trim_start_matches(['[', '(', ' ', '\n']).starts_with("{:") {
+            return Some(FileKind::History);
+        }
+        let first_line = |_| serde_json::from_str(text.lines().next().unwrap_or_default());
+        let value: Value = serde_json::from_str(&text).or_else(first_line).ok()?;
+        Some(value.get(0).unwrap_or(&value).as_object().map_or(FileKind::Other, FileKind::of))
+    }
+
+    fn of(fields: &Map<String, Value>) -> FileKind {
+        let has = |keys: &[&str]| keys.iter().all(|key| fields.contains_key(*key));
+        let is_telling = |key: &str| {
+            !["name", "about", "$schema", "format_version"].contains(&key) && has(&[key])
+        };
+        if has(&["scenario", "digest", "checkpoints"]) {
+            FileKind::Failure
+        } else if has(&["scenarios", "grid"]) || has(&["signatures", "as_expected"]) {
+            FileKind::Results
+        } else if has(&["verdict", "digest"]) {
+            FileKind::Other
+        } else if fields.get("scenario").is_some_and(Value::is_string) {
+            FileKind::Study
+        } else if has(&["type", "f"]) || has(&["process"]) {
+            FileKind::History
+        } else if Scenario::KEYS.iter().copied().any(is_telling) {
+            FileKind::Scenario
+        } else {
+            FileKind::Other
+        }
+    }
+}
+
+/// Whether a text is clearly a scenario or a study, even a broken one. Errors may quote only such
+/// a text: any other may hold secrets.
+pub(super) fn may_be_quoted(text: &str) -> bool {
+    let has = |key: &str| text.contains(&format!("\"{key}\""));
+    let known = Scenario::KEYS.iter().filter(|key| **key != "$schema" && has(key)).count();
+    let is_marked = has("format_version") || has("extends") || (has("protocol") && has("nodes"));
+    match serde_json::from_str::<Value>(text) {
+        Ok(Value::Object(fields)) => {
+            let is_known = |key: &&String| {
+                [Scenario::KEYS, Study::KEYS].iter().any(|keys| keys.contains(&key.as_str()))
+            };
+            is_marked && fields.keys().filter(is_known).count() * 2 > fields.len()
+        }
+        Ok(_) => false,
+        Err(_) => is_marked && known > 1 && text.trim_start().starts_with('{'),
+    }
+}

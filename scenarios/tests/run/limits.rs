@@ -1,0 +1,109 @@
+//! A limit ends a run as unknown, and a scenario that cannot run is refused.
+
+use std::path::Path;
+
+use seedbed_scenarios::format::load;
+use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
+use seedbed_scenarios::{Plan, Registry};
+use serde_json::json;
+
+use super::run;
+
+/// The quickstart of a family with settings, or the reason why it is refused.
+fn quickstart(family: &str, settings: &str) -> Result<Plan, String> {
+    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("quickstart.json");
+    let settings: Vec<String> = settings.split(' ').map(str::to_owned).collect();
+    let loaded = load(&path, &settings, &registry.catalog()).map_err(|it| it.to_string())?;
+    Ok(registry.plans(&loaded.scenario).map_err(|it| it.to_string())?.remove(0))
+}
+
+fn assert_limit(record: &RunRecord, words: &str) {
+    assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
+    assert!(record.message.as_ref().is_some_and(|it| it.contains(words)), "{:?}", record.message);
+}
+
+#[test]
+fn values_that_cannot_run_are_refused() {
+    for (family, setting, words) in [
+        ("gfs", "params.chunk=0B", "params.chunk: 0B is outside the valid range"),
+        ("gfs", "params.replicas=4294967295", "1 to 100"),
+        ("raft", "params.election_timeout[0]=0s", "outside the valid range"),
+        ("raft", "params.batch_max=0", "outside the valid range"),
+        ("raft", "params.window=0", "outside the valid range"),
+        ("raft", "params.snapshot_chunk=0B", "outside the valid range"),
+        ("raft", "params.clock_drift_ppm=200000", "outside the valid range"),
+        ("raft", "workloads[0].log.clients=0", "outside the valid range"),
+        ("raft", "workloads[0].log.timeout=0s", "outside the valid range"),
+        ("raft", "workloads[0].log.payload=2MiB", "outside the valid range"),
+        ("gossip", "params.cycle=0s", "outside the valid range"),
+        ("gossip", "params.rumors.k=0", "rumors.k"),
+        ("kv", "params.raft.heartbeat=0s", "params.raft.heartbeat"),
+        ("raft", "workloads[0].log.clients=5000000", "clients: 5000000"),
+        ("raft", "end.heal_at=18446744073s", "0s to 87600h"),
+        ("raft", "workloads[0].log.clients=1000000 limits.memory=1GiB", "`limits.memory`"),
+    ] {
+        let error = quickstart(family, setting).err().unwrap_or_default();
+        assert!(error.contains(words), "{setting}: {error}");
+    }
+}
+
+#[test]
+fn messages_nodes_and_payloads_count_as_memory() {
+    for (family, setting) in [
+        ("raft", "params.heartbeat=1ns"),
+        ("raft", "workloads[0].log.payload=16KiB"),
+        ("swim", "nodes=1000 end.settle=100h"),
+    ] {
+        let plan = quickstart(family, &format!("{setting} limits.memory=4MiB")).unwrap();
+        let record = plan.run(0, &RunOptions::default()).record;
+        assert_limit(&record, "--set limits.memory=8MiB");
+        let traced = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+        assert_eq!(plan.run(0, &traced).record, record);
+    }
+}
+
+#[test]
+fn steps_of_a_script_count_against_limits() {
+    for (step, words) in [
+        (json!({ "wait": "0" }), "`limits.events_per_instant`"),
+        (json!({ "bind": { "a": "n1" } }), "`limits.events_per_instant`"),
+        (json!({ "wait": "1ns" }), "`limits.events`"),
+        (json!({ "beside": { "programs": 9000, "steps": [{ "wait": "1s" }] } }), "programs"),
+        (json!({ "submit": { "to": "n1", "op": 1, "times": 9000 } }), "`limits.memory`"),
+    ] {
+        let script =
+            json!([{ "wait": "1ms" }, { "repeat": { "times": 1 << 30, "steps": [step] } }]);
+        let limits = json!({ "events": 1000, "events_per_instant": 100, "memory": "1MiB" });
+        assert_limit(&run(json!({ "script": script, "limits": limits })), words);
+    }
+}
+
+#[test]
+fn an_incomplete_run_violates_no_bound() {
+    let checks = json!([{ "messages_sent": { "at_least": 100 } }]);
+    assert_limit(
+        &run(json!({ "checks": checks, "limits": { "events": 10 } })),
+        "limits.events=100",
+    );
+}
+
+#[test]
+fn an_unfinished_client_is_described() {
+    let plan = quickstart("raft", "network.loss=100% checks=[]").unwrap();
+    let message = plan.run(0, &RunOptions::default()).record.message.unwrap();
+    assert!(
+        message.contains("c1 still waits for Read. It asked n1. Attempts: 0 refused"),
+        "{message}"
+    );
+    assert!(!message.contains(" 0 not answered"), "{message}");
+}
+
+#[test]
+fn a_host_with_pending_reads_is_shown() {
+    let show = vec!["n3".to_owned()];
+    let options = RunOptions { show, until_ns: Some(1_300_000_000), ..RunOptions::default() };
+    let output = quickstart("kv", "faults=[]").unwrap().run(0, &options);
+    assert!(output.shown[0].1["reads"].as_object().is_some_and(|reads| !reads.is_empty()));
+}

@@ -1,0 +1,125 @@
+//! Limits that end a run without a verdict, and the estimate of a run's memory.
+//!
+//! The estimate uses counts and encoded sizes only. So a run stops at the same event on every
+//! machine, traced or not.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use crate::client::HistoryEvent;
+use crate::config::Limits;
+use crate::kernel::{Kernel, Stop};
+
+/// A limit that a run has reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// [`Limits::events`].
+    Events,
+    /// [`Limits::events_per_instant`].
+    EventsPerInstant,
+    /// [`Limits::memory`].
+    Memory,
+    /// The queue holds 2^23 messages and 2^23 other events, and numbers 2^40 in a run.
+    Queue,
+    /// Simulated time ends after 2^64 ns, or 584 years.
+    Time,
+}
+
+impl Limit {
+    /// Ends the run in the middle of an event. It unwinds with the limit as its payload, so that
+    /// the event path needs no `Result`. [`Kernel::run`] turns that into [`Stop::Limit`].
+    #[cold]
+    pub(crate) fn raise(self) -> ! {
+        resume_unwind(Box::new(self))
+    }
+}
+
+// Bytes for each item, rounded from the peak memory of runs on x86-64.
+const HOST_BYTES: u64 = 1_500;
+const CLIENT_BYTES: u64 = 1_200;
+const PENDING_BYTES: u64 = 250;
+const RECORD_BYTES: u64 = 300;
+/// Bytes of memory for each encoded byte. The encoding writes most integers in a byte or two.
+const EXPANSION: u64 = 4;
+
+impl Limits {
+    /// The estimated memory of a run before its first event, in bytes.
+    pub fn initial_memory(hosts: u64, clients: u64) -> u64 {
+        hosts * HOST_BYTES + clients * CLIENT_BYTES + (hosts + clients) * PENDING_BYTES
+    }
+}
+
+/// The part of the estimate that is kept from one check to the next.
+#[derive(Debug, Default)]
+pub(super) struct MemoryCount {
+    /// The number of history records in `operation_bytes`.
+    records: usize,
+    /// The memory of history records and of the operator's submissions.
+    operation_bytes: u64,
+    /// Set once a node could not be encoded (`#[serde(flatten)]`). Nodes then count as empty.
+    skips_nodes: bool,
+}
+
+impl Kernel {
+    /// Checks the events and the memory, and plans the next check.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn check_limits(&mut self) {
+        let (events, limits) = (self.core.events, self.core.limits);
+        if events >= limits.events {
+            return self.core.attention.push(Stop::Limit(Limit::Events));
+        }
+        let used = self.estimate_memory();
+        let Some(free) = limits.memory.checked_sub(used) else {
+            return self.core.attention.push(Stop::Limit(Limit::Memory));
+        };
+        // An estimate walks all nodes, so it must be rare. The next one is due when half of the
+        // free memory would be used at the average rate so far.
+        let initial = Limits::initial_memory(self.core.hosts.len() as u64, 0);
+        let per_event = used.saturating_sub(initial) / events + 1;
+        let step = (free / 2 / per_event).clamp(events / 8, events * 4);
+        let step = step.clamp(1, (used / 256).max(1 << 16));
+        self.core.next_check = (events + step).min(limits.events);
+    }
+
+    /// Counts an operation that stays in memory until the run ends.
+    pub(super) fn count_operation(&mut self, encoded_bytes: u64) {
+        self.memory.operation_bytes += RECORD_BYTES + encoded_bytes * EXPANSION;
+        if self.memory.operation_bytes > self.core.limits.memory {
+            Limit::Memory.raise();
+        }
+    }
+
+    /// The memory of hosts, nodes, disks, clients, pending events and the history, in bytes.
+    fn estimate_memory(&mut self) -> u64 {
+        while let Some(record) = self.history.get(self.memory.records) {
+            self.memory.records += 1;
+            self.count_operation(match &record.event {
+                HistoryEvent::Invoke { op: value, .. } | HistoryEvent::Ok(value) => {
+                    value.measure().1
+                }
+                HistoryEvent::Fail | HistoryEvent::Info => 0,
+            });
+        }
+        let mut encoded = 0;
+        if !self.memory.skips_nodes {
+            match catch_unwind(AssertUnwindSafe(|| self.nodes.encoded_bytes())) {
+                Ok(bytes) => encoded = bytes,
+                Err(_) => self.memory.skips_nodes = true,
+            }
+        }
+        let core = &self.core;
+        let disks: u64 = core.hosts.iter().map(|host| host.machine.disk.stored_bytes()).sum();
+        core.hosts.len() as u64 * HOST_BYTES
+            + self.clients.len() as u64 * CLIENT_BYTES
+            + (core.messages.slots() + core.internals.slots()) * PENDING_BYTES
+            + encoded * EXPANSION
+            + disks
+            + self.memory.operation_bytes
+    }
+}
+
+/// The event after which limits are first checked. It comes early in a large cluster, where each
+/// boot may allocate a table of all hosts.
+pub(super) fn first_check(hosts: usize, limits: Limits) -> u64 {
+    ((1 << 22) / hosts.max(1) as u64).clamp(1, 1 << 10).min(limits.events)
+}
