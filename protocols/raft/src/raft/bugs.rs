@@ -52,6 +52,10 @@ bugs! {
         about: "A leader that nobody answers stays in office.",
         source: "RedisLabs/raft#24",
     }
+    StalledLeaderStays = "stalled-leader-stays" breaks "agree" {
+        about: "A leader whose disk hangs keeps sending heartbeats, so no election starts.",
+        source: "hashicorp/raft#503",
+    }
     // Commitment.
     PriorTermCommit = "prior-term-commit" breaks "commit-rule" {
         about: "A leader commits entries of earlier terms by counting replicas.",

@@ -23,6 +23,10 @@ impl Raft {
         if !self.may_lead(ctx.me()) {
             return;
         }
+        // A stalled host cannot persist its vote. Its higher terms would only disrupt the others.
+        if self.stalled {
+            return self.reset_election_timer(ctx);
+        }
         // planted bug candidates-depose-leaders: there is nothing to ask.
         if self.params.pre_vote && !self.has(Bug::CandidatesDeposeLeaders) {
             self.ask_around(ctx);

@@ -16,6 +16,10 @@ use super::reads::Read;
 use super::rounds::Rounds;
 use seedbed_services::LogRet;
 
+/// A sync has stalled after this number of the longest election timeouts. Shorter latency spikes
+/// cause no election, and a replacement still fits into the liveness bound of ten timeouts.
+const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
+
 /// What only a leader knows.
 #[derive(Clone, Debug, Serialize)]
 pub struct Leader {
@@ -23,8 +27,9 @@ pub struct Leader {
     pub progress: Vec<Progress>,
     /// The leader's own log is durable up to here.
     pub persisted: Index,
-    /// Whether a message to itself about durability is on its way.
-    pub(super) persisting: bool,
+    /// The age of the log sync in flight, if any. It is counted in heartbeats, so that a process
+    /// pause does not look like a disk stall.
+    pub(super) sync_age: Option<u32>,
     /// Whether a majority still follows it.
     pub(super) rounds: Rounds,
     /// Clients that wait for the entry that it appended for them, in the order of the index.
@@ -61,7 +66,7 @@ impl Raft {
         self.role = Role::Leader(Leader {
             progress: Vec::new(),
             persisted: 0,
-            persisting: false,
+            sync_age: None,
             rounds: Rounds::new(ctx.elapsed()),
             waiting: VecDeque::new(),
             reads: Vec::new(),
@@ -141,6 +146,17 @@ impl Raft {
             self.abandon_handover(ctx, |_| true);
             return self.become_follower(ctx, None);
         }
+        if let Some(age) = &mut self.leader_mut().sync_age {
+            *age = age.saturating_add(1);
+            // planted bug stalled-leader-stays: the leader ignores the stall.
+            if self.needs_replacement() && !self.has(Bug::StalledLeaderStays) {
+                ctx.note(|| "detects a disk stall".to_owned());
+                self.stalled = true;
+                self.abandon_handover(ctx, |_| true);
+                self.call_successor(ctx);
+                return self.become_follower(ctx, None);
+            }
+        }
         self.give_up_handover(ctx, now);
         // The call may have been lost.
         self.hand_over_if_ready(ctx);
@@ -151,6 +167,20 @@ impl Raft {
         for place in 0..self.leader_mut().progress.len() {
             self.send_piece(ctx, place);
         }
+    }
+
+    /// Whether the leader's sync has stalled while a majority without the leader responds.
+    /// Without that majority, an election would have to wait for the same disk.
+    fn needs_replacement(&self) -> bool {
+        let Some(leader @ Leader { sync_age: Some(age), .. }) = self.as_leader() else {
+            return false;
+        };
+        let (heartbeat, timeout) = (self.params.heartbeat(), self.params.election_timeout().1);
+        let responds =
+            |host| leader.progress_of(host).is_some_and(|it| heartbeat * it.silent < timeout);
+        self.params.check_quorum
+            && heartbeat * *age > timeout * ELECTION_TIMEOUTS_UNTIL_STALLED
+            && self.members().decide(responds)
     }
 
     /// Begins a round, and tells everybody.

@@ -78,6 +78,18 @@
 //! host knows what its snapshot holds, and learns the rest from the leader. (`storage`, where it is
 //! also told how a torn tail differs from damage.)
 //!
+//! # Disk stalls
+//!
+//! Heartbeats do not wait for the disk, so followers cannot detect that the leader's disk hangs
+//! (hashicorp/raft#503). The leader therefore times its own writes, as hashicorp/raft#683 proposes.
+//! When a sync takes more than four of the longest election timeouts, the leader sends TimeoutNow
+//! to its most up-to-date voter (thesis, section 3.10) and steps down. It starts no election until
+//! that sync completes.
+//!
+//! The rule is part of `check_quorum`. It applies only while a majority without the leader
+//! responds. If most disks are slow, raise `election_timeout`: an election needs two syncs in
+//! sequence within one timeout (section 5.6).
+//!
 //! # Clients
 //!
 //! Followers refuse appends and name the leader. The leader answers when the entry is committed. A

@@ -64,6 +64,8 @@ pub struct Raft {
     pub(super) restarted: bool,
     /// Its disk has failed it: it promises nothing any more, and crashes when the step ends.
     pub(super) failed: bool,
+    /// It stepped down because of a stalled sync, and that sync is still in flight.
+    pub(super) stalled: bool,
 }
 
 /// What a node is in its term, with what only that role knows.
@@ -131,6 +133,7 @@ impl Node for Raft {
             remembered: Vec::new(),
             restarted,
             failed,
+            stalled: false,
         };
         node.find_members();
         // Whom it heard from before the crash is forgotten, and a lease may rest on it.
@@ -281,6 +284,9 @@ impl Raft {
         // What is on the disk is there in any term.
         if let Message::SnapshotSaved { index, .. } = message {
             return self.on_snapshot_saved(ctx, index);
+        }
+        if let Message::Persisted { .. } = message {
+            self.stalled = false;
         }
         if message.is_candidacy() && self.hears_leader(ctx) {
             return self.ignore_candidate(ctx, from, &message);

@@ -59,7 +59,8 @@ options! {
         /// Whether a leader that no majority answers for an election timeout steps down (thesis,
         /// section 6.2), and hosts that hear from a leader ignore candidates (section 6, at its
         /// end). Without it, a leader that can send but not receive stays in office, and hosts that
-        /// were removed disturb those that were not.
+        /// were removed disturb those that were not. This option also makes a leader step down when
+        /// its disk stalls for four of the longest election timeouts.
         pub check_quorum: bool = true,
         /// How a leader makes sure that it still leads before it answers a read.
         pub reads: Reads = Reads::Index,

@@ -42,10 +42,10 @@ impl Raft {
     pub(super) fn persist(&mut self, ctx: &mut Ctx<'_>) {
         let (term, index) = (self.term, self.log.last_index());
         let leader = self.leader_mut();
-        if leader.persisting || leader.persisted >= index {
+        if leader.sync_age.is_some() || leader.persisted >= index {
             return;
         }
-        leader.persisting = true;
+        leader.sync_age = Some(0);
         let message = Message::Persisted { term, index };
         // planted bug leader-counts-itself-early: without waiting for the disk.
         if self.has(Bug::LeaderCountsItselfEarly) {
@@ -59,7 +59,7 @@ impl Raft {
     /// The leader's own log is durable up to `index`.
     pub(super) fn on_persisted(&mut self, ctx: &mut Ctx<'_>, index: Index) {
         let leader = self.leader_mut();
-        leader.persisting = false;
+        leader.sync_age = None;
         leader.persisted = leader.persisted.max(index);
         self.commit_what_a_majority_has(ctx);
         if self.is_leader() && !self.params.parallel_write {

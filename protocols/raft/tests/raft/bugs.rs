@@ -21,6 +21,7 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::CandidatesDeposeLeaders,
     Bug::StaleAppendResetsTimer,
     Bug::DeafLeaderStays,
+    Bug::StalledLeaderStays,
     Bug::LeaderIgnoresHigherTerm,
     Bug::CommitStopsAtOlderTerm,
     Bug::BackUpIgnoresHint,
