@@ -47,9 +47,9 @@ options! {
         /// How often a member compares its whole roll with that of another one, for what got lost.
         #[serde(deserialize_with = "seedbed_services::options::optional_period")]
         pub compare: Option<Nanos> = Some(Nanos::from_secs(30)),
-        /// How often a member tries one of the hosts that it was configured with and that do not
-        /// take part. Without it two halves of a group that were cut apart never find each other
-        /// again.
+        /// How often a member contacts a configured host that is not a live member. `null` is
+        /// unsafe: after a long partition each side considers the other dead, and the sides never
+        /// merge (uber/ringpop-go#135). The scenario `swim/no-reconnect` shows this.
         #[serde(deserialize_with = "seedbed_services::options::optional_period")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(5)),
         /// How long members remember who is gone. Much longer than anybody is out of the world and
