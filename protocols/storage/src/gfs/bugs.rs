@@ -8,6 +8,11 @@ bugs! {
                 not look it.",
         source: "the paper, section 4.5, left out",
     }
+    VersionLoggedFirst = "version-logged-first" breaks "last-replica-kept" {
+        about: "The master logs a chunk's new version before the replicas have it. After a crash \
+                in between, it deletes all replicas as stale.",
+        source: "lizardfs/lizardfs#338",
+    }
     AnyReplicaTaken = "any-replica-taken" breaks "stale-not-named" {
         about: "The master takes every replica that a chunkserver reports, whatever its version.",
         source: "the paper, section 4.5: stale replicas are as good as none",

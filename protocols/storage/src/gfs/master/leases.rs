@@ -152,6 +152,10 @@ impl Master {
         let is_kept = self.params.bug == Some(Bug::VersionKept) && before > 0;
         let version = if is_kept { before } else { (holding.offered.max(before) + 1).max(lowest) };
         holding.offered = version;
+        // planted bug version-logged-first. A new chunk has no data to lose.
+        if self.params.bug == Some(Bug::VersionLoggedFirst) && before > 0 {
+            self.change(ctx, Change::Version(chunk, version))?;
+        }
         for host in hosts {
             self.log.promise(ctx, &self.params, host, Message::Prepare(chunk, version, origin));
         }
