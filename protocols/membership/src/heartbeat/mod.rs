@@ -22,6 +22,7 @@
 //!   it had come, and goes on from there.
 //! - A member now and then tries a host that it was configured with and that does not take part.
 //!   So it joins, and so the halves of a group that was cut apart find each other.
+//! - A member that left repeats its goodbye to each sender that lists it as alive or dead.
 //! - Phi is not computed: the silence at which it reaches the threshold is, in whole microseconds.
 
 mod bugs;

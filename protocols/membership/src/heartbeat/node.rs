@@ -73,7 +73,7 @@ impl Node for Heartbeat {
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
         if self.is_gone {
-            return;
+            return self.repeat_goodbye(ctx, from, &message);
         }
         match message {
             Message::Beats(beats) => {
@@ -146,13 +146,25 @@ impl Heartbeat {
         Heartbeat { params: params.clone(), count, others, digest, is_gone: false }
     }
 
-    /// Tells everybody, and is silent from then on.
+    /// Announces the leave to the live members that it knows, and stops its heartbeats.
     fn say_goodbye(&mut self, ctx: &mut Context<'_, Self>) {
         (self.is_gone, self.count) = (true, self.count + 1);
         for other in self.living() {
             ctx.send(other, Message::Answer(self.beats(ctx, other)));
         }
         self.say_of_myself(ctx, Standing::Left);
+    }
+
+    /// Corrects a sender that lists this member as alive or dead. The first goodbye may have been
+    /// lost, or may have reached only members that also left.
+    fn repeat_goodbye(&self, ctx: &mut Context<'_, Self>, to: NodeId, message: &Message) {
+        let (Message::Beats(beats) | Message::Answer(beats)) = message;
+        let member = ctx.me();
+        if let Some(listed) = beats.iter().find(|beat| beat.member == member && !beat.has_left) {
+            // The sender may know a higher count from before a restart.
+            let count = self.count.max(listed.count.saturating_add(1));
+            ctx.send(to, Message::Answer(vec![Beat { member, count, has_left: true }]));
+        }
     }
 
     fn say_of_myself(&self, ctx: &mut Context<'_, Self>, standing: Standing) {
@@ -266,10 +278,11 @@ impl Heartbeat {
         ctx.deliver(Opinion { member, standing, version });
     }
 
-    /// Tries a host that it was configured with and that does not take part: so members join, too.
+    /// Contacts a configured host that is not a live member. This is also how members join.
+    /// Hosts that left are included, because they may have restarted since.
     fn reconnect(&self, ctx: &mut Context<'_, Self>) {
         let is_absent = |peer: &NodeId| match self.others.get(peer) {
-            Some(other) => other.standing == Standing::Dead,
+            Some(other) => !other.standing.takes_part(),
             None => true,
         };
         let absent: Vec<NodeId> = ctx.peers().filter(is_absent).collect();
