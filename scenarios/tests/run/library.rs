@@ -87,6 +87,15 @@ fn scenarios_of_gossip_show_what_they_expect() {
     assert!(check_folder("gossip") > 5);
 }
 
+/// These folders are too slow to run in full here.
+#[test]
+fn selected_scenarios_of_swim_and_gfs_show_what_they_expect() {
+    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    for name in ["swim/no-reconnect", "gfs/crash-in-lease", "gfs/bugs/version-logged-first"] {
+        assert_eq!(trouble(&registry, &Path::new(LIBRARY).join(format!("{name}.json"))), None);
+    }
+}
+
 /// Labs and papers take many seeds, or much time for each: sweeps of the library run them.
 #[test]
 fn labs_and_papers_can_run_and_every_study_fits_its_scenario() {
@@ -134,7 +143,7 @@ fn two_logs_are_too_short_to_win() {
 fn seeds_that_once_failed_pass() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let library = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/library/raft"));
-    let failed: [(&str, &[u64]); 6] = [
+    let failed: [(&str, &[u64]); 8] = [
         // Final reads that a lossy network kept from clients for too long.
         ("quickstart.json", &[73, 175, 26703]),
         // A write that failed half-way was taken for rot, and kept its host away for ever.
@@ -147,6 +156,10 @@ fn seeds_that_once_failed_pass() {
         ("faults/unheard-host.json", &[95]),
         // A follower's entries were gone on the leader, whose window was full of lost messages.
         ("snapshots.json", &[175, 170, 87, 56]),
+        // A goodbye reached no remaining member.
+        ("../heartbeat/leaving.json", &[30, 147]),
+        // No member contacted a host that had left and then restarted.
+        ("../heartbeat/leaving.json", &[287, 578]),
     ];
     for (name, seeds) in failed {
         let loaded = load(&library.join(name), &[], &registry.catalog()).expect("a fine scenario");
