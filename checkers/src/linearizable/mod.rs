@@ -104,11 +104,11 @@ pub fn linearizable<M: Model>(
     check_linearizable(model, history, budget).verdict
 }
 
-/// An explanation tries hundreds of smaller histories, and may spend so many times what the verdict
-/// took: of those that are much harder than the whole, not much is to be learned.
-const EXPLANATION: u64 = 2000;
-/// What it may spend if the verdict took next to nothing.
-const EXPLANATION_MIN: u64 = 1_000_000;
+/// The budget of an explanation, in multiples of the verdict's steps. Bisecting a history of a
+/// million operations takes 20 trials.
+const EXPLANATION: u64 = 32;
+/// The smallest budget of an explanation: a few milliseconds.
+const EXPLANATION_MIN: u64 = 100_000;
 
 /// Judges a history, and says what it took and what was found.
 ///
@@ -138,11 +138,17 @@ pub(crate) fn check_portions(parts: &Portions<'_>, budget: Budget) -> Report {
             let steps = steps.min(budget.steps);
             let budget = Budget { steps, ..budget };
             let violation = violation::explain(&parts.portions[place], budget, Rules::ALL);
-            let mut summary = violation.summary_of(parts.history);
-            if let Some(Contradiction { why, .. }) = contradiction {
-                summary += &format!(" ({why})");
-            }
-            let explanation = explanation(parts.history, &violation, summary);
+            let summary = violation.summary_of(parts.history);
+            let explanation = match contradiction {
+                Some(Contradiction { calls, why }) if violation.operations.len() > shrink::LONG => {
+                    let ids = &mut calls.iter().map(|&call| parts.portions[place].ids[call]);
+                    Explanation::of(NAME, why, parts.history, ids)
+                }
+                Some(Contradiction { why, .. }) => {
+                    explanation(parts.history, &violation, format!("{summary} ({why})"))
+                }
+                None => explanation(parts.history, &violation, summary),
+            };
             Report { verdict: Verdict::Fail(explanation), spent, violation: Some(violation) }
         }
     }

@@ -6,6 +6,8 @@
 //!
 //! - **Cut the end off**: forget all that was invoked after some instant, and how calls ended that
 //!   ended after it. An order of the whole, up to there, is one of the rest.
+//! - **Cut the start off** at a blind write, the *anchor*: remove the calls that ended before it,
+//!   and make concurrent calls pending. The state after the anchor does not depend on either.
 //! - **Take out what only reads**: nothing depends on it.
 //! - **Take out overwritten writes**: no call can have read them, as another write was over before
 //!   the next read began.
@@ -18,6 +20,9 @@
 //! delta debugging), until none leaves the part wrong, or the budget is spent. A change whose
 //! result takes more than its share to judge is not made; what is left may not be minimal then.
 
+use std::collections::VecDeque;
+use std::ops::Range;
+
 use super::judge::{Judgement, judge};
 use super::rules::Rules;
 use super::subhistory::{CallTimes, Span, Subhistory};
@@ -26,7 +31,13 @@ use crate::budget::{Budget, Spent};
 use crate::sorting::sort_by_words;
 
 /// One trial may take this part of the budget: one that cannot be judged must not cost all others.
-const SHARE: u64 = 100;
+pub(super) const SHARE: u64 = 16;
+
+/// A history of at most this many calls is easy to read, and keeps its start.
+const SHORT: usize = 8;
+
+/// Longer evidence keeps its ends, because each pending call can double the cost of a trial.
+pub(super) const LONG: usize = 64;
 
 /// What is left of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,8 +54,6 @@ pub(super) enum Left {
 pub(super) struct Shrunk {
     /// What is left of each call.
     pub left: Vec<Left>,
-    /// The whole is wrong even if it is cut off after this instant.
-    pub wrong_ns: u64,
     /// Whether nothing more can be taken away; not known of a part that was too hard to judge.
     pub is_minimal: bool,
     pub spent: Spent,
@@ -56,7 +65,7 @@ pub(super) fn shrink(calls: &Subhistory<'_>, budget: Budget, rules: Rules) -> Sh
     let begin = |span: &Span| if span.is_answered { Left::Whole } else { Left::Begin };
     let left = spans.iter().map(begin).collect();
     let spent = Spent::default();
-    Shrinker { calls, rules, spans, left, budget, spent, is_minimal: true }.shrink()
+    Shrinker { calls, rules, spans, left, budget, spent, anchor: None, is_minimal: true }.shrink()
 }
 
 struct Shrinker<'s, 'a> {
@@ -66,6 +75,8 @@ struct Shrinker<'s, 'a> {
     left: Vec<Left>,
     budget: Budget,
     spent: Spent,
+    /// The write at which the start was cut off. It stays, to show the state at that time.
+    anchor: Option<usize>,
     /// Whether every trial since the last that changed something has been judged.
     is_minimal: bool,
 }
@@ -73,25 +84,32 @@ struct Shrinker<'s, 'a> {
 impl Shrinker<'_, '_> {
     fn shrink(mut self) -> Shrunk {
         self.forget_useless();
-        let wrong_ns = self.cut();
+        self.cut();
+        self.cut_start();
         self.take_out_overwritten();
         loop {
             let before = self.left.clone();
             self.is_minimal = true;
             self.cut();
             self.take_out_reads();
+            self.take_out_overwritten();
             self.take_out_values();
             self.forget_ends();
             if self.left == before {
+                self.restore_source();
                 let Shrinker { left, budget, spent, is_minimal, .. } = self;
                 let is_minimal = is_minimal && spent.beyond(budget).is_none();
-                return Shrunk { left, wrong_ns, is_minimal, spent };
+                return Shrunk { left, is_minimal, spent };
             }
         }
     }
 
     /// Changes what is left, if it still is not linearizable then.
     fn try_change(&mut self, change: impl Fn(usize) -> Left) -> bool {
+        if self.spent.beyond(self.budget).is_some() {
+            return false;
+        }
+        let change = |place| if self.anchor == Some(place) { Left::Whole } else { change(place) };
         let left: Vec<Left> =
             self.left.iter().enumerate().map(|(place, left)| change(place).min(*left)).collect();
         if left == self.left {
@@ -113,7 +131,7 @@ impl Shrinker<'_, '_> {
     /// What one trial may spend. What it stores is free again when it is over.
     fn share(&self) -> Budget {
         let steps = self.budget.steps.saturating_sub(self.spent.steps);
-        Budget { steps: (self.budget.steps / SHARE).min(steps), states: self.budget.states / SHARE }
+        Budget { steps: (self.budget.steps / SHARE).min(steps), ..self.budget }
     }
 
     /// A pending call that only reads has no consequence.
@@ -125,8 +143,8 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    /// Cuts off all that came after the earliest instant that suffices, and returns that.
-    fn cut(&mut self) -> u64 {
+    /// Cuts off all that came after the earliest instant that suffices.
+    fn cut(&mut self) {
         let mut ends: Vec<u64> = self
             .left
             .iter()
@@ -138,14 +156,63 @@ impl Shrinker<'_, '_> {
         ends.dedup();
         // It is wrong if cut after `ends[high]`, and not known to be if before `ends[low]`.
         let (mut low, mut high) = (0, ends.len().saturating_sub(1));
+        // One trial suffices if the history already ends with the violation.
+        let mut middle = high.saturating_sub(1);
         while low < high {
-            let middle = usize::midpoint(low, high);
             let is_wrong = self.cut_after(ends[middle]);
-            if is_wrong { high = middle } else { low = middle + 1 }
+            if is_wrong {
+                high = middle
+            } else {
+                low = middle + 1
+            }
+            middle = usize::midpoint(low, high);
         }
-        let wrong_ns = ends.get(high).copied().unwrap_or(u64::MAX);
-        self.cut_after(wrong_ns);
-        wrong_ns
+        self.cut_after(ends.get(high).copied().unwrap_or(u64::MAX));
+    }
+
+    /// The calls that are left with their ends.
+    fn whole(&self) -> impl DoubleEndedIterator<Item = usize> {
+        (0..self.left.len()).filter(|&place| self.left[place] == Left::Whole)
+    }
+
+    /// Tries anchors at growing distances from the end, so that most trials are short.
+    fn cut_start(&mut self) {
+        if self.whole().count() <= SHORT {
+            return;
+        }
+        let writes: Vec<usize> =
+            self.whole().rev().filter(|&place| self.spans[place].is_blind_write).collect();
+        let mut distance = 0;
+        while let Some(&anchor) = writes.get(distance) {
+            let Span { invoked_ns, until_ns, .. } = self.spans[anchor];
+            let cut = |span: &Span| match span {
+                _ if span.until_ns < invoked_ns => Left::Nothing,
+                _ if span.invoked_ns <= until_ns => Left::Begin,
+                _ => Left::Whole,
+            };
+            let left: Vec<Left> = self.spans.iter().map(cut).collect();
+            self.anchor = Some(anchor);
+            if self.try_change(|place| left[place]) {
+                return;
+            }
+            distance += 1 + distance / 2;
+        }
+        self.anchor = None;
+    }
+
+    /// Restores the write whose value a stale read returned. It ended before every remaining
+    /// completed call began, and the anchor overwrites it, so the violation remains.
+    fn restore_source(&mut self) {
+        let (Some(anchor), Some(read)) = (self.anchor, self.whole().next_back()) else { return };
+        let Some(values) = self.calls.0.values(read, true) else { return };
+        let source = (0..anchor).rfind(|&place| {
+            self.spans[place].is_blind_write
+                && self.spans[place].until_ns < self.spans[anchor].invoked_ns
+                && self.calls.0.values(place, true).as_ref() == Some(&values)
+        });
+        if let Some(source) = source {
+            self.left[source] = Left::Whole;
+        }
     }
 
     fn cut_after(&mut self, at_ns: u64) -> bool {
@@ -263,14 +330,16 @@ impl Shrinker<'_, '_> {
 
     /// Forgets how calls ended.
     fn forget_ends(&mut self) {
-        self.reduce(|_| true, Left::Begin);
+        if self.whole().count() <= LONG {
+            self.reduce(|_| true, Left::Begin);
+        } else {
+            self.is_minimal = false;
+        }
     }
 
     /// Leaves only so much of those whole calls that are `meant`.
     fn reduce(&mut self, meant: impl Fn(usize) -> bool, to: Left) {
-        let whole: Vec<usize> = (0..self.left.len())
-            .filter(|&place| self.left[place] == Left::Whole && meant(place))
-            .collect();
+        let whole: Vec<usize> = self.whole().filter(|&place| meant(place)).collect();
         let mut number_of = vec![usize::MAX; self.spans.len()];
         for (number, &place) in whole.iter().enumerate() {
             number_of[place] = number;
@@ -284,21 +353,20 @@ impl Shrinker<'_, '_> {
     }
 
     /// Tries to do without ranges of `count` things, from large to small.
-    fn halve(&mut self, count: usize, change: impl Fn(&std::ops::Range<usize>, usize) -> Left) {
-        let mut size = count.div_ceil(2);
-        while size > 0 && self.spent.beyond(self.budget).is_none() {
-            // The last first: what was long ago is more often a cause.
-            for end in (1..=count.div_ceil(size)).rev() {
-                let tried = (end - 1) * size..(end * size).min(count);
-                self.try_change(|place| change(&tried, place));
+    fn halve(&mut self, count: usize, change: impl Fn(&Range<usize>, usize) -> Left) {
+        let mut ranges = VecDeque::from([count / 2..count, 0..count / 2]);
+        while let Some(tried) = ranges.pop_front() {
+            if !self.try_change(|place| change(&tried, place)) && tried.len() > 1 {
+                // The later half comes first, because early calls are more often a cause.
+                let middle = usize::midpoint(tried.start, tried.end);
+                ranges.extend([middle..tried.end, tried.start..middle]);
             }
-            size /= 2;
         }
     }
 }
 
 /// What is left of a call if the history is cut off after an instant.
-pub(super) fn left_at(invoked_ns: u64, until_ns: u64, at_ns: u64) -> Left {
+fn left_at(invoked_ns: u64, until_ns: u64, at_ns: u64) -> Left {
     if invoked_ns > at_ns {
         Left::Nothing
     } else if until_ns > at_ns {

@@ -9,7 +9,7 @@ use crate::timeline::{Bar, Mark, Timeline};
 
 use super::rules::Rules;
 use super::search::Search;
-use super::shrink::{Left, Shrunk, left_at, remaining, shrink};
+use super::shrink::{LONG, Left, SHARE, Shrunk, remaining, shrink};
 use super::subhistory::{Portion, Subhistory};
 
 /// Evidence that a history is not linearizable.
@@ -20,10 +20,8 @@ pub struct Violation {
     /// A sub-history that is not linearizable either, and proves that the whole is not.
     pub operations: Vec<Remaining>,
     /// Orders of as many completed operations of the sub-history as possible, and what cannot
-    /// follow. At most [`MAX_PREFIXES`] of them; none if the budget was spent.
+    /// follow. At most [`MAX_PREFIXES`] of them; none for a long sub-history.
     pub prefixes: Vec<Prefix>,
-    /// The same of the whole part, as it was up to the instant at which it went wrong.
-    pub longest: Vec<Prefix>,
     /// Whether nothing more can be taken away, as far as the rules for that go.
     pub is_minimal: bool,
     /// What finding all this took.
@@ -56,21 +54,20 @@ pub const MAX_PREFIXES: usize = 4;
 
 /// Explains why a part is not linearizable.
 pub(super) fn explain(portion: &Portion<'_>, budget: Budget, rules: Rules) -> Violation {
-    let Shrunk { left, wrong_ns, is_minimal, mut spent } = shrink(&portion.calls, budget, rules);
+    let Shrunk { left, is_minimal, mut spent } = shrink(&portion.calls, budget, rules);
     let spans = portion.calls.0.spans();
-    let cut = spans.iter().map(|span| left_at(span.invoked_ns, span.until_ns, wrong_ns)).collect();
-    let [prefixes, longest] = [&left, &cut].map(|left: &Vec<Left>| {
-        let ids: Vec<OperationId> = remaining_ids(portion, left).collect();
-        let calls = remaining(&portion.calls, &spans, left);
-        prefixes(&calls, &ids, budget, &mut spent)
-    });
+    let ids: Vec<OperationId> = remaining_ids(portion, &left).collect();
+    let prefixes = match ids.len() <= LONG {
+        true => prefixes(&remaining(&portion.calls, &spans, &left), &ids, budget, &mut spent),
+        false => Vec::new(),
+    };
     let whole = left.iter().filter(|left| **left != Left::Nothing);
     let operations = remaining_ids(portion, &left)
         .zip(whole)
         .map(|(id, left)| Remaining { id, is_whole: *left == Left::Whole })
         .collect();
     let key = portion.key.as_ref().map(|key| format!("{key:?}"));
-    Violation { key, operations, prefixes, longest, is_minimal, spent }
+    Violation { key, operations, prefixes, is_minimal, spent }
 }
 
 /// The operations that are left, whole or as pending ones.
@@ -88,8 +85,7 @@ fn prefixes(
     // These rules give up early what cannot end well, and so would hide how far it goes.
     let rules = Rules { look_ahead: false, precedences: false, ..Rules::ALL };
     let mut search = Search::new(calls, rules).keep_dead_ends(MAX_PREFIXES);
-    let remaining = budget.less(*spent);
-    search.run(remaining.steps, remaining.states);
+    search.run(budget.steps / SHARE, budget.states);
     *spent += search.spent();
     // All have as many completed operations; the fewer pending ones, the easier to read.
     let mut dead_ends = std::mem::take(&mut search.dead_ends);
@@ -124,7 +120,7 @@ impl Violation {
             );
         }
         if !self.is_minimal {
-            text += " (fewer might do: to tell would take more than a share of the budget)";
+            text += " (this evidence may not be minimal)";
         }
         text
     }

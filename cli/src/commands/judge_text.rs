@@ -13,6 +13,9 @@ use serde_json::{Map, Value, json};
 use crate::Console;
 use crate::text::{indented, push_field, shell_path};
 
+/// The text shows at most this many operations of the evidence: the last ones.
+const EVIDENCE_MAX: usize = 30;
+
 /// A history with its judgement.
 #[derive(Debug)]
 pub struct Judged {
@@ -61,7 +64,11 @@ impl Judged {
                 text += &indented(&summary, 5);
                 let places: Vec<String> = evidence_lines.iter().map(place).collect();
                 let width = places.iter().map(String::len).max().unwrap_or(0);
-                for (evidence, place) in explanation.operations.iter().zip(&places) {
+                let hidden = places.len().saturating_sub(EVIDENCE_MAX);
+                if hidden > 0 {
+                    let _ = writeln!(text, "       ({hidden} omitted; `--format json` lists all)");
+                }
+                for (evidence, place) in explanation.operations.iter().zip(&places).skip(hidden) {
                     let _ = writeln!(text, "       {place:width$}  {}", evidence.line);
                 }
             }

@@ -158,7 +158,7 @@ fn check_violation<M: Model>(
         assert!(is_right, "{}: {operation} can be left out", family.name);
     }
     assert!(
-        !violation.prefixes.is_empty() && !violation.longest.is_empty(),
+        !violation.prefixes.is_empty(),
         "{} {violation:?} {}",
         family.name,
         history.iter().map(|(_, o)| format!("\n{o}")).collect::<String>()
