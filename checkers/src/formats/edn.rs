@@ -336,6 +336,12 @@ impl<'a> EdnReader<'a> {
         match self.peek() {
             Some('{') => self.elements('}', depth).map(Edn::Set),
             Some('"') => self.pattern(start),
+            Some('\'') => self.atom(),
+            // Clojure before 1.7 printed Java objects as `#<Class text>`.
+            Some('<') => {
+                let object = std::iter::from_fn(|| self.advance());
+                Ok(Edn::Text(object.take_while(|next| !matches!(next, '>' | '\n')).collect()))
+            }
             Some('#') => {
                 self.advance();
                 Ok(Edn::Number(format!("##{}", self.token())))

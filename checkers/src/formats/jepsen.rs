@@ -39,7 +39,12 @@ pub type Records = (Vec<Event>, Option<usize>);
 pub fn events_of_edn(text: &str) -> Result<Records, HistoryError> {
     let mut reader = EdnReader::new(text);
     let mut events = Vec::new();
-    let mut record = 0;
+    let (mut record, mut last_line) = (0, 0);
+    // An unclosed bracket in the middle of the file must not hide the records after it.
+    let is_last = |after| {
+        let lines = text.lines().skip(after);
+        lines.filter(|line| line.trim_start().starts_with(['{', '#'])).count() <= 1
+    };
     let close = reader.enter_list().map_err(syntax)?;
     loop {
         let next = match close {
@@ -47,13 +52,13 @@ pub fn events_of_edn(text: &str) -> Result<Records, HistoryError> {
             None => reader.next_value(),
         };
         let next = match next {
-            Err(error) if reader.is_at_end() && !events.is_empty() => {
+            Err(error) if reader.is_at_end() && !events.is_empty() && is_last(last_line) => {
                 return Ok((events, Some(error.line)));
             }
             next => next.map_err(syntax)?,
         };
         let Some((line, value)) = next else { break };
-        record += 1;
+        (record, last_line) = (record + 1, line);
         let place = Place { line, record };
         events.extend(event_of_edn(value, place).map_err(|error| error.on_line(line))?);
     }
@@ -103,8 +108,24 @@ pub fn events_of_json(text: &str) -> Result<Records, HistoryError> {
     };
     let mut cut_off = None;
     let mut records: Vec<&RawValue> = Vec::new();
-    if text.trim_start().starts_with('[') {
-        records = serde_json::from_str(text).map_err(broken)?;
+    if let Some(mut rest) = text.trim_start().strip_prefix('[') {
+        match serde_json::from_str(text) {
+            Ok(all) => records = all,
+            Err(error) => {
+                while let Some(Ok(record)) =
+                    serde_json::Deserializer::from_str(rest).into_iter::<&RawValue>().next()
+                {
+                    records.push(record);
+                    rest = rest.trim_start()[record.get().len()..]
+                        .trim_start()
+                        .trim_start_matches(',');
+                }
+                if !error.is_eof() || records.is_empty() {
+                    return Err(broken(error));
+                }
+                cut_off = Some(error.line());
+            }
+        }
     } else {
         for record in serde_json::Deserializer::from_str(text).into_iter() {
             match record {
@@ -233,11 +254,11 @@ fn actor_of(process: Option<&Json>) -> Result<Option<Actor>, HistoryError> {
         return Ok(Some(Actor::Number(number)));
     }
     match process {
-        None => Ok(Some(Actor::Unnamed)),
+        None | Some(Json::Null) => Ok(Some(Actor::Unnamed)),
         Some(Json::String(name)) if bare(name) == "nemesis" => Ok(None),
         Some(Json::String(name)) => Ok(Some(Actor::Name(bare(name).to_owned()))),
         Some(Json::Number(number)) => Ok(Some(Actor::Name(number.to_string()))),
-        Some(other @ (Json::Null | Json::Bool(_) | Json::Array(_) | Json::Object(_))) => {
+        Some(other @ (Json::Bool(_) | Json::Array(_) | Json::Object(_))) => {
             let problem = format!("`process` says who: a number or a name, found {other}");
             Err(HistoryError::new(problem))
         }

@@ -14,11 +14,11 @@
 use serde_json::Value as Json;
 
 use super::edn::EdnReader;
-use super::jepsen::plain;
+use super::jepsen::{Records, plain};
 use super::untyped::{Actor, Event, Place};
 use crate::history::{HistoryError, Kind};
 
-const LOGGERS: [&str; 2] = ["jepsen.util - ", "jepsen.util: "];
+const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
 /// The types of records.
 const KINDS: [(&str, Kind); 4] =
@@ -31,25 +31,29 @@ const TIMED_OUT: &str = ":timed-out";
 ///
 /// # Errors
 /// If a line of Jepsen's operations is no operation.
-pub fn events_of(text: &str) -> Result<Vec<Event>, HistoryError> {
+pub fn events_of(text: &str) -> Result<Records, HistoryError> {
     let mut events: Vec<Event> = Vec::new();
-    for (index, line) in text.lines().enumerate() {
+    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         let Some(record) = record_of(line) else { continue };
-        let place = Place { line: index + 1, record: index + 1 };
-        let event = event_of(record, place).map_err(|error| error.on_line(index + 1))?;
-        events.extend(event);
+        let event = event_of(record, Place { line: number, record: number });
+        let is_incomplete = event.is_err() || record.split_whitespace().nth(3).is_none();
+        if is_incomplete && !line.ends_with('\n') && !events.is_empty() {
+            return Ok((events, Some(number)));
+        }
+        events.extend(event.map_err(|error| error.on_line(number))?);
     }
-    Ok(events)
+    Ok((events, None))
 }
 
-/// What a line says of an operation, if it does.
+/// The record in a line, without the prefix that the logger added.
 pub(super) fn record_of(line: &str) -> Option<&str> {
-    let logged = LOGGERS.iter().find_map(|logger| Some(line.split_once(logger)?.1));
-    let is_record = || {
-        let kind = line.split_whitespace().nth(1);
-        KINDS.iter().any(|(name, _)| kind == Some(name))
-    };
-    logged.or_else(|| is_record().then_some(line))
+    let kind = line.split_whitespace().nth(1);
+    if KINDS.iter().any(|(name, _)| kind == Some(name)) {
+        return Some(line);
+    }
+    let (_, logged) = LOGGERS.iter().find_map(|logger| line.split_once(logger))?;
+    let record = [" - ", ": ", " "].iter().find_map(|separator| logged.strip_prefix(separator))?;
+    record.split_whitespace().take(3).any(|word| word.starts_with(':')).then_some(record)
 }
 
 fn event_of(record: &str, place: Place) -> Result<Option<Event>, HistoryError> {
@@ -71,15 +75,11 @@ fn event_of(record: &str, place: Place) -> Result<Option<Event>, HistoryError> {
         return Err(wrong("the name of an operation such as :read", f));
     };
     let mut reader = EdnReader::new(rest);
-    let mut values = Vec::new();
-    while let Some((_, value)) =
-        reader.next_value().map_err(|error| HistoryError::new(error.problem))?
-    {
-        values.push(value);
-    }
-    let mut values = values.into_iter().map(plain);
-    let value = values.next().unwrap_or(Json::Null);
-    let error = values.next().or_else(|| (value == TIMED_OUT).then(|| value.clone()));
+    let mut next = || reader.next_value().map(|value| value.map(|(_, value)| plain(value)));
+    let value = next().map_err(|error| HistoryError::new(error.problem))?.unwrap_or_default();
+    // Jepsen prints the message of an exception as free text.
+    let error = next().unwrap_or_else(|_| Some(Json::from(rest)));
+    let error = error.or_else(|| (value == TIMED_OUT).then(|| value.clone()));
     let actor = Actor::Number(number);
     let f = f.to_owned();
     Ok(Some(Event { place, actor, kind, f, key: None, value, time_ns: None, error }))

@@ -96,7 +96,12 @@ impl Format {
     pub fn detect(text: &str) -> Option<Format> {
         let text = text.trim_start_matches('\u{feff}').trim_start();
         let first = text.chars().next()?;
+        // A line of a log may begin with `[main]` or `[12:00]`.
+        let is_log =
+            text.strip_prefix('[').is_some_and(|rest| rest.starts_with(char::is_alphanumeric));
+        let has_records = || text.lines().any(|line| log_lines::record_of(line).is_some());
         match first {
+            _ if is_log && has_records() => Some(Format::JepsenLog),
             ';' | '#' | '(' => Some(Format::JepsenEdn),
             '{' | '[' => {
                 let inside = text.trim_start_matches(['[', '{']).trim_start();
@@ -108,11 +113,7 @@ impl Format {
                 }
             }
             // Other things may be logged first.
-            _ => text
-                .lines()
-                .take(1_000)
-                .any(|line| log_lines::record_of(line).is_some())
-                .then_some(Format::JepsenLog),
+            _ => has_records().then_some(Format::JepsenLog),
         }
     }
 }
@@ -244,7 +245,7 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
         }
         Format::JepsenEdn => jepsen::events_of_edn(text)?,
         Format::JepsenJson => jepsen::events_of_json(text)?,
-        Format::JepsenLog => (log_lines::events_of(text)?, None),
+        Format::JepsenLog => log_lines::events_of(text)?,
     };
     let mut untyped = Untyped::pair(events)?.without_versions().take_apart()?;
     if let Some(line) = cut_off {

@@ -3,13 +3,15 @@
 //!
 //! | call | stands for |
 //! |---|---|
-//! | `:drain`, answered with `[1 2]` | a dequeue of 1 and one of 2 |
+//! | `:drain`, answered with `[1 2]` | dequeues of 1 and 2, and one that finds the queue empty |
 //! | `[[:send "x" 5]]`, answered with `[[:send "x" [0 5]]]` | a send of 5 to `x` |
 //! | `[[:poll]]`, answered with `[[:poll {"y" [[3 7]]}]]` | a poll of `y` from offset 3 on |
 //!
-//! The operations of one call are concurrent, as no order among them is promised. Which partitions
-//! a consumer has (`:assign`, `:subscribe`) and that it crashed is skipped: a poll counts from the
-//! first offset that it returned.
+//! The operations of one call are concurrent, as no order among them is promised. A poll starts
+//! where the consumer's previous poll of that key ended. After an `:assign` or a failed call, and
+//! in histories with `:subscribe`, the position is unknown: the poll starts at its first offset.
+
+use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 
@@ -32,19 +34,29 @@ impl Untyped {
             return Ok(self);
         }
         let mut free = self.calls.iter().map(|call| call.process.client).max().unwrap_or(0);
+        self.has_consumers = is_kafka;
+        let may_rebalance = self.calls.iter().any(|call| call.f == "subscribe");
+        let mut consumers: BTreeMap<Process, Positions> = BTreeMap::new();
         let mut calls = Vec::new();
         let mut places = Vec::new();
         for call in self.calls {
             let first = calls.len();
+            let ended = |call: &Call| call.end.as_ref().map(|end| end.kind);
+            let kind = ended(&call);
             if call.f == "drain" {
                 calls.extend(dequeues(&call).map_err(|error| error.on_line(call.place.line))?);
             } else if is_kafka {
-                calls.extend(messages(&call));
+                let positions = consumers.entry(call.process).or_default();
+                if may_rebalance || call.f == "assign" || kind != Some(Kind::Ok) {
+                    positions.clear();
+                }
+                calls.extend(messages(&call, positions));
             } else {
                 calls.push(call);
             }
-            // A process does one thing at a time.
-            for other in calls.iter_mut().skip(first + 1) {
+            // A process does one thing at a time, and does not continue after an `info`.
+            let keeps_process = calls.get(first).is_some_and(|part| ended(part) == kind);
+            for other in calls.iter_mut().skip(first + usize::from(keeps_process)) {
                 free = free.saturating_add(1);
                 other.process = Process::client(free);
             }
@@ -64,16 +76,18 @@ fn part(call: &Call, f: &str, key: Option<&Json>, argument: Json, answer: Option
     let end = call.end.as_ref().map(|end| End {
         kind: if end.kind == Kind::Ok && answer.is_none() { Kind::Info } else { end.kind },
         value: answer.unwrap_or(Json::Null),
-        ..end.clone()
+        whole_value: None,
+        error: end.error.clone(),
+        ..*end
     });
-    Call { f: f.to_owned(), key: key.cloned(), argument, end, ..call.clone() }
+    Call { f: f.to_owned(), key: key.cloned(), argument, end, ..*call }
 }
 
 fn dequeues(call: &Call) -> Result<Vec<Call>, HistoryError> {
     let dequeue = |answer| part(call, "dequeue", None, Json::Null, Some(answer));
     match call.end.as_ref().map(|end| (end.kind, &end.value)) {
-        Some((Kind::Ok, Json::Array(taken))) if !taken.is_empty() => {
-            Ok(taken.iter().cloned().map(dequeue).collect())
+        Some((Kind::Ok, Json::Array(taken))) => {
+            Ok(taken.iter().cloned().chain([Json::Null]).map(dequeue).collect())
         }
         Some((Kind::Ok | Kind::Fail, _)) => Ok(vec![dequeue(Json::Null)]),
         Some((Kind::Info | Kind::Invoke, _)) | None => Err(HistoryError::new(
@@ -93,7 +107,10 @@ fn name_of(micro_op: &Json) -> Option<&str> {
     micro_op.get(0)?.as_str().map(bare)
 }
 
-fn messages(call: &Call) -> Vec<Call> {
+/// The next offset that a consumer expects, by key.
+type Positions = BTreeMap<String, u64>;
+
+fn messages(call: &Call, positions: &mut Positions) -> Vec<Call> {
     let Some(asked) = micro_ops(&call.argument) else {
         let is_skipped = OF_CONSUMERS.contains(&call.f.as_str());
         return if is_skipped { Vec::new() } else { vec![call.clone()] };
@@ -105,7 +122,8 @@ fn messages(call: &Call) -> Vec<Call> {
         let answer = answers.and_then(|answers| answers.get(place)?.as_array());
         if name_of(micro_op) == Some("send") {
             // `[:send key [offset value]]`; without an offset its fate is unknown.
-            let offset = answer.and_then(|answer| answer.get(2)?.get(0)).cloned();
+            let offset = answer.and_then(|answer| answer.get(2)?.get(0));
+            let offset = offset.filter(|offset| !offset.is_null()).cloned();
             let value = micro_op.get(2).cloned().unwrap_or_default();
             parts.push(part(call, "send", micro_op.get(1), value, offset));
             continue;
@@ -116,6 +134,9 @@ fn messages(call: &Call) -> Vec<Call> {
             let found = of_key.get(1).cloned().unwrap_or_default();
             let from = found.get(0).and_then(|first| first.get(0)).cloned();
             if let Some(from) = from {
+                let last = found.as_array().and_then(|found| found.last()?[0].as_u64());
+                let next = last.unwrap_or(0).saturating_add(1);
+                let from = positions.insert(of_key[0].to_string(), next).map_or(from, Json::from);
                 parts.push(part(call, "poll", of_key.get(0), from, Some(found)));
             }
         }

@@ -109,6 +109,8 @@ pub struct Untyped {
     pub is_timed: bool,
     /// Whether its values came with versions, which were taken off.
     pub had_versions: bool,
+    /// Whether the polls come from Kafka consumers, which must see every message.
+    pub has_consumers: bool,
     /// What the reader had to decide, in sentences.
     pub notes: Vec<String>,
 }
@@ -130,10 +132,11 @@ impl Untyped {
     ///
     /// # Errors
     /// If an actor does two things at once, or ends what it never began.
-    pub fn pair(events: Vec<Event>) -> Result<Untyped, HistoryError> {
+    pub fn pair(mut events: Vec<Event>) -> Result<Untyped, HistoryError> {
         if !events.is_empty() && events.iter().all(|event| event.kind != Kind::Invoke) {
             return Untyped::pair_ends(events);
         }
+        name_actors(&mut events)?;
         let mut untyped = Untyped::default();
         let times = untyped.times_of(&events);
         untyped.pair_at(events, times)
@@ -160,28 +163,24 @@ impl Untyped {
     }
 
     /// Takes the versions off the values of registers, which etcd's tests write as
-    /// `[key [version value]]`, with nil for what is not known.
+    /// `[key [version value]]` or `[version value]`. An invocation has nil for the version.
     pub(super) fn without_versions(mut self) -> Untyped {
-        let versioned = |value: &Json, version: fn(&Json) -> bool| {
-            let [key, inner] = value.as_array()?.as_slice() else { return None };
-            let [at, value] = inner.as_array()?.as_slice() else { return None };
-            version(at).then(|| Json::Array(vec![key.clone(), value.clone()]))
+        let version = |value: &Json, path| match value.pointer(path)?.as_array()?.as_slice() {
+            [version, _] => Some(version.clone()),
+            _ => None,
         };
-        let asked = |call: &Call| versioned(&call.argument, Json::is_null);
-        let answered = |call: &Call| {
-            let end = call.end.as_ref().filter(|end| end.kind == Kind::Ok)?;
-            versioned(&end.value, Json::is_u64)
+        let is_versioned = |path: &&'static str| {
+            let asks = |call: &Call| version(&call.argument, *path) == Some(Json::Null);
+            let is_nil = |call: &Call| call.argument.pointer(path) == Some(&Json::Null);
+            let answers = |end: &End| version(&end.value, *path).is_some_and(|it| it.is_u64());
+            self.calls.iter().all(|call| asks(call) || is_nil(call))
+                && self.calls.iter().any(|call| asks(call) && call.end.iter().any(answers))
         };
-        let is_versioned = self.calls.iter().all(|call| asked(call).is_some())
-            && self.calls.iter().any(|call| answered(call).is_some());
-        if !is_versioned {
-            return self;
-        }
+        let Some(path) = ["/1", ""].into_iter().find(is_versioned) else { return self };
         for call in &mut self.calls {
-            let (argument, answer) = (asked(call), answered(call));
-            call.argument = argument.unwrap_or_default();
-            if let (Some(end), Some(answer)) = (&mut call.end, answer) {
-                end.value = answer;
+            let values = call.end.iter_mut().map(|end| &mut end.value).chain([&mut call.argument]);
+            for pair in values.filter_map(|value| value.pointer_mut(path)) {
+                *pair = pair.get(1).unwrap_or(pair).clone();
             }
         }
         self.had_versions = true;
@@ -227,6 +226,8 @@ impl Untyped {
                 )));
             }
             (Kind::Ok | Kind::Fail | Kind::Info, Some(open)) => (open, true),
+            // A nemesis under another name logs only `info` records.
+            (Kind::Info, None) if matches!(actor, Actor::Name(_)) => return Ok(()),
             (Kind::Ok | Kind::Fail | Kind::Info, None) => {
                 return Err(HistoryError::new(format!(
                     "{actor} ends `{f}` (`{kind}`), but has invoked nothing that could end"
@@ -282,6 +283,47 @@ impl Untyped {
             time_ns
         };
         given.into_iter().map(next).collect()
+    }
+}
+
+/// The maximum number of concurrent operations without a `process`. Each end is compared with all.
+const UNNAMED_MAX: usize = 100;
+
+/// Gives a process to each record without one. An end belongs to the only invocation that fits it.
+fn name_actors(events: &mut [Event]) -> Result<(), HistoryError> {
+    let mut open: [Option<(&str, &Json)>; UNNAMED_MAX] = [None; _];
+    for Event { actor, kind, f, value, place, .. } in events {
+        if *actor != Actor::Unnamed {
+            continue;
+        }
+        let slot = if *kind == Kind::Invoke {
+            open.iter().position(Option::is_none)
+        } else {
+            let mut slots: Vec<usize> = (0..UNNAMED_MAX).collect();
+            slots.retain(|&slot| open[slot].is_some_and(|(name, _)| name == f));
+            if slots.len() > 1 {
+                slots.retain(|&slot| open[slot].is_some_and(|(_, asked)| completes(value, asked)));
+            }
+            slots.pop().filter(|_| slots.is_empty())
+        };
+        let slot = slot.ok_or_else(|| {
+            let problem =
+                format!("cannot pair this `{f}` by its value; add `process` to each record");
+            HistoryError::new(problem).on_line(place.line)
+        })?;
+        open[slot] = (*kind == Kind::Invoke).then_some((f, value));
+        *actor = Actor::Name(format!("unnamed {slot}"));
+    }
+    Ok(())
+}
+
+/// Whether `answer` equals `asked` wherever that is not nil.
+fn completes(answer: &Json, asked: &Json) -> bool {
+    match (answer, asked) {
+        (Json::Array(answer), Json::Array(asked)) if answer.len() == asked.len() => {
+            answer.iter().zip(asked).all(|(answer, asked)| completes(answer, asked))
+        }
+        _ => asked.is_null() || answer == asked,
     }
 }
 

@@ -108,7 +108,7 @@ where
 /// Whether the operations of a history each name one of many objects.
 ///
 /// Of our own records the first one tells. Of others all do: each has a key beside its value, or
-/// has `[key value]`, and one at least asks for something with `[key nil]`, or is a compare-and-set
+/// has `[key value]`, and one at least is a read, has `[key nil]`, or is a compare-and-set
 /// of one key: `[key [old new]]` or `[key old new]`.
 pub fn is_keyed(source: &Source) -> bool {
     match &source.content {
@@ -125,9 +125,11 @@ pub fn is_keyed(source: &Source) -> bool {
             let calls = &untyped.calls;
             let is_beside = calls.iter().all(|call| call.key.is_some());
             let names_key = |call: &Call| match call.argument.as_array().map(Vec::as_slice) {
-                Some([_, of_key]) => {
-                    Some(of_key.is_null() || is_swap(call) && of_key.as_array().is_some())
-                }
+                Some([_, of_key]) => Some(
+                    of_key.is_null()
+                        || call.f == "read"
+                        || is_swap(call) && of_key.as_array().is_some(),
+                ),
                 Some([_, _, _]) if is_swap(call) => Some(true),
                 Some(_) | None => None,
             };

@@ -173,7 +173,7 @@ impl Translate for SetOp<Value> {
     type Ret = SetRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("add, broadcast", "the element"),
+        ("add, broadcast, write", "the element"),
         ("remove", "the element"),
         ("contains", "the element; the end has true or false"),
         ("read", "the end has the elements, as a set or a list; nil is none"),
@@ -192,7 +192,7 @@ impl Translate for SetOp<Value> {
             other => Err(format!("expected the elements of the set, found {other}")),
         };
         let (op, outcome) = match call.f.as_str() {
-            "add" | "broadcast" => (SetOp::Add(element()?), outcome(call, done)?),
+            "add" | "broadcast" | "write" => (SetOp::Add(element()?), outcome(call, done)?),
             "remove" => (SetOp::Remove(element()?), outcome(call, done)?),
             "contains" => (SetOp::Contains(element()?), outcome(call, truth)?),
             "read" => (SetOp::Read, outcome(call, members)?),

@@ -62,14 +62,16 @@ impl Translate for BankOp<Value> {
     }
 }
 
-/// The pairs that a map has become.
+/// Reads `[account balance]` pairs, or a list of balances. A nil balance is a missing account.
 fn balances(json: &Json) -> Result<BTreeMap<Value, i64>, String> {
     let wrong = || format!("expected a map from accounts to balances, found {json}");
     let pairs = json.as_array().ok_or_else(wrong)?.iter();
-    pairs
-        .map(|entry| match entry.as_array().map(Vec::as_slice) {
+    (0..)
+        .zip(pairs)
+        .filter(|(_, entry)| !entry.get(1).unwrap_or(entry).is_null())
+        .map(|(index, entry)| match entry.as_array().map(Vec::as_slice) {
             Some([account, balance]) => Ok((value(account)?, integer(balance)?)),
-            Some(_) | None => Err(wrong()),
+            Some(_) | None => Ok((Value::Int(index), entry.as_i64().ok_or_else(wrong)?)),
         })
         .collect()
 }
