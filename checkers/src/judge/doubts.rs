@@ -1,9 +1,11 @@
 //! What a file may mean instead, if a history is wrong as it was read first.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value as Json;
 
 use super::{Initial, Judgement, Question};
-use crate::formats::untyped::{Call, Untyped};
+use crate::formats::untyped::{Call, End, Untyped};
 use crate::formats::{Content, Source};
 use crate::history::{HistoryError, Kind};
 use crate::value::Value;
@@ -20,13 +22,19 @@ pub(super) fn second_opinion(
     mut judgement: Judgement,
 ) -> Result<Judgement, HistoryError> {
     let Content::Calls(untyped) = &source.content else { return Ok(judgement) };
-    let judge = |untyped: Untyped, question: &Question| {
-        let source = Source { content: Content::Calls(untyped), ..source.clone() };
-        (question.model.judge)(&source, question)
+    let Question { model, level, .. } = *question;
+    if !model.knows("txn") && source.operation_names() == ["txn"] {
+        let problem = "these are transactions; use the model `rw-register` or `list-append`";
+        return Err(HistoryError::new(problem.to_owned()));
+    }
+    let passes = |question: Question| {
+        (model.judge)(source, &question).is_ok_and(|judgement| judgement.verdict.is_pass())
     };
-    let (count, other) = without_failures(untyped);
-    if count > 0 {
-        let mut other = judge(other, question)?;
+    let ends = || untyped.calls.iter().filter_map(|call| call.end.as_ref());
+    let count = ends().filter(|end| is_ambiguous(end)).count();
+    // Otherwise the model took no `fail` for an answer, and both readings are the same.
+    if count > 0 && judgement.counts.fail < ends().filter(|end| end.kind == Kind::Fail).count() {
+        let mut other = (model.judge)(&without_failures(source), question)?;
         if !matches!(other.verdict, Verdict::Fail(_)) {
             other.notes.push(format!(
                 "operations that ended in `fail` without an error ({count}) are taken not to have \
@@ -42,13 +50,17 @@ pub(super) fn second_opinion(
     if question.initial.is_none()
         && question.model.initial == Initial::Value
         && let Some((text, initial)) = first_read(untyped)
+        && passes(Question { initial: Some(initial), ..question.clone() })
     {
-        let question = Question { initial: Some(initial), ..question.clone() };
-        if judge(untyped.clone(), &question)?.verdict == Verdict::Pass {
-            let note =
-                format!("it is right with `--initial {text}`, which the first read returned");
-            judgement.notes.push(note);
-        }
+        let note = format!("it is right with `--initial {text}`, which the first read returned");
+        judgement.notes.push(note);
+    }
+    // Jepsen and Maelstrom check these workloads at a level below linearizability.
+    if ["counter", "set", "queue"].contains(&model.name)
+        && let Some(weakest) = model.levels().pop().filter(|weakest| *weakest != level)
+        && passes(Question { level: weakest, ..question.clone() })
+    {
+        judgement.notes.push(format!("the history passes with `--level {}`", weakest.name()));
     }
     if let Some(number) = number_read_as_text(untyped) {
         let note = format!("{number} was written as a number, and read as the text \"{number}\"");
@@ -57,18 +69,26 @@ pub(super) fn second_opinion(
     Ok(judgement)
 }
 
-/// How many operations ended in `fail` without an error, and the history in which those did not
-/// take place.
-fn without_failures(untyped: &Untyped) -> (usize, Untyped) {
-    let mut other = untyped.clone();
-    let mut count = 0;
-    for end in other.calls.iter_mut().filter_map(|call| call.end.as_mut()) {
-        if end.kind == Kind::Fail && end.error.is_none() {
-            end.error = Some(NOT_CARRIED_OUT.into());
-            count += 1;
-        }
+/// A `fail` without an error is either a failed comparison or an operation that did not take place.
+fn is_ambiguous(end: &End) -> bool {
+    end.kind == Kind::Fail && end.error.is_none()
+}
+
+/// Whether no record is `ok`. A model may still have counted some `fail` records as answers.
+pub(super) fn has_no_answer(source: &Source) -> bool {
+    let Content::Calls(untyped) = &source.content else { return false };
+    untyped.calls.iter().flat_map(|call| &call.end).all(|end| end.kind != Kind::Ok)
+}
+
+/// The history in which the ambiguous operations did not take place.
+fn without_failures(source: &Source) -> Source {
+    let mut source = source.clone();
+    if let Content::Calls(untyped) = &mut source.content {
+        let ends = untyped.calls.iter_mut().filter_map(|call| call.end.as_mut());
+        ends.filter(|end| is_ambiguous(end))
+            .for_each(|end| end.error = Some(NOT_CARRIED_OUT.into()));
     }
-    (count, other)
+    source
 }
 
 /// What reads of a history returned; of one among many objects without its key.
@@ -95,12 +115,10 @@ fn first_read(untyped: &Untyped) -> Option<(String, Value)> {
 
 /// A number that was written, where a read returned it as a text.
 fn number_read_as_text(untyped: &Untyped) -> Option<i64> {
-    let written = |number: i64| {
-        let is_it = |value: &Json| value.as_i64() == Some(number);
-        untyped.calls.iter().any(|call| match &call.argument {
-            Json::Array(values) => values.iter().any(is_it),
-            value => is_it(value),
-        })
-    };
-    reads(untyped).filter_map(|read| read.as_str()?.parse().ok()).find(|number| written(*number))
+    let arguments = untyped.calls.iter().flat_map(|call| match &call.argument {
+        Json::Array(values) => values,
+        value => std::slice::from_ref(value),
+    });
+    let written: BTreeSet<i64> = arguments.filter_map(Json::as_i64).collect();
+    reads(untyped).filter_map(|read| read.as_str()?.parse().ok()).find(|it| written.contains(it))
 }

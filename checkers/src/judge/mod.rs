@@ -32,6 +32,7 @@ use crate::verdict::Verdict;
 mod doubts;
 mod levels;
 mod models;
+mod multi_register;
 mod objects;
 mod reference;
 mod scanned;
@@ -129,6 +130,10 @@ pub fn judge(source: &Source, question: &Question) -> Result<Judgement, HistoryE
     let judgement = (question.model.judge)(source, question)?;
     match &judgement.verdict {
         Verdict::Fail(_) => doubts::second_opinion(source, question, judgement),
+        Verdict::Pass if doubts::has_no_answer(source) => {
+            let Counts { ok, fail, info } = judgement.counts;
+            Ok(Judgement { counts: Counts { ok: 0, fail: ok + fail, info }, ..judgement })
+        }
         Verdict::Pass | Verdict::Unknown(_) => Ok(judgement),
     }
 }

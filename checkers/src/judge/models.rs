@@ -114,7 +114,7 @@ pub static MODELS: &[ModelKind] = &[
         operations: CounterOp::NAMES,
         example: include_str!("examples/counter.jsonl"),
         initial: Initial::Number,
-        levels: with_rules,
+        levels: || [with_rules(), vec![Level::EventualConvergence]].concat(),
         judge: objects::counter,
     },
     ModelKind {

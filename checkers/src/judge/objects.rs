@@ -39,7 +39,7 @@ pub(super) fn versioned_kv(
 }
 
 pub(super) fn counter(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
-    if question.level == Level::Rules {
+    if matches!(question.level, Level::Rules | Level::EventualConvergence) {
         return scanned::of_counter(source, question);
     }
     let initial = question.initial.as_ref().and_then(Value::as_int).unwrap_or(0);
@@ -96,7 +96,11 @@ where
     Operations::of(source, is_keyed(source))?.keyed()
 }
 
-fn object<M: Model>(typed: &Typed<M::Op, M::Ret>, question: &Question, model: &M) -> Judgement {
+pub(super) fn object<M: Model>(
+    typed: &Typed<M::Op, M::Ret>,
+    question: &Question,
+    model: &M,
+) -> Judgement {
     let parts = Portions::of(model, &typed.history);
     judge_parts(&parts, (&typed.lines, typed.is_timed), question)
 }

@@ -56,8 +56,10 @@ fn levels_in_words(model: &ModelKind) -> String {
     let of = |family| levels.iter().filter(move |level| level.family() == family);
     let named = of(Family::Objects).chain(of(Family::Rules));
     let mut words: Vec<String> = named.map(|level| format!("`{}`", level.name())).collect();
-    if of(Family::Registers).next().is_some() {
-        words.push("those [of registers](#of-registers)".to_owned());
+    match of(Family::Registers).collect::<Vec<_>>()[..] {
+        [] => {}
+        [only] => words.push(format!("`{}`", only.name())),
+        _ => words.push("those [of registers](#of-registers)".to_owned()),
     }
     if let Some(first) = of(Family::Transactions).next() {
         words.push(format!("`{}`, all [of transactions](#of-transactions)", first.name()));

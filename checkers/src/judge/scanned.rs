@@ -8,14 +8,15 @@ use serde_json::Value as Json;
 
 use super::levels::Level;
 use super::{Counts, Judgement, Question};
-use crate::formats::Source;
 use crate::formats::typed::{IdOp, Operations, Translate, Typed, is_keyed, typed};
+use crate::formats::{Content, Source};
 use crate::history::{History, HistoryError, Outcome};
 use crate::log::{LogOp, LogRet, log_consistent};
 use crate::models::{CounterOp, LockOp, QueueOp, SetOp};
 use crate::scans::{
     BankOp, BankRet, BankRules, CrashedHolders, MessageOp, MessageRet, QueueOrder, Scan,
-    StaleReads, bank, counter, message_log, mutual_exclusion, queue, set_full, unique_ids,
+    StaleReads, bank, counter, final_reads, mutual_exclusion, queue, scan_messages, set_full,
+    unique_ids,
 };
 use crate::value::Value;
 use crate::verdict::Verdict;
@@ -73,6 +74,10 @@ fn scan_each(source: &Source, scan: &dyn Fn(Operations<'_>) -> Answer) -> Answer
 
 pub(super) fn of_counter(source: &Source, question: &Question) -> Answer {
     let initial = question.initial.as_ref().and_then(Value::as_int).unwrap_or(0);
+    if question.level == Level::EventualConvergence {
+        let Question { quiet_ns, budget, .. } = *question;
+        return scan(source, |history| final_reads(history, initial, quiet_ns, budget));
+    }
     scan::<CounterOp, _>(source, |history| counter(history, initial))
 }
 
@@ -99,7 +104,8 @@ pub(super) fn of_log(source: &Source, _question: &Question) -> Answer {
 
 pub(super) fn of_messages(source: &Source, _question: &Question) -> Answer {
     let typed: Typed<MessageOp<Value, Value>, MessageRet<Value>> = typed(source)?;
-    Ok(judgement(&typed, message_log(&typed.history)))
+    let has_consumers = matches!(&source.content, Content::Calls(calls) if calls.has_consumers);
+    Ok(judgement(&typed, scan_messages(&typed.history, has_consumers)))
 }
 
 pub(super) fn of_ids(source: &Source, _question: &Question) -> Answer {

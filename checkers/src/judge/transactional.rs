@@ -1,21 +1,27 @@
 //! Transactions: how their histories are read and judged.
 
 use super::levels::Level;
-use super::{Judgement, Question};
+use super::{Judgement, Question, multi_register};
 use crate::budget::Budget;
 use crate::formats::Source;
 use crate::formats::typed::{Typed, typed};
 use crate::history::{History, HistoryError, Record};
 use crate::transactions::{self, Completed, MicroOp, Options, Seen, TransactionOp, check, report};
 use crate::value::Value;
+use crate::verdict::Verdict;
 
 pub(super) fn transactions(
     source: &Source,
     question: &Question,
 ) -> Result<Judgement, HistoryError> {
     let mut typed: Typed<TransactionOp<Value, Value>, Completed<Value, Value>> = typed(source)?;
+    let mut is_ambiguous = false;
     if let Some(initial) = &question.initial {
         typed.history = with_initial(&typed.history, initial)?;
+        let answers = typed.history.records().filter_map(|record| record.ret);
+        is_ambiguous = answers
+            .flat_map(|answer| &answer.0)
+            .any(|read| matches!(read, MicroOp::Read(_, Seen::Value(value)) if value == initial));
     }
     let Level::Isolation(level) = question.level else {
         unreachable!("transactions are judged at isolation levels only")
@@ -24,9 +30,18 @@ pub(super) fn transactions(
     let budget =
         transactions::Budget { steps, bytes: states.saturating_mul(Budget::BYTES_A_STATE) };
     let options = Options { budget, ..Options::default() };
-    let verdict = check(level, &typed.history, &options);
+    let mut verdict = check(level, &typed.history, &options);
+    if is_ambiguous && !verdict.is_pass() {
+        let reason = "a transaction writes the initial value; values must be unique for each key";
+        verdict = Verdict::Unknown(reason.to_owned());
+    }
+    if matches!(verdict, Verdict::Unknown(_))
+        && let Some(judgement) = multi_register::search(&typed, question)
+    {
+        return Ok(judgement);
+    }
     let mut judgement = Judgement::about(&typed, verdict, None);
-    if matches!(judgement.verdict, crate::Verdict::Fail(_)) {
+    if matches!(judgement.verdict, Verdict::Fail(_)) {
         // What else is wrong costs a search at each level: a tenth of the budget is enough.
         let less = transactions::Budget { steps: budget.steps / 10, bytes: budget.bytes };
         let report = report(&typed.history, &Options { budget: less, ..Options::default() });

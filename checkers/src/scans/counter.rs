@@ -12,13 +12,17 @@
 //! doubt gives exactly that count, and whether reads that follow each other fit together; the
 //! search for linearizations decides both, in exponential time.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 
+use crate::budget::{Budget, Spent};
 use crate::history::{History, Outcome};
 use crate::models::{CounterOp, CounterRet};
 use crate::sorting::sort_by_words;
+use crate::verdict::Verdict;
 
-use super::{Blame, Scan, ended_ns};
+use super::{Blame, Scan, count, ended_ns};
 
 /// What [`counter`] counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,4 +173,55 @@ pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<C
     report.final_least = saturated(least);
     report.final_most = saturated(most);
     Scan { verdict: blame.verdict, report }
+}
+
+/// Maelstrom's check of an eventually consistent counter. A final read must return the sum of all
+/// acknowledged adds and of some adds with unknown outcome. A read is final if it is the last
+/// operation of its process, and begins after all adds and not before `quiet_ns`.
+pub fn final_reads(
+    history: &History<CounterOp, CounterRet>,
+    initial: i64,
+    mut quiet_ns: u64,
+    budget: Budget,
+) -> Scan<()> {
+    let mut blame = Blame::new(history);
+    let (mut certain, mut optional) = (i128::from(initial), BTreeSet::from([0]));
+    let mut last = BTreeMap::new();
+    let mut spent = Spent::default();
+    for (id, operation) in history.iter() {
+        last.insert(operation.process, id);
+        let CounterOp::Add(number) = operation.op else { continue };
+        quiet_ns = quiet_ns.max(operation.ended_ns.unwrap_or(operation.invoked_ns));
+        match operation.outcome {
+            Outcome::Ok(_) => certain += i128::from(number),
+            Outcome::Info => {
+                optional.append(&mut optional.iter().map(|sum| sum + i128::from(number)).collect());
+                spent.states = count(optional.len());
+                spent.steps += spent.states;
+            }
+            Outcome::Fail => {}
+        }
+        if let Some(limit) = spent.beyond(budget) {
+            return Scan { verdict: Verdict::Unknown(format!("counter: {limit}")), report: () };
+        }
+    }
+    let mut has_final_read = false;
+    for id in last.into_values() {
+        let read = history.operation(id);
+        if let (CounterOp::Read, Outcome::Ok(CounterRet::Value(value))) = (read.op, &read.outcome)
+            && read.invoked_ns >= quiet_ns
+        {
+            has_final_read = true;
+            if !optional.contains(&(i128::from(*value) - certain)) {
+                blame.fail("final-count", [id], || format!(
+                    "a final read returned {value}; the acknowledged adds give {certain}, and no \
+                     other adds explain the difference"
+                ));
+            }
+        }
+    }
+    if !has_final_read {
+        blame.unknown("counter: no process ends with a read after the last add");
+    }
+    Scan { verdict: blame.verdict, report: () }
 }

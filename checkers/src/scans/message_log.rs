@@ -16,6 +16,7 @@
 //! - *stale*: a poll that ends before a message that was acknowledged before it was invoked. It is
 //!   counted, and no violation: polls may be short.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -141,6 +142,14 @@ type Findings<'r, 'h> = (&'r mut MessageReport, &'r mut Blame<'h>);
 pub fn message_log<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     history: &History<MessageOp<K, V>, MessageRet<V>>,
 ) -> Scan<MessageReport> {
+    scan_messages(history, false)
+}
+
+/// [`message_log`]. With `has_consumers`, polls must also leave no gaps, as in Jepsen's checker.
+pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
+    history: &History<MessageOp<K, V>, MessageRet<V>>,
+    has_consumers: bool,
+) -> Scan<MessageReport> {
     let mut report = MessageReport::default();
     let mut blame = Blame::new(history);
     for (id, operation) in history.iter() {
@@ -163,6 +172,9 @@ pub fn message_log<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
         log.judge_places(key, (&mut report, &mut blame));
         log.judge_order(key, (&mut report, &mut blame));
         log.judge_polls(key, (&mut report, &mut blame));
+        if has_consumers && blame.verdict.is_pass() {
+            log.judge_gaps(key, (&mut report, &mut blame));
+        }
     }
     Scan { verdict: blame.verdict, report }
 }
@@ -277,6 +289,33 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
                         "offset {second} of {key:?} was given after offset {first} had been \
                          acknowledged"
                     )
+                });
+            }
+        }
+    }
+
+    /// Finds Jepsen's `poll-skip` and `lost-write`. Requires polls with growing offsets.
+    fn judge_gaps(&self, key: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) {
+        let known: BTreeMap<u64, OperationId> =
+            self.places.iter().map(|place| (place.offset, place.id)).collect();
+        let mut polled = BTreeMap::new();
+        for poll in &self.polls {
+            polled.extend(poll.messages.iter().map(|message| (message.0, poll.id)));
+            let mut pairs = known.range(poll.from..).zip(poll.messages);
+            if let Some(((offset, id), _)) = pairs.find(|(known, found)| *known.0 != found.0) {
+                report.lost += 1;
+                blame.fail("kept", [*id, poll.id], || {
+                    format!("a poll of {key:?} skipped offset {offset}")
+                });
+            }
+        }
+        for &Ack { offset, id, .. } in &self.acks {
+            if let Some((next, poll)) = polled.range(offset..).next()
+                && *next != offset
+            {
+                report.lost += 1;
+                blame.fail("kept", [id, *poll], || {
+                    format!("a poll of {key:?} returned offset {next}, but none returned {offset}")
                 });
             }
         }

@@ -30,8 +30,8 @@ mod unique_ids;
 
 pub use availability::{AvailabilityDemand, AvailabilityReport, Window, availability};
 pub use bank::{BankOp, BankReport, BankRet, BankRules, bank};
-pub use counter::{CounterReport, counter};
-pub use message_log::{MessageOp, MessageReport, MessageRet, message_log};
+pub use counter::{CounterReport, counter, final_reads};
+pub use message_log::{MessageOp, MessageReport, MessageRet, message_log, scan_messages};
 pub use mutual_exclusion::{CrashedHolders, LockReport, mutual_exclusion};
 pub use quantiles::Quantiles;
 pub use queue::{QueueOrder, QueueReport, queue};

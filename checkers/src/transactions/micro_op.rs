@@ -11,7 +11,7 @@ use crate::history::History;
 
 /// One step of a transaction on one key. Written as in Jepsen's histories: `["append","x",1]`,
 /// `["w","x",1]`, `["r","x",[1,2]]`, `["r","x",1]` or `["r","x",null]`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MicroOp<K, V> {
     /// Append a value to the list under a key. Values must be unique for each key.
     Append(K, V),
@@ -31,7 +31,7 @@ impl<K, V> MicroOp<K, V> {
 }
 
 /// What a read saw. In a transaction that did not commit for certain it means nothing.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Seen<V> {
     /// The initial state: nobody had written there. An empty list says the same.
     Nothing,
@@ -176,7 +176,7 @@ impl<'de, V: Deserialize<'de>> Visitor<'de> for SeenVisitor<V> {
 
 /// What a client asks of a transactional store: `{"transaction": [["r", "x", null], ..]}`. What
 /// its reads have seen is not known when it is asked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[serde(bound(deserialize = "K: Deserialize<'de>, V: Deserialize<'de>"))]
 pub enum TransactionOp<K, V> {
@@ -193,7 +193,7 @@ impl<K, V> TransactionOp<K, V> {
 }
 
 /// The same micro-operations once the transaction is committed, with what its reads saw.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 #[serde(bound(deserialize = "K: Deserialize<'de>, V: Deserialize<'de>"))]
 pub struct Completed<K, V>(pub Vec<MicroOp<K, V>>);
