@@ -109,7 +109,16 @@ impl Arguments {
         let sources = self.read(path)?;
         let operations = sources.first().map(Source::operation_names).unwrap_or_default();
         let fits = |model: &&ModelKind| operations.iter().all(|name| model.knows(name));
-        let fitting = MODELS.iter().filter(fits).map(|model| format!("`{}`", model.name));
+        let reads_values = |model: &&'static ModelKind| {
+            let question =
+                Question { budget: Budget { steps: 0, states: 0 }, ..Question::of(model) };
+            sources.first().is_some_and(|source| judge(source, &question).is_ok())
+        };
+        let fitting = MODELS
+            .iter()
+            .filter(fits)
+            .filter(reads_values)
+            .map(|model| format!("`{}`", model.name));
         let fitting = fitting.collect::<Vec<String>>().join(", ");
         let message = if operations.is_empty() || fitting.is_empty() {
             "--model is missing: `judge --list` shows what there is".to_owned()
@@ -178,13 +187,20 @@ fn unpacked(bytes: &[u8]) -> Result<Vec<u8>, String> {
     }
     let unpacked = decompress_to_vec_with_limit(rest, UNPACKED_MAX)
         .map_err(|error| format!("this gzip file cannot be unpacked: {error}"))?;
-    // The length stands at the end. It is another one if the file is damaged or has more members.
-    if bytes.last_chunk().map(|length| u32::from_le_bytes(*length)) != Some(unpacked.len() as u32) {
+    let trailer = [crc32(&unpacked), unpacked.len() as u32].map(u32::to_le_bytes);
+    if !bytes.ends_with(trailer.as_flattened()) {
         return Err("this gzip file is damaged or has several members: \
                     `zcat FILE | seedbed judge -` reads it"
             .to_owned());
     }
     Ok(unpacked)
+}
+
+/// The checksum of RFC 1952, section 8.
+fn crc32(bytes: &[u8]) -> u32 {
+    let shift = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0xedb8_8320);
+    let table: [u32; 256] = std::array::from_fn(|byte| (0..8).fold(byte as u32, shift));
+    !bytes.iter().fold(!0, |crc, byte| table[usize::from(crc as u8 ^ byte)] ^ (crc >> 8))
 }
 
 fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> Halt {
@@ -215,23 +231,25 @@ fn is_of(model: &ModelKind, source: &Source) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::unpacked;
+    use super::{crc32, unpacked};
 
     /// What gzip makes of `text`, stored as it is, with these flags and what follows from them.
     fn packed(text: &[u8], flags: u8, extra: &[u8]) -> Vec<u8> {
         let length = text.len() as u16;
         let header = [0x1f, 0x8b, 8, flags, 0, 0, 0, 0, 0, 3];
         let block = [&[1][..], &length.to_le_bytes(), &(!length).to_le_bytes(), text].concat();
-        [&header[..], extra, &block, &[0; 4], &u32::from(length).to_le_bytes()].concat()
+        [&header[..], extra, &block, &crc32(text).to_le_bytes(), &u32::from(length).to_le_bytes()]
+            .concat()
     }
 
     #[test]
     fn gzip_files_are_unpacked_whole_or_refused() {
+        assert_eq!(crc32(b"123456789"), 0xcbf4_3926);
         let text = b"{:process 0}".to_vec();
         assert_eq!(unpacked(&packed(&text, 0, b"")), Ok(text.clone()));
         assert_eq!(unpacked(&packed(&text, 8, b"history.edn\0")), Ok(text.clone()));
         assert_eq!(unpacked(&packed(&text, 6, b"\x02\0ab12")), Ok(text.clone()));
-        let two = [packed(&text, 0, b""), packed(b"more", 0, b"")].concat();
+        let two = [packed(&text, 0, b""), packed(b"{:process 1}", 0, b"")].concat();
         assert!(unpacked(&two).unwrap_err().contains("several members"));
         let whole = packed(&text, 0, b"");
         assert!((0..whole.len()).all(|end| unpacked(&whole[..end]).is_err()), "it is cut off");
