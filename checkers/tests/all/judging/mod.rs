@@ -5,6 +5,7 @@ mod examples;
 mod meaning;
 mod outside;
 mod reference;
+mod workloads;
 
 use seedbed_checkers::formats::{Source, read};
 use seedbed_checkers::judge::{Judgement, ModelKind, Question, judge};
