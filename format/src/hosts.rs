@@ -1,5 +1,7 @@
 //! Which hosts there are, and what each is like.
 
+use std::collections::BTreeSet;
+
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
@@ -109,6 +111,9 @@ pub struct Host {
 /// More hosts than anybody can simulate: a count above this is taken for a slip.
 pub const HOSTS_MAX: u32 = 10_000_000;
 
+/// The most hosts for `network.priorities` and `majorities_ring`, which list every pair of hosts.
+pub const PAIRWISE_HOSTS_MAX: u64 = 2_000;
+
 impl Nodes {
     /// Every host, in the order of their numbers. Spare hosts are not among them; neither is what
     /// is above [`HOSTS_MAX`], which validation refuses.
@@ -181,10 +186,11 @@ impl JsonType for HostSet {
             }
             Value::Array(names) => {
                 let mut numbers = Vec::with_capacity(names.len());
+                let mut seen = BTreeSet::new();
                 for (index, name) in names.iter().enumerate() {
                     let number =
                         read_host(name).map_err(|it| within(&Segment::Index(index), it))?;
-                    if numbers.contains(&number) {
+                    if !seen.insert(number) {
                         return Err(wrong(format!("`n{number}` is listed twice")));
                     }
                     numbers.push(number);

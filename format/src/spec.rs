@@ -187,7 +187,8 @@ impl Scenario {
 
     /// The numbers of the spare hosts: they follow the last host.
     pub fn spare_hosts(&self) -> impl Iterator<Item = u32> {
-        let last = self.nodes.hosts().last().map_or(0, |host| host.number);
+        let members = if self.spare == 0 { Vec::new() } else { self.nodes.hosts() };
+        let last = members.last().map_or(0, |host| host.number);
         let spare = self.spare.min(HOSTS_MAX);
         (1..=spare).filter_map(move |further| last.checked_add(further))
     }

@@ -395,7 +395,7 @@ fn keep_suitable(
         return Err(Halt::new(Exit::NothingRan, message));
     }
     if files.len() < before {
-        let (count, why) = (before - files.len(), "they have a script, or nothing in them heals");
+        let (count, why) = (before - files.len(), "they have a script, too many hosts or no heal");
         console.complain(&format!("`pct` leaves scenarios out, {count} here: {why}\n"));
     }
     Ok(())

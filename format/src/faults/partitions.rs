@@ -7,7 +7,7 @@ use super::kind::{Area, FaultKind, fault};
 use crate::json::record;
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
-use crate::validate::{At, check_overlap, check_range};
+use crate::validate::{At, check_overlap, check_pairwise, check_range};
 
 const AREA: Area = Area::Partitions;
 
@@ -178,6 +178,9 @@ impl Partition {
             | PartitionShape::Clients(_) => return,
         };
         let (at, hosts) = (at.key(form), at.scenario.nodes.count());
+        if form == "majorities_ring" {
+            check_pairwise(form, "use `bridge` or `halves`, or fewer hosts", &at);
+        }
         if hosts < hosts_min {
             let message = format!("it needs {hosts_min} hosts or more, and there are {hosts}");
             if form == "majorities_ring" {

@@ -1,12 +1,10 @@
 //! The contract: within it, no fault asks more of a protocol than it says that it tolerates.
 
-use seedbed_sim::VecSet;
 use seedbed_terms::Strain;
 
 use crate::expect::Contract;
 use crate::faults::Fault;
 use crate::selector::Targets;
-use crate::spec::Scenario;
 
 use super::At;
 use super::hosts::static_hosts;
@@ -54,10 +52,10 @@ fn describe(strain: Strain) -> &'static str {
 }
 
 /// Of the hosts that begin the run, those that the targets name whatever happens.
-fn named_members(targets: &Targets, scenario: &Scenario) -> VecSet<u32> {
-    let members: VecSet<u32> = scenario.nodes.hosts().iter().map(|host| host.number).collect();
-    let named = targets.0.iter().filter_map(|it| static_hosts(it, scenario)).flatten();
-    named.filter(|number| members.contains(number)).collect()
+fn named_members(targets: &Targets, at: &At<'_>) -> Vec<usize> {
+    let members = at.scenario.nodes.count();
+    let named = targets.0.iter().filter_map(|it| static_hosts(it, at)).flatten();
+    named.filter(|host| (*host as u64) < members).collect()
 }
 
 /// Whether a join may bring a host back that has left: not if the file says that it comes first.
@@ -89,37 +87,42 @@ pub(super) fn check_crashes(at: &At<'_>) {
         Fault::Heal(heal) => heal.ends("crash"),
         _ => false,
     });
-    // A join of whoever it may be may bring anybody back.
-    let joined = |left: &Fault, host: u32| {
-        faults.iter().filter(|(_, fault)| joins_later(fault, left)).any(|(_, fault)| match fault {
-            Fault::Join(join) => join
-                .select
-                .0
-                .iter()
-                .any(|it| static_hosts(it, scenario).is_none_or(|named| named.contains(&host))),
-            _ => false,
-        })
+    let joining_after = |left: &Fault| {
+        let mut joins = vec![false; at.vocabulary.hosts.len()];
+        for (_, fault) in faults.iter().filter(|(_, fault)| joins_later(fault, left)) {
+            let Fault::Join(join) = fault else { continue };
+            for selector in &join.select.0 {
+                match static_hosts(selector, at) {
+                    Some(named) => named.into_iter().for_each(|host| joins[host] = true),
+                    // A selector that depends on the run may match any host.
+                    None => joins.fill(true),
+                }
+            }
+        }
+        joins
     };
-    let mut down: VecSet<u32> = VecSet::new();
+    let (mut is_down, mut down) = (vec![false; at.vocabulary.hosts.len()], 0);
     for (place, fault) in &faults {
         let (named, are, help) = match fault {
             Fault::Crash(crash) if crash.duration.is_none() && !crashes_end => {
                 let help = "let them restart with `for`, or write `\"contract\": \"beyond\"`";
-                (named_members(&crash.select, scenario), "are down until the heal", help)
+                (named_members(&crash.select, at), "are down until the heal", help)
             }
             Fault::Leave(leave) => {
-                let mut named = named_members(&leave.select, scenario);
-                named.retain(|host| !joined(fault, *host));
+                let mut named = named_members(&leave.select, at);
+                let joins = joining_after(fault);
+                named.retain(|host| !joins[*host]);
                 let help = "let them `join` again, or write `\"contract\": \"beyond\"`";
                 (named, "have left, which no heal ends, or are down", help)
             }
             _ => continue,
         };
-        down.extend(named);
-        if down.len() as u64 > tolerated {
+        for host in named {
+            down += u64::from(!std::mem::replace(&mut is_down[host], true));
+        }
+        if down > tolerated {
             let message = format!(
-                "with this, {} of {hosts} hosts {are}, and `{protocol}` tolerates {tolerated}",
-                down.len()
+                "with this, {down} of {hosts} hosts {are}, and `{protocol}` tolerates {tolerated}"
             );
             at.at(place.key(fault.key()).key("select")).wrong_help(message, help);
             return;

@@ -1,5 +1,7 @@
 //! Faults: placed once, before the end, on something, and within the contract.
 
+use std::collections::BTreeMap;
+
 use seedbed_sim::VecMap;
 
 use crate::faults::{CommonFields, Fault, RandomFaults};
@@ -172,8 +174,8 @@ pub(crate) fn check_random(random: &RandomFaults, at: &At<'_>) {
 
 /// No host, and no name, may be written into two groups.
 pub(crate) fn check_overlap(groups: &[Targets], at: &At<'_>) {
-    let mut group_of_host: VecMap<u32, usize> = VecMap::new();
-    let mut group_of_name: VecMap<&Selector, usize> = VecMap::new();
+    let mut group_of_host = vec![None; at.vocabulary.hosts.len()];
+    let mut group_of_name: BTreeMap<&Selector, usize> = BTreeMap::new();
     for (number, (group, at)) in (1..).zip(at.each(groups)) {
         for (selector, at) in at.each(&group.0) {
             let overlap = |name: &dyn std::fmt::Display, earlier: usize| {
@@ -187,11 +189,11 @@ pub(crate) fn check_overlap(groups: &[Targets], at: &At<'_>) {
                 overlap(selector, earlier);
                 continue;
             }
-            let hosts = static_hosts(selector, at.scenario).unwrap_or_default().into_iter();
-            let known = hosts.filter_map(|host| Some((host, group_of_host.insert(host, number)?)));
+            let hosts = static_hosts(selector, &at).unwrap_or_default().into_iter();
+            let known = hosts.filter_map(|host| Some((host, group_of_host[host].replace(number)?)));
             let mut elsewhere = known.filter(|(_, earlier)| *earlier != number);
             if let Some((host, earlier)) = elsewhere.next() {
-                overlap(&Selector::Host(host), earlier);
+                overlap(&Selector::Host(at.vocabulary.hosts[host]), earlier);
             }
         }
     }

@@ -1,16 +1,20 @@
 //! Hosts, zones and links: they exist, and each has one role and one zone.
 
-use seedbed_sim::{VecMap, VecSet};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use serde_json::Value;
 
-use crate::hosts::{DiskSettings, HOSTS_MAX, HostSet, Nodes};
+use crate::hosts::{DiskSettings, HOSTS_MAX, HostSet, Nodes, PAIRWISE_HOSTS_MAX};
 use crate::names::list_names;
 use crate::selector::Selector;
-use crate::spec::Scenario;
 use crate::units::{Nanos, Size};
 
 use super::At;
 use super::network::check_latency;
+
+/// The kernel numbers zones with 16 bits.
+const ZONES_MAX: usize = 65_535;
 
 pub(super) fn check(root: &At<'_>) {
     check_nodes(&root.key("nodes"));
@@ -72,7 +76,7 @@ fn check_nodes(at: &At<'_>) {
         return at.wrong_help("either count every role or name every role's hosts", help);
     }
     // Counted hosts are numbered apart; only names can clash.
-    let mut role_of: VecMap<u32, &str> = VecMap::new();
+    let mut role_of: BTreeMap<u32, &str> = BTreeMap::new();
     for (role, set) in roles {
         let HostSet::Names(numbers) = set else { continue };
         for (number, at) in at.key(role).each(numbers) {
@@ -99,7 +103,11 @@ fn check_role(role: &str, at: &At<'_>) {
 
 fn check_zones(at: &At<'_>) {
     let scenario = at.scenario;
-    let mut zone_of: VecMap<u32, &str> = VecMap::new();
+    if scenario.zones.len() > ZONES_MAX {
+        let message = format!("{} zones are too many: at most {ZONES_MAX}", scenario.zones.len());
+        return at.wrong_key(message, Some("put more hosts into each zone"));
+    }
+    let mut zone_of = vec![None; at.vocabulary.hosts.len()];
     for (zone, targets) in &scenario.zones {
         let at = at.key(zone);
         if !matches!(Selector::parse(zone), Ok(Selector::Named { offset: 0, .. })) {
@@ -116,32 +124,46 @@ fn check_zones(at: &At<'_>) {
         // A zone in a zone is refused as such.
         let members = at.each(&targets.0).filter(|(it, _)| !matches!(it, Selector::Zone(_)));
         for (selector, at) in members {
-            for number in static_hosts(selector, scenario).unwrap_or_default() {
-                let earlier = zone_of.insert(number, zone);
-                if let Some(earlier) = earlier.filter(|earlier| *earlier != zone) {
-                    at.wrong(format!("`n{number}` is in zone `{earlier}` already"));
+            let mut overlap = None;
+            for host in static_hosts(selector, &at).unwrap_or_default() {
+                if let Some(earlier) = zone_of[host].replace(zone).filter(|it| *it != zone) {
+                    overlap.get_or_insert((at.vocabulary.hosts[host], earlier));
                 }
+            }
+            if let Some((number, earlier)) = overlap {
+                at.wrong(format!("`n{number}` is in zone `{earlier}` already"));
             }
         }
     }
 }
 
-/// The hosts that a selector means whatever happens; `None` if that depends on the run.
-pub(super) fn static_hosts(selector: &Selector, scenario: &Scenario) -> Option<VecSet<u32>> {
+/// Refuses a setting that lists every pair of hosts, if there are too many hosts.
+pub(crate) fn check_pairwise(key: &str, help: &str, at: &At<'_>) {
+    let hosts = at.scenario.nodes.count();
+    if hosts > PAIRWISE_HOSTS_MAX {
+        let message =
+            format!("`{key}` allows at most {PAIRWISE_HOSTS_MAX} hosts, and there are {hosts}");
+        at.wrong_help(message, help);
+    }
+}
+
+/// The positions of the numbers `first..=last` in a sorted list.
+fn positions(numbers: &[u32], first: u32, last: u32) -> Range<usize> {
+    numbers.partition_point(|it| *it < first)..numbers.partition_point(|it| *it <= last)
+}
+
+/// The hosts that a selector matches, as positions in `Vocabulary::hosts`; `None` if they depend
+/// on the run.
+pub(super) fn static_hosts(selector: &Selector, at: &At<'_>) -> Option<Vec<usize>> {
+    let (scenario, numbers) = (at.scenario, &at.vocabulary.hosts);
     let of_role = |role: &str| {
-        let hosts = scenario.nodes.hosts().into_iter();
-        let with_role = hosts.filter(|host| host.role.as_deref() == Some(role));
-        with_role.map(|host| host.number).collect::<VecSet<u32>>()
+        let hosts = scenario.nodes.hosts();
+        (0..hosts.len()).filter(|host| hosts[*host].role.as_deref() == Some(role)).collect()
     };
     match selector {
-        Selector::Host(number) => Some(VecSet::from([*number])),
-        // Of the hosts that there are: somebody may have written `n1..n4000000000`.
-        Selector::Hosts(first, last) => {
-            let hosts = scenario.nodes.hosts().into_iter().map(|host| host.number);
-            let known = hosts.chain(scenario.spare_hosts());
-            Some(known.filter(|number| (first..=last).contains(&number)).collect())
-        }
-        Selector::All => Some(scenario.nodes.hosts().iter().map(|host| host.number).collect()),
+        Selector::Host(number) => Some(numbers.binary_search(number).into_iter().collect()),
+        Selector::Hosts(first, last) => Some(positions(numbers, *first, *last).collect()),
+        Selector::All => Some((0..numbers.len().min(scenario.nodes.count() as usize)).collect()),
         Selector::Role(role) => Some(of_role(role)),
         Selector::Named { name, offset: 0 } if scenario.nodes.roles().any(|role| role == name) => {
             Some(of_role(name))
@@ -150,7 +172,7 @@ pub(super) fn static_hosts(selector: &Selector, scenario: &Scenario) -> Option<V
             let members = scenario.zones.get(zone)?.0.iter();
             // Zones hold hosts and roles only, so this does not come back here.
             let plain = members.filter(|member| !matches!(member, Selector::Zone(_)));
-            Some(plain.filter_map(|member| static_hosts(member, scenario)).flatten().collect())
+            Some(plain.filter_map(|member| static_hosts(member, at)).flatten().collect())
         }
         Selector::Client(_)
         | Selector::Random
@@ -181,11 +203,7 @@ mod tests {
 
     #[test]
     fn a_range_means_hosts_that_are_there() {
-        let scenario = serde_json::json!({ "format_version": 1, "name": "test", "protocol": "any",
-            "nodes": ["n1", "n2", "n5"], "spare": 1, "end": { "heal_at": "1s", "settle": "1s" } });
-        let scenario = serde_json::from_value(scenario).expect("a scenario");
-        let of = |first, last| static_hosts(&Selector::Hosts(first, last), &scenario);
-        assert_eq!(of(2, u32::MAX), Some(VecSet::from([2, 5, 6])));
-        assert_eq!(of(1, 4), Some(VecSet::from([1, 2])));
+        assert_eq!(positions(&[1, 2, 5, 6], 2, u32::MAX), 1..4);
+        assert_eq!(positions(&[1, 2, 5, 6], 1, 4), 0..2);
     }
 }

@@ -21,7 +21,7 @@ use super::spec::Scenario;
 pub(crate) use at::At;
 use at::Found;
 pub(crate) use faults::{check_overlap, check_random};
-pub(crate) use hosts::check_range;
+pub(crate) use hosts::{check_pairwise, check_range};
 pub(crate) use network::{check_correlation, check_effect_on_streams, check_latency};
 pub(crate) use vocabulary::Sort;
 use vocabulary::Vocabulary;

@@ -6,14 +6,18 @@ use crate::latency::{Latency, Part, Shape};
 use crate::names::suggest;
 use crate::network::LinkFields;
 use crate::path::Path;
+use crate::selector::{Selector, Targets};
 use crate::units::{Chance, Nanos};
 
 use super::At;
 use super::contract::check_strain;
-use super::hosts::check_range;
+use super::hosts::{check_pairwise, check_range};
 
 /// How often priorities of links change at most.
 const PRIORITIES_MAX: u32 = 100;
+
+/// The most pairs of zones in one entry of `links`. Each pair stores its own settings.
+const ZONE_PAIRS_MAX: usize = 250_000;
 
 pub(super) fn check(at: &At<'_>) {
     let (scenario, network) = (at.scenario, &at.scenario.network);
@@ -21,9 +25,17 @@ pub(super) fn check(at: &At<'_>) {
     check_link(&general, &LinkFields::default(), at);
     for (settings, at) in at.key("links").each(&network.links) {
         check_link(&settings.link(), &general, &at);
+        let zones =
+            |end: &Targets| end.0.iter().filter(|it| matches!(it, Selector::Zone(_))).count();
+        let pairs = zones(&settings.from).saturating_mul(zones(&settings.to));
+        if pairs > ZONE_PAIRS_MAX {
+            let message = format!("{pairs} pairs of zones are too many: at most {ZONE_PAIRS_MAX}");
+            at.wrong_help(message, "write `all` or a range of hosts in `from` or `to`");
+        }
     }
     if let Some(times) = network.priorities {
         let at = at.key("priorities");
+        check_pairwise("priorities", "remove it, or use fewer hosts", &at);
         if times > PRIORITIES_MAX {
             at.wrong(format!("at most {PRIORITIES_MAX} times"));
         }

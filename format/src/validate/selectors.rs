@@ -118,7 +118,7 @@ pub(super) fn describe_hosts(numbers: &[u32]) -> String {
 /// What a plain word means: a host role, a zone, or a selector of the protocol.
 fn resolve_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<Selector, Wrong> {
     let is_role = vocabulary.host_roles.iter().any(|role| role == name);
-    let is_zone = vocabulary.zones.iter().any(|zone| zone == name);
+    let is_zone = vocabulary.zones.binary_search_by(|zone| zone.as_str().cmp(name)).is_ok();
     if (is_role || is_zone) && offset > 0 {
         let message = format!("`{name}+{offset}` means nothing: `{name}` is a set of hosts");
         return Err((message, None));

@@ -60,7 +60,8 @@ impl Strategy {
     #[must_use]
     pub fn suits(self, scenario: &Scenario) -> bool {
         let heals = scenario.end.as_ref().is_some_and(|end| end.heal_at.is_some());
-        self != Strategy::Pct || heals && scenario.script.is_empty()
+        let is_small = scenario.nodes.count() <= crate::format::PAIRWISE_HOSTS_MAX;
+        self != Strategy::Pct || heals && is_small && scenario.script.is_empty()
     }
 
     /// The field that it sets in every scenario, if that is what it does.
