@@ -2,6 +2,7 @@
 //! whether each host applies operations in the order of the log, and what was sent.
 
 use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use seedbed_sim::{Kernel, NodeId, Observer, Seen, VecMap, VecSet};
@@ -18,10 +19,10 @@ pub(crate) const IN_ORDER: &str = "applied-in-order";
 #[derive(Debug, Default)]
 pub(crate) struct Books {
     /// Operations by index, each with the hosts that delivered it there.
-    delivered: VecMap<u64, Vec<(Value, VecSet<NodeId>)>>,
-    progress: VecMap<NodeId, Progress>,
+    delivered: VecMap<u64, Vec<(Value, BTreeSet<NodeId>)>>,
+    progress: BTreeMap<NodeId, Progress>,
     /// By sender, receiver and kind. What a host sends to itself crosses no network.
-    sent: VecMap<(NodeId, NodeId, u16), Sent>,
+    sent: BTreeMap<(NodeId, NodeId, u16), Sent>,
 }
 
 /// Messages and their bytes.
@@ -62,8 +63,11 @@ impl Books {
         if let Some(left_out) = left_out {
             return Some(format!("{host} applied index {index}, but not {left_out}"));
         }
+        if !is_new {
+            return None;
+        }
         let passed_it = |(_, progress): &(&NodeId, &Progress)| progress.passed.contains(&index);
-        let (other, progress) = self.progress.iter().find(passed_it).filter(|_| is_new)?;
+        let (other, progress) = self.progress.iter().find(passed_it)?;
         Some(format!("{other} applied index {}, but not {index}", progress.highest))
     }
 
@@ -85,7 +89,7 @@ impl Books {
             Some((_, hosts)) => {
                 hosts.insert(host);
             }
-            None => there.push((op, VecSet::from([host]))),
+            None => there.push((op, BTreeSet::from([host]))),
         }
     }
 

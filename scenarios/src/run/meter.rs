@@ -161,7 +161,10 @@ impl Meter {
         hosts.extend(host_times.iter().flat_map(|(_, times)| times).map(|(host, _)| *host));
         let host_milestones = host_times.iter().map(|(name, times)| {
             let times = times.iter().map(|(host, at)| (host.to_string(), at.nanos()));
-            ((*name).to_owned(), times.collect())
+            // Names sort differently from numbers, and a `VecMap` is only fast to fill in order.
+            let mut times: Vec<(String, u64)> = times.collect();
+            times.sort_unstable();
+            ((*name).to_owned(), times.into_iter().collect())
         });
         let took = latencies(sim.records());
         Series {
