@@ -8,8 +8,7 @@ use serde::Serialize;
 use crate::clock::Uncertainty;
 use crate::disk::CrashModel;
 use crate::distribution::Distribution;
-use crate::id::NodeId;
-use crate::network::{Capacity, PortsConfig, Transport};
+use crate::network::{Capacity, Links, PortsConfig, Transport};
 use crate::rng::Chance;
 use crate::time::duration_nanos;
 
@@ -189,7 +188,7 @@ pub struct NetworkConfig {
     /// Links between zones.
     pub zones: ZonesConfig,
     /// Directed links of their own kind, whatever their zones; the last entry for a link counts.
-    pub links: Vec<(NodeId, NodeId, LinkConfig)>,
+    pub links: Vec<(Links, LinkConfig)>,
     /// Whether every message between hosts carries a checksum: one that was corrupted is then
     /// dropped, and counted as undecodable. It is taken as perfect: no corruption escapes it.
     pub checksum: bool,

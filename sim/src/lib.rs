@@ -163,7 +163,8 @@ pub use kernel::{
 pub use lift::lift;
 pub use milestone::{Held, Milestone};
 pub use network::{
-    Capacity, MessageAction, MessageRule, PortsConfig, Shaping, StreamConfig, Transport,
+    Capacity, LinkFilter, Links, MessageAction, MessageRule, NodeSet, PortsConfig, Shaping,
+    StreamConfig, Transport,
 };
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service};
 pub use observer::{Observer, Seen};

@@ -180,6 +180,7 @@ impl<N: Node> Milestones<N> {
         let times = &mut core.host_times[index];
         if is_reached {
             times.first[host.index()] = Some(core.now);
+            times.missing -= 1;
         }
         times.is_complete()
     }

@@ -20,7 +20,7 @@ pub(crate) struct Built {
     pub(crate) config: Config,
     pub(crate) params: Rc<dyn AnyParams>,
     /// The params of each host, and as JSON for faults that change some of them.
-    pub(crate) host_params: Vec<(Rc<dyn AnyParams>, Value)>,
+    pub(crate) host_params: Vec<(Rc<dyn AnyParams>, Rc<Value>)>,
     pub(crate) workloads: Vec<ClientPlan>,
     pub(crate) places: Places,
 }
@@ -37,12 +37,14 @@ pub(crate) fn build(
     let clients = workloads.iter().map(|plan| plan.clients).sum();
     let places = Places::new(scenario, clients);
     let mut hosts = empty_hosts(scenario);
-    let mut host_params = vec![(params.clone(), scenario.params_of(name).clone()); hosts.len()];
+    let mut variants = vec![Rc::new(scenario.params_of(name).clone())];
+    let mut host_params = vec![(params.clone(), variants[0].clone()); hosts.len()];
     for (index, entry) in scenario.hosts.iter().enumerate() {
         let mut own = None;
         if entry.params.is_some() {
             let path = format!("hosts[{index}].params");
-            let given = scenario.params_of_host(name, entry);
+            let given = Rc::new(scenario.params_of_host(name, entry));
+            variants.push(given.clone());
             own = Some((read_params(protocol, &path, &given)?, given));
         }
         for host in places.fixed_targets(&entry.select) {
@@ -52,7 +54,9 @@ pub(crate) fn build(
             }
         }
     }
-    check_fault_params(protocol, scenario, &host_params)?;
+    // Later entries may have replaced a variant on all its hosts.
+    variants.retain(|variant| Rc::strong_count(variant) > 1);
+    check_fault_params(protocol, scenario, &variants)?;
     let network = build_network(scenario, &places);
     if protocol.vocabulary().takes_inputs {
         deliver_inputs(scenario, &*params, &network, &places, &mut hosts);
@@ -124,17 +128,11 @@ fn deliver_inputs(
 fn check_fault_params(
     protocol: &dyn AnyProtocol,
     scenario: &Scenario,
-    host_params: &[(Rc<dyn AnyParams>, Value)],
+    variants: &[Rc<Value>],
 ) -> Result<(), OptionsError> {
-    let mut distinct: Vec<&Value> = Vec::new();
-    for (_, params) in host_params {
-        if !distinct.contains(&params) {
-            distinct.push(params);
-        }
-    }
     for (path, over) in scenario.fault_params() {
-        for params in &distinct {
-            let mut params = (*params).clone();
+        for params in variants {
+            let mut params = Value::clone(params);
             scenario.merge_params(protocol.name(), &mut params, over);
             read_params(protocol, &path, &params)?;
         }
@@ -210,19 +208,6 @@ fn apply_settings(host: &mut HostConfig, settings: &format::HostSettings) {
         host.disk.throughput = disk.throughput.map(|rate| rate.0).or(host.disk.throughput);
         host.disk.capacity = disk.capacity.map(|size| size.0).or(host.disk.capacity);
     }
-}
-
-/// Every directed link from some to others, except those to oneself and between clients.
-pub(crate) fn links_between(from: &[NodeId], to: &[NodeId]) -> Vec<(NodeId, NodeId)> {
-    let mut links = Vec::with_capacity(from.len() * to.len());
-    for sender in from {
-        for receiver in to {
-            if sender != receiver && !(sender.is_client() && receiver.is_client()) {
-                links.push((*sender, *receiver));
-            }
-        }
-    }
-    links
 }
 
 /// A processor of this speed whose steps take this long.

@@ -1,31 +1,46 @@
 //! The network of a scenario, from everywhere over zones to single links.
 
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
 use seedbed_sim::{
-    Capacity, LinkConfig, NetworkConfig, NodeId, PortsConfig, StreamConfig, Transport, VecMap,
-    ZonesConfig,
+    Capacity, LinkConfig, Links, NetworkConfig, NodeId, NodeSet, PortsConfig, StreamConfig,
+    Transport, VecMap, ZonesConfig,
 };
 
-use super::build::{chance, duration, links_between};
+use super::build::{chance, duration};
 use super::places::Places;
 use crate::format::{
     Bandwidth, Latency, LinkFields, LinkSettings, Nanos, NetworkSettings, QUEUE_DEFAULT, Scenario,
     Selector, Size, Targets,
 };
 
+/// The class of the links from one zone to another, where the scenario gives one.
+type ZonePairs = BTreeMap<(u16, u16), LinkConfig>;
+
 pub(super) fn build_network(scenario: &Scenario, places: &Places) -> NetworkConfig {
     let general = &scenario.network;
     let everywhere = link_config(&LinkConfig::default(), general.link());
     let names: Vec<&str> = scenario.zones.keys().map(String::as_str).collect();
-    let mut zones =
-        ZonesConfig { pairs: zone_pairs(general, &names, &everywhere), ..place(places, &names) };
+    let mut zones = place(places, &names);
+    let mut pairs = zone_pairs(general, &names, &everywhere);
     let mut links = Vec::new();
+    // Many entries may name the same large set, such as `all`.
+    let mut known_ends = BTreeMap::new();
     for settings in &general.links {
         // A later entry wins: once one names hosts, those that follow must come after it.
         match zone_ends(settings, &names).filter(|_| links.is_empty()) {
-            Some(ends) => overlay_zones(&mut zones, &ends, settings, &everywhere),
-            None => overlay_links(&mut links, &zones, settings, places, &everywhere),
+            Some(ends) => overlay_zones(&mut pairs, &ends, settings, &everywhere),
+            None => {
+                let [from, to] = [&settings.from, &settings.to].map(|targets| {
+                    let end = || Rc::new(LinkEnd::new(&places.fixed_targets(targets), &zones));
+                    known_ends.entry(&targets.0).or_insert_with(end).clone()
+                });
+                overlay_links(&mut links, &pairs, (&from, &to), settings, &everywhere);
+            }
         }
     }
+    zones.pairs = pairs.into_iter().map(|((from, to), class)| (from, to, class)).collect();
     let (checksum, addressee) = (general.checksum, general.addressee);
     let ports = ports(scenario, places, names.len());
     let transport = transport(general);
@@ -79,33 +94,36 @@ fn place(places: &Places, names: &[&str]) -> ZonesConfig {
 
 /// What lies between which zones, each in its direction: what the file says, else what it says of
 /// the other direction, else what was measured.
-fn zone_pairs(
-    settings: &NetworkSettings,
-    names: &[&str],
-    everywhere: &LinkConfig,
-) -> Vec<(u16, u16, LinkConfig)> {
-    let said = |from: &str, to: &str| settings.zones.get(from).and_then(|row| row.get(to));
-    let mut pairs = Vec::new();
-    for (from, from_name) in names.iter().enumerate() {
-        for (to, to_name) in names.iter().enumerate() {
-            let measured = || settings.wan.and_then(|wan| wan.latency(from_name, to_name));
-            let own = said(from_name, to_name).or_else(|| said(to_name, from_name));
-            if let Some(latency) = own.or_else(measured) {
-                let class = LinkConfig { latency: latency.distribution(), ..everywhere.clone() };
-                pairs.push((from as u16, to as u16, class));
+fn zone_pairs(settings: &NetworkSettings, names: &[&str], everywhere: &LinkConfig) -> ZonePairs {
+    let mut pairs = ZonePairs::new();
+    let mut set = |from: &str, to: &str, latency: &Latency| {
+        let class = LinkConfig { latency: latency.distribution(), ..everywhere.clone() };
+        pairs.extend(zone_number(names, from).zip(zone_number(names, to)).map(|it| (it, class)));
+    };
+    if let Some(wan) = settings.wan {
+        for (from, to) in names.iter().flat_map(|from| names.iter().map(move |to| (from, to))) {
+            if let Some(latency) = wan.latency(from, to) {
+                set(from, to, latency);
             }
         }
     }
+    let given =
+        || settings.zones.iter().flat_map(|(from, row)| row.iter().map(move |it| (from, it)));
+    given().for_each(|(from, (to, latency))| set(to, from, latency));
+    given().for_each(|(from, (to, latency))| set(from, to, latency));
     pairs
+}
+
+/// `names` must be sorted.
+fn zone_number(names: &[&str], name: &str) -> Option<u16> {
+    u16::try_from(names.binary_search(&name).ok()?).ok()
 }
 
 /// The zones between which an entry lies, if it names nothing else.
 fn zone_ends(settings: &LinkSettings, names: &[&str]) -> Option<(Vec<u16>, Vec<u16>)> {
     let zones = |targets: &Targets| -> Option<Vec<u16>> {
         let number = |selector: &Selector| match selector {
-            Selector::Zone(name) => {
-                names.iter().position(|known| known == name).map(|position| position as u16)
-            }
+            Selector::Zone(name) => zone_number(names, name),
             _ => None,
         };
         targets.0.iter().map(number).collect()
@@ -114,55 +132,60 @@ fn zone_ends(settings: &LinkSettings, names: &[&str]) -> Option<(Vec<u16>, Vec<u
 }
 
 fn overlay_zones(
-    zones: &mut ZonesConfig,
+    pairs: &mut ZonePairs,
     (from, to): &(Vec<u16>, Vec<u16>),
     settings: &LinkSettings,
     everywhere: &LinkConfig,
 ) {
     for from in from {
         for to in to {
-            let class = link_config(
-                class_between(zones, Some(*from), Some(*to), everywhere),
-                settings.link(),
-            );
-            zones.pairs.retain(|pair| (pair.0, pair.1) != (*from, *to));
-            zones.pairs.push((*from, *to, class));
+            let class = pairs.entry((*from, *to)).or_insert_with(|| everywhere.clone());
+            *class = link_config(class, settings.link());
         }
     }
 }
 
-/// What lies between two zones so far.
-fn class_between<'c>(
-    zones: &'c ZonesConfig,
-    from: Option<u16>,
-    to: Option<u16>,
-    everywhere: &'c LinkConfig,
-) -> &'c LinkConfig {
-    let is_it = |pair: &&(u16, u16, LinkConfig)| Some(pair.0) == from && Some(pair.1) == to;
-    zones.pairs.iter().find(is_it).map_or(everywhere, |pair| &pair.2)
+/// The senders or the receivers of an entry of `network.links`.
+struct LinkEnd {
+    all: NodeSet,
+    by_zone: VecMap<u16, NodeSet>,
 }
 
+impl LinkEnd {
+    fn new(nodes: &[NodeId], zones: &ZonesConfig) -> LinkEnd {
+        let mut by_zone: BTreeMap<u16, Vec<NodeId>> = BTreeMap::new();
+        for node in nodes {
+            let list = if node.is_client() { &zones.clients } else { &zones.hosts };
+            if let Some(Some(zone)) = list.get(node.index()) {
+                by_zone.entry(*zone).or_default().push(*node);
+            }
+        }
+        let by_zone = by_zone.iter().map(|(zone, nodes)| (*zone, NodeSet::new(nodes))).collect();
+        LinkEnd { all: NodeSet::new(nodes), by_zone }
+    }
+}
+
+/// Appends the links of an entry. Those between zones with their own class come last, and so win.
 fn overlay_links(
-    links: &mut Vec<(NodeId, NodeId, LinkConfig)>,
-    zones: &ZonesConfig,
+    links: &mut Vec<(Links, LinkConfig)>,
+    pairs: &ZonePairs,
+    (from, to): (&LinkEnd, &LinkEnd),
     settings: &LinkSettings,
-    places: &Places,
     everywhere: &LinkConfig,
 ) {
-    let zone_of = |node: NodeId| {
-        let list = if node.is_client() { &zones.clients } else { &zones.hosts };
-        list.get(node.index()).copied().flatten()
+    let mut add = |senders, receivers, base| {
+        let between = Links::between(senders, receivers);
+        if !between.is_empty() {
+            links.push((between, link_config(base, settings.link())));
+        }
     };
-    // Many links are alike, and some of them are between the same zones.
-    let mut classes: VecMap<_, LinkConfig> = VecMap::new();
-    let senders = places.fixed_targets(&settings.from);
-    let receivers = places.fixed_targets(&settings.to);
-    for (from, to) in links_between(&senders, &receivers) {
-        let between = (zone_of(from), zone_of(to));
-        let class = classes.entry(between).or_insert_with(|| {
-            link_config(class_between(zones, between.0, between.1, everywhere), settings.link())
-        });
-        links.push((from, to, class.clone()));
+    add(&from.all, &to.all, everywhere);
+    for (zone, senders) in &from.by_zone {
+        for ((_, other), base) in pairs.range((*zone, 0)..=(*zone, u16::MAX)) {
+            if let Some(receivers) = to.by_zone.get(other) {
+                add(senders, receivers, base);
+            }
+        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! Who there is: hosts by number, role and zone, and clients. Fixed for the whole run.
 
-use seedbed_sim::{NodeId, VecMap, VecSet};
+use std::collections::BTreeSet;
+
+use seedbed_sim::{NodeId, NodeSet, VecMap};
 
 use crate::format::{Scenario, Selector, Targets};
 
@@ -11,7 +13,7 @@ pub(crate) const NO_ROLE: &str = "node";
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Places {
     /// The hosts that the run begins with, in order.
-    pub(crate) members: Vec<NodeId>,
+    pub(crate) members: NodeSet,
     /// The same and the spare ones.
     pub(crate) hosts: Vec<NodeId>,
     /// How many clients there are.
@@ -33,14 +35,22 @@ impl Places {
         }
         let mut hosts = members.clone();
         hosts.extend(scenario.spare_hosts().map(|number| NodeId::host(number - 1)));
-        Places { members, hosts, clients, roles, zones: scenario.zones.clone() }
+        Places {
+            members: NodeSet::new(&members),
+            hosts,
+            clients,
+            roles,
+            zones: scenario.zones.clone(),
+        }
     }
 
     /// Every host with its role.
     pub(crate) fn with_roles(&self) -> Vec<(NodeId, &str)> {
         let role_of = |host: &NodeId| {
             let mut roles = self.roles.iter();
-            roles.find(|(_, hosts)| hosts.contains(host)).map_or(NO_ROLE, |(role, _)| role)
+            roles
+                .find(|(_, hosts)| hosts.binary_search(host).is_ok())
+                .map_or(NO_ROLE, |(role, _)| role)
         };
         self.members.iter().map(|host| (*host, role_of(host))).collect()
     }
@@ -62,9 +72,9 @@ impl Places {
         let found = match selector {
             Selector::Host(number) => return self.fixed(&Selector::Hosts(*number, *number)),
             Selector::Hosts(first, last) => {
-                let range =
-                    NodeId::host(first.checked_sub(1)?)..=NodeId::host(last.checked_sub(1)?);
-                self.hosts.iter().copied().filter(|known| range.contains(known)).collect()
+                let up_to = |number| self.hosts.partition_point(|host| host.number() < number);
+                let range = up_to(first.checked_sub(1)?)..up_to(*last);
+                self.hosts.get(range).unwrap_or_default().to_vec()
             }
             Selector::Client(number) => {
                 let index = number.checked_sub(1)?;
@@ -107,7 +117,9 @@ impl Places {
 
 /// Each host once, where it first stands.
 pub(crate) fn distinct(mut hosts: Vec<NodeId>) -> Vec<NodeId> {
-    let mut seen = VecSet::new();
-    hosts.retain(|host| seen.insert(*host));
+    if !hosts.is_sorted_by(|one, next| one < next) {
+        let mut seen = BTreeSet::new();
+        hosts.retain(|host| seen.insert(*host));
+    }
     hosts
 }

@@ -1,11 +1,12 @@
 //! The simulation as the director and the script see it: a kernel, and what needs its protocol.
 
 use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
-    SimTime, Stop,
+    NodeSet, SimTime, Stop,
 };
 use seedbed_terms::{Amends, AnyProtocol, AnyRun, AnyService};
 use serde_json::Value;
@@ -42,7 +43,7 @@ pub(crate) struct World {
     /// For each workload, what clients do after heal to undo what it has done.
     amends: Vec<Amends>,
     /// The params of each host that the scenario gives it, over which faults put theirs.
-    params: Vec<Value>,
+    params: Vec<Rc<Value>>,
     /// Whether params are keyed by protocol.
     keyed: bool,
 }
@@ -104,8 +105,9 @@ impl World {
             meter.close_bin(&*self.run);
         }
         if self.lookout.as_ref().is_some_and(|lookout| lookout.next() == now) {
+            let selected = self.selected();
             let standing = |host: &NodeId| Standing {
-                role: self.role_of(*host),
+                role: self.role_among(*host, &selected),
                 counters: self.run.standing(*host),
             };
             let hosts: Vec<Standing> = self.members().iter().map(standing).collect();
@@ -117,20 +119,28 @@ impl World {
 
     /// What the protocol calls a host now: `leader`; several names are joined by commas.
     pub(crate) fn role_of(&self, host: NodeId) -> String {
+        self.role_among(host, &self.selected())
+    }
+
+    /// Each selector of the protocol with the hosts that it matches now.
+    fn selected(&self) -> Vec<(&'static str, NodeSet)> {
+        self.selectors.iter().map(|name| (*name, NodeSet::new(&self.select(name)))).collect()
+    }
+
+    fn role_among(&self, host: NodeId, selected: &[(&str, NodeSet)]) -> String {
         if host.is_client() {
             return "client".to_owned();
         }
         if !self.is_up(host) {
             return "down".to_owned();
         }
-        let mut names = self.selectors.clone();
-        names.retain(|name| self.run.select(name).contains(&host));
-        names.join(",")
+        let matching = selected.iter().filter(|(_, hosts)| hosts.contains(&host));
+        matching.map(|(name, _)| *name).collect::<Vec<_>>().join(",")
     }
 
     /// Puts fields over the scenario's params of a host, from its next boot on.
     pub(crate) fn set_params(&mut self, host: NodeId, over: &Value) {
-        let mut params = self.params[host.index()].clone();
+        let mut params = Value::clone(&self.params[host.index()]);
         Scenario::merge_keyed_params(self.protocol.name(), self.keyed, &mut params, over);
         match read_params(self.protocol, "params", &params) {
             Ok(typed) => self.run.set_params(host, &*typed, &params.to_string()),

@@ -70,15 +70,13 @@ impl Kernel {
     fn settle_clocks(&mut self, id: NodeId) {
         let mut ppb = self.config.hosts[id.index()].clock_drift_ppm.saturating_mul(1_000);
         let (mut frozen, mut wall_stopped) = (false, false);
-        for fault in self.holds.held.values() {
+        for (_, fault) in self.holds.of_host(id) {
+            let Fault::Clock(_, fault) = fault else { continue };
             match fault {
-                Fault::Clock(host, fault) if *host == id => match fault {
-                    ClockFault::Drift(more) => ppb = ppb.saturating_add(*more),
-                    ClockFault::Freeze => frozen = true,
-                    ClockFault::FreezeWall => wall_stopped = true,
-                    ClockFault::Step(_) | ClockFault::Strobe { .. } => {}
-                },
-                _ => {}
+                ClockFault::Drift(more) => ppb = ppb.saturating_add(*more),
+                ClockFault::Freeze => frozen = true,
+                ClockFault::FreezeWall => wall_stopped = true,
+                ClockFault::Step(_) | ClockFault::Strobe { .. } => {}
             }
         }
         let drift = Drift::from_ppb(ppb.clamp(DRIFT_PPB_MIN, DRIFT_PPB_MAX));

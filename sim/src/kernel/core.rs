@@ -13,11 +13,10 @@ use crate::disk::{CrashModel, SyncId};
 use crate::effects::Effect;
 use crate::id::{HoldId, NodeId};
 use crate::invariant::{Found, Watch};
-use crate::kernel::faults::tag;
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
 use crate::kernel::{Stop, Violation};
-use crate::network::{Capacity, Network, Shaping};
+use crate::network::{Links, Network, Shaping};
 use crate::observer::{Observer, Seen};
 use crate::queue::{Key, Queue};
 use crate::rng::{Chance, Purpose};
@@ -197,7 +196,7 @@ pub(crate) struct Core {
     pub(crate) effects: Vec<Effect>,
     pub(crate) counts: MessageCounts,
     /// Messages held on clogged links, in order.
-    pub(crate) clogged: Vec<Clogged>,
+    pub(crate) clogged: ClogsByLink,
     pub(crate) watches: Vec<(u64, Condition)>,
     pub(crate) watches_made: u64,
     /// The reasons for which `run` must return before it handles another event.
@@ -232,19 +231,19 @@ pub(crate) struct Reached {
 pub(crate) struct HostTimes {
     pub(crate) name: &'static str,
     pub(crate) first: Vec<Option<SimTime>>,
+    /// Invariant: the number of `None` in `first`.
+    pub(crate) missing: usize,
 }
 
 impl HostTimes {
     pub(crate) fn is_complete(&self) -> bool {
-        !self.first.contains(&None)
+        self.missing == 0
     }
 }
 
 /// A message that waits until its link is released.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clogged {
-    pub(crate) from: NodeId,
-    pub(crate) to: NodeId,
     pub(crate) slot: u32,
     pub(crate) delay_ns: u64,
 }
@@ -282,7 +281,7 @@ impl Core {
             messages: Slab::default(),
             client_messages: Slab::default(),
             effects: Vec::new(),
-            clogged: Vec::new(),
+            clogged: BTreeMap::new(),
             watches: Vec::new(),
             watches_made: 0,
             attention: Vec::new(),
@@ -499,17 +498,10 @@ impl Core {
         self.digest.fold(detail);
     }
 
-    /// Links that are free of a fault.
-    pub(crate) fn fold_freed(&mut self, links: &[(NodeId, NodeId)]) {
-        for (from, to) in links {
-            self.fold_fault(tag::RELEASE, u64::from(from.number()) << 32 | u64::from(to.number()));
-        }
-    }
-
     /// Whether a shaping can do anything to what is sent on any of these links.
-    pub(crate) fn would_shape(&self, links: &[(NodeId, NodeId)], shaping: &Shaping) -> bool {
+    pub(crate) fn would_shape(&self, links: &Links, shaping: &Shaping) -> bool {
         let members = self.shared.members.len();
-        links.iter().any(|&(from, to)| {
+        links.samples().any(|(from, to)| {
             // Nothing on a stream is doubled.
             if self.network.is_stream(from, to) {
                 let single = Shaping { duplicate: Chance::NEVER, ..shaping.clone() };
@@ -519,25 +511,13 @@ impl Core {
         })
     }
 
-    /// Whether a capacity is less than one of these links has.
-    pub(crate) fn would_throttle(&self, links: &[(NodeId, NodeId)], capacity: &Capacity) -> bool {
-        links.iter().any(|&link| self.network.would_throttle(link, capacity))
-    }
-
-    /// Takes the messages that wait on these links, in order, for each link that there is.
-    pub(crate) fn take_clogged(&mut self, links: &[(NodeId, NodeId)]) -> ClogsByLink {
-        let mut held: ClogsByLink = links.iter().map(|link| (*link, Vec::new())).collect();
-        for message in std::mem::take(&mut self.clogged) {
-            match held.get_mut(&(message.from, message.to)) {
-                Some(messages) => messages.push(message),
-                None => self.clogged.push(message),
-            }
+    /// Keeps a message until its link is released.
+    #[inline(never)]
+    pub(crate) fn clog(&mut self, from: NodeId, to: NodeId, message: Clogged) {
+        let waiting = self.clogged.entry((from, to)).or_default();
+        if waiting.is_empty() {
+            self.network.contacts.add(from, to);
         }
-        held
-    }
-
-    /// Messages go on waiting.
-    pub(crate) fn clog_again(&mut self, held: ClogsByLink) {
-        self.clogged.extend(held.into_values().flatten());
+        waiting.push(message);
     }
 }

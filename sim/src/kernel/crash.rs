@@ -76,7 +76,9 @@ impl Kernel {
     pub(super) fn take_down(&mut self, id: NodeId) {
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
         // A process that is gone is held by no pause, nor is its successor.
-        self.holds.held.retain(|_, fault| *fault != Fault::Pause(id));
+        for hold in self.holds.find(id, Fault::is_pause) {
+            self.holds.remove(hold);
+        }
         let host = &mut self.core.hosts[id.index()];
         host.is_up = false;
         host.timers.clear();

@@ -11,23 +11,20 @@ use crate::disk::{CrashModel, DiskFault};
 use crate::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::ClockFault;
-use crate::kernel::core::{Clogged, Core, Internal, Slot};
+use crate::kernel::core::{Core, Internal, Slot};
 use crate::kernel::sharp::CrashPoint;
-use crate::network::{Capacity, MessageRule, Shaping};
+use crate::network::{Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, Shaping};
 use crate::trace::What;
-
-/// A directed link.
-pub(super) type Link = (NodeId, NodeId);
 
 /// A fault with the hosts or links that it affects. Selectors and random choices are resolved.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub enum Fault {
     /// Directed links carry nothing: what is sent into them is gone.
-    Cut(Vec<(NodeId, NodeId)>),
+    Cut(Links),
     /// Directed links hold what is sent into them until they are released.
-    Clog(Vec<(NodeId, NodeId)>),
+    Clog(Links),
     /// Directed links lose, delay, duplicate or reorder more than usual.
-    Shape(Vec<(NodeId, NodeId)>, Shaping),
+    Shape(Links, Shaping),
     /// One chosen message.
     Message(MessageRule),
     /// A host loses its memory, and of its un-synced writes what the model says.
@@ -36,12 +33,12 @@ pub enum Fault {
     Pause(NodeId),
     /// Directed links carry no message of these kinds (indices into the protocol's kinds,
     /// [`crate::CLIENT_REQUEST_KIND`] or [`crate::CLIENT_REPLY_KIND`]): what is sent is gone.
-    CutKinds(Vec<(NodeId, NodeId)>, Vec<u16>),
+    CutKinds(Links, Vec<u16>),
     /// Something is wrong with a host's disk.
     Disk(NodeId, DiskFault),
     /// Directed links carry less than usual. Where several do so, the lowest rate, the shortest
     /// queue and the highest cost count.
-    Throttle(Vec<(NodeId, NodeId)>, Capacity),
+    Throttle(Links, Capacity),
     /// The processor of a host is slower.
     Slow(NodeId, Cpu),
     /// Something about the clocks of a host.
@@ -64,7 +61,7 @@ pub enum Fault {
 /// The hosts or links that a fault holds.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Target<'a> {
-    Links(&'a [Link]),
+    Links(&'a Links, LinkEffect<'a>),
     Host(NodeId),
     /// A message that has not been sent yet.
     Message,
@@ -73,11 +70,11 @@ pub(super) enum Target<'a> {
 impl Fault {
     pub(super) fn target(&self) -> Target<'_> {
         match self {
-            Fault::Cut(links)
-            | Fault::Clog(links)
-            | Fault::Shape(links, _)
-            | Fault::CutKinds(links, _)
-            | Fault::Throttle(links, _) => Target::Links(links),
+            Fault::Cut(links) => Target::Links(links, LinkEffect::Cut),
+            Fault::Clog(links) => Target::Links(links, LinkEffect::Clog),
+            Fault::Shape(links, shaping) => Target::Links(links, LinkEffect::Shape(shaping)),
+            Fault::CutKinds(links, kinds) => Target::Links(links, LinkEffect::CutKinds(kinds)),
+            Fault::Throttle(links, limit) => Target::Links(links, LinkEffect::Throttle(*limit)),
             Fault::Crash(host, _)
             | Fault::Pause(host)
             | Fault::Disk(host, _)
@@ -93,7 +90,7 @@ impl Fault {
     }
 
     /// The links that it holds, if it holds links.
-    pub fn links_mut(&mut self) -> Option<&mut Vec<Link>> {
+    pub fn links_mut(&mut self) -> Option<&mut Links> {
         match self {
             Fault::Cut(links)
             | Fault::Clog(links)
@@ -104,9 +101,13 @@ impl Fault {
         }
     }
 
-    /// Whether it keeps `host` down.
-    pub(super) fn keeps_down(&self, host: NodeId) -> bool {
-        matches!(self, Fault::Crash(it, _) | Fault::Wipe(it) | Fault::Stop(it) if *it == host)
+    /// Whether it keeps its host down.
+    pub(super) fn keeps_down(&self) -> bool {
+        matches!(self, Fault::Crash(..) | Fault::Wipe(_) | Fault::Stop(_))
+    }
+
+    pub(super) fn is_pause(&self) -> bool {
+        matches!(self, Fault::Pause(_))
     }
 
     /// Whether it is damage to a disk, which no heal undoes.
@@ -132,16 +133,10 @@ impl Core {
         let shared = &mut self.shared;
         shared.disturbed.resize(self.hosts.len(), false);
         match fault.target() {
-            Target::Links(links) => {
-                let mut held = vec![0; self.hosts.len()];
-                for end in links.iter().flat_map(|(from, to)| [from, to]) {
-                    if let Some(count) = held.get_mut(end.number() as usize) {
-                        *count += 1;
-                    }
-                }
+            Target::Links(links, _) => {
                 let half = shared.members.len().saturating_sub(1).max(1);
-                for (disturbed, count) in shared.disturbed.iter_mut().zip(held) {
-                    *disturbed |= count >= half;
+                for host in links.hosts_with_degree(half, self.hosts.len()) {
+                    shared.disturbed[host] = true;
                 }
             }
             Target::Host(host) => shared.disturbed[host.index()] = true,
@@ -153,12 +148,15 @@ impl Core {
 impl Kernel {
     /// Lets a fault take effect. None if it has none: a crash of a host that is down, a pause of
     /// one that is not up, a fault of no links.
-    pub fn inject(&mut self, fault: Fault) -> Option<HoldId> {
+    pub fn inject(&mut self, mut fault: Fault) -> Option<HoldId> {
+        if let Some(links) = fault.links_mut() {
+            self.core.network.list_if_small(links);
+        }
         let takes_effect = match &fault {
             Fault::Cut(links) | Fault::Clog(links) => !links.is_empty(),
             Fault::CutKinds(links, kinds) => !links.is_empty() && !kinds.is_empty(),
             Fault::Shape(links, shaping) => self.core.would_shape(links, shaping),
-            Fault::Throttle(links, capacity) => self.core.would_throttle(links, capacity),
+            Fault::Throttle(links, capacity) => self.core.network.would_throttle(links, *capacity),
             Fault::Message(_) => true,
             Fault::Crash(host, model) => self.crash(*host, *model),
             Fault::Wipe(host) => self.crash_at(*host, None, None, true),
@@ -183,7 +181,7 @@ impl Kernel {
         // Nothing is held by these.
         if !matches!(fault, Fault::Leave(_) | Fault::Join(_) | Fault::Clock(_, ClockFault::Step(_)))
         {
-            self.holds.held.insert(hold, fault.clone());
+            self.holds.insert(hold, fault.clone());
         }
         self.begin(hold, fault);
         Some(hold)
@@ -191,19 +189,13 @@ impl Kernel {
 
     /// Starts the effect of a fault that has its hold.
     fn begin(&mut self, hold: HoldId, fault: Fault) {
-        let network = &mut self.core.network;
         match fault {
-            Fault::Cut(links) => links.iter().for_each(|&(from, to)| self.cut_link(from, to)),
-            Fault::Clog(links) => links.iter().for_each(|&(from, to)| network.clog(from, to)),
-            Fault::Shape(links, shaping) => network.add_shaping(hold.0, sorted(links), shaping),
-            Fault::CutKinds(links, kinds) => {
-                network.cut_kinds(hold.0, sorted(links), sorted(kinds));
-            }
-            Fault::Message(rule) => network.add_rule(hold.0, rule),
-            Fault::Throttle(links, capacity) => {
-                let before = network.add_throttle(hold.0, links, capacity);
-                self.plan_again(before);
-            }
+            Fault::Cut(_)
+            | Fault::Clog(_)
+            | Fault::Shape(..)
+            | Fault::CutKinds(..)
+            | Fault::Throttle(..) => self.hold_links(hold, &fault),
+            Fault::Message(rule) => self.core.network.add_rule(hold.0, rule),
             Fault::Slow(host, cpu) => self.begin_slow(host, hold, cpu),
             Fault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
             Fault::CrashAt(host, point) => self.arm(host, hold, point),
@@ -225,36 +217,19 @@ impl Kernel {
         {
             self.strike(host, hold, Some(operation));
         }
-        let Some(mut fault) = self.holds.held.remove(&hold) else {
+        let Some(fault) = self.holds.remove(hold) else {
             return;
         };
         self.core.fold_fault(tag::RELEASE, u64::from(hold.0));
-        let links = fault.links_mut().map(std::mem::take).unwrap_or_default();
-        self.end_fault(hold, fault, &links, &|_, _| true);
-    }
-
-    /// Ends the effect of a fault: on its host, or on these links, the `chosen` ones of its hold.
-    fn end_fault(
-        &mut self,
-        hold: HoldId,
-        fault: Fault,
-        links: &[Link],
-        chosen: &dyn Fn(NodeId, NodeId) -> bool,
-    ) {
         match fault {
-            Fault::Cut(_) => links.iter().for_each(|&(from, to)| self.mend_link(from, to)),
-            Fault::Clog(_) => self.unclog_links(links),
-            Fault::Shape(..) | Fault::CutKinds(..) => {
-                self.core.network.narrow(hold.0, chosen);
-                self.streams_eased(links);
-            }
+            Fault::Cut(_)
+            | Fault::Clog(_)
+            | Fault::Shape(..)
+            | Fault::CutKinds(..)
+            | Fault::Throttle(..) => self.free_links(hold, &fault, None),
             Fault::Message(_) => self.core.network.release(hold.0),
-            Fault::Throttle(..) => {
-                let before = self.core.network.end_throttle(hold.0, chosen);
-                self.plan_again(before);
-            }
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => {
-                if !self.holds.held.values().any(|fault| fault.keeps_down(host))
+                if !self.holds.of_host(host).any(|(_, fault)| fault.keeps_down())
                     && !self.has_left(host)
                     && !self.restart_when_stopped(host)
                 {
@@ -277,22 +252,23 @@ impl Kernel {
 
     /// Ends one hold on those of its links that are chosen, if it cuts, clogs or throttles; true
     /// if there was any.
-    pub fn free_links_of(&mut self, hold: HoldId, chosen: &dyn Fn(NodeId, NodeId) -> bool) -> bool {
+    pub fn free_links_of(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
         let is_shaped = matches!(self.holds.fault(hold), Some(Fault::Shape(..)));
         !is_shaped && self.narrow(hold, chosen)
     }
 
     /// The same for a hold of any kind on links.
-    fn narrow(&mut self, hold: HoldId, chosen: &dyn Fn(NodeId, NodeId) -> bool) -> bool {
-        let Some(links) = self.holds.held.get_mut(&hold).and_then(Fault::links_mut) else {
-            return false;
-        };
-        let freed: Vec<Link> = links.extract_if(.., |link| chosen(link.0, link.1)).collect();
+    fn narrow(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
+        let Some(before) = self.holds.fault(hold).cloned() else { return false };
+        let mut after = before.clone();
+        let Some(kept) = after.links_mut() else { return false };
+        let freed = kept.extract(chosen);
         if freed.is_empty() {
             return false;
         }
-        self.core.fold_freed(&freed);
-        self.end_fault(hold, self.holds.held[&hold].clone(), &freed, chosen);
+        freed.words().for_each(|word| self.core.fold_fault(tag::RELEASE, word));
+        self.free_links(hold, &before, Some((&freed, kept)));
+        self.holds.insert(hold, after);
         true
     }
 
@@ -318,16 +294,17 @@ impl Kernel {
     /// Clients ask only the core from here on, where a host is not named to them. Messages that
     /// were chosen by a rule and have not come are free.
     pub fn heal_core(&mut self, core: &[NodeId]) {
-        let is_inside = |id: NodeId| id.is_client() || core.contains(&id);
-        let is_link_inside = |from: NodeId, to: NodeId| is_inside(from) && is_inside(to);
+        let clients: Vec<NodeId> = (0..self.config.clients).map(NodeId::client).collect();
+        let inside = NodeSet::new(&[core, &clients].concat());
+        let mut links_inside = LinkFilter::new(Links::between(&inside, &inside));
         for host in core {
             self.core.fold_fault(tag::RELEASE, u64::from(host.number()));
         }
         for hold in self.holds.ids() {
-            self.narrow(hold, &is_link_inside);
+            self.narrow(hold, &mut links_inside);
             let ends = self.holds.fault(hold).is_some_and(|fault| match fault.target() {
-                Target::Links(links) => links.is_empty() && matches!(fault, Fault::Shape(..)),
-                Target::Host(host) => core.contains(&host) && !fault.is_damage(),
+                Target::Links(links, _) => links.is_empty() && matches!(fault, Fault::Shape(..)),
+                Target::Host(host) => inside.contains(&host) && !fault.is_damage(),
                 Target::Message => true,
             });
             if ends {
@@ -348,13 +325,13 @@ impl Kernel {
     pub fn restart(&mut self, host: NodeId) -> bool {
         self.core.fold_fault(tag::RELEASE, u64::from(host.number()));
         let paused = self.is_paused(host);
-        for hold in self.holds.ids() {
-            if self.holds.fault(hold) == Some(&Fault::Pause(host)) {
-                self.release(hold);
-            }
+        for hold in self.holds.find(host, Fault::is_pause) {
+            self.release(hold);
         }
-        self.holds.held.retain(|_, fault| !fault.keeps_down(host));
-        self.away.retain(|away| *away != host);
+        for hold in self.holds.find(host, Fault::keeps_down) {
+            self.holds.remove(hold);
+        }
+        self.away.remove(&host);
         self.restart_when_stopped(host) || self.start(host) || paused
     }
 
@@ -378,36 +355,49 @@ impl Kernel {
         self.core.trace(None, What::Fault { kind }, &text);
     }
 
-    fn cut_link(&mut self, from: NodeId, to: NodeId) {
-        let was_cut = self.core.network.is_cut(from, to);
-        self.core.network.cut(from, to);
-        if !was_cut && self.core.network.has_stream(from, to) {
-            self.watch_cut(from, to);
-        }
-    }
-
-    fn mend_link(&mut self, from: NodeId, to: NodeId) {
-        self.core.network.mend(from, to);
-        if !self.core.network.is_cut(from, to) {
-            self.stream_mended(from, to);
-        }
-    }
-
-    /// A fault releases these links. Those that no other fault clogs deliver what they held, in
-    /// order.
-    fn unclog_links(&mut self, links: &[(NodeId, NodeId)]) {
-        let mut held = self.core.take_clogged(links);
-        for &(from, to) in links {
-            if self.core.network.unclog(from, to) {
-                let messages = held.remove(&(from, to)).unwrap_or_default();
-                self.deliver_held(from, to, messages);
+    /// Starts the effect of a fault on its links.
+    fn hold_links(&mut self, hold: HoldId, fault: &Fault) {
+        let Target::Links(links, effect) = fault.target() else { return };
+        let network = &mut self.core.network;
+        let (mut streams, mut capacities) = (Vec::new(), Vec::new());
+        match effect {
+            LinkEffect::Cut => streams = network.contacts.within(links),
+            LinkEffect::Throttle(_) => {
+                capacities = network.capacities_at_work(network.contacts.within(links));
             }
+            LinkEffect::Clog | LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => {}
         }
-        // Another fault still holds these links.
-        self.core.clog_again(held);
+        streams.retain(|&(from, to)| network.has_stream(from, to) && !network.is_cut(from, to));
+        network.set_links(hold.0, effect, &Links::default(), links);
+        streams.into_iter().for_each(|(from, to)| self.watch_cut(from, to));
+        self.plan_again(capacities);
     }
 
-    fn deliver_held(&mut self, from: NodeId, to: NodeId, messages: Vec<Clogged>) {
+    /// Ends the effect of a fault on its links. `parts` may divide them into freed and kept.
+    fn free_links(&mut self, hold: HoldId, fault: &Fault, parts: Option<(&Links, &Links)>) {
+        let Target::Links(links, effect) = fault.target() else { return };
+        let (network, none) = (&mut self.core.network, Links::default());
+        let (freed, kept) = parts.unwrap_or((links, &none));
+        let mut freed = network.contacts.within(freed);
+        let capacities = network.capacities_at_work(freed.clone());
+        network.set_links(hold.0, effect, links, kept);
+        match effect {
+            LinkEffect::Cut => {
+                freed.retain(|&(from, to)| !network.is_cut(from, to));
+                freed.into_iter().for_each(|(from, to)| self.stream_mended(from, to));
+            }
+            LinkEffect::Clog => {
+                freed.retain(|&(from, to)| !network.is_clogged(from, to));
+                freed.into_iter().for_each(|(from, to)| self.deliver_held(from, to));
+            }
+            LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => self.streams_eased(&freed),
+            LinkEffect::Throttle(_) => self.plan_again(capacities),
+        }
+    }
+
+    /// Delivers the messages that waited on a clogged link, in order.
+    fn deliver_held(&mut self, from: NodeId, to: NodeId) {
+        let messages = self.core.clogged.remove(&(from, to)).unwrap_or_default();
         let limited = self.core.network.is_limited(from, to);
         for message in messages {
             if limited {
@@ -459,9 +449,4 @@ impl Kernel {
         self.wake_if_waiting(id);
         self.go_on_stopping(id);
     }
-}
-
-fn sorted<T: Ord>(mut items: Vec<T>) -> Vec<T> {
-    items.sort_unstable();
-    items
 }

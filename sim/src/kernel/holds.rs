@@ -1,16 +1,24 @@
 //! The holds of all active faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::id::HoldId;
-use crate::kernel::faults::Fault;
+use crate::id::{HoldId, NodeId};
+use crate::kernel::faults::{Fault, Target};
 use crate::kernel::sharp::SharpPoint;
 
 /// The active faults by the name of their hold.
 #[derive(Default)]
 pub(crate) struct Holds {
     pub(super) made: u32,
-    pub(super) held: BTreeMap<HoldId, Fault>,
+    held: BTreeMap<HoldId, Fault>,
+    /// The holds in `held` that concern one host.
+    by_host: BTreeSet<(NodeId, HoldId)>,
+    /// The number of faults in `held` that need to see each step.
+    pub(super) watching_steps: i64,
+    /// The number of those that wait for a message to leave.
+    pub(super) watching_sends: i64,
+    /// The number of those that need the order of disk operations in a step.
+    pub(super) watching_disks: i64,
     /// How often disk faults struck that have been released.
     pub(super) disk_hits: BTreeMap<HoldId, u32>,
 }
@@ -24,8 +32,43 @@ impl Holds {
         self.held.get(&hold)
     }
 
-    /// Whether a crash waits for such a moment.
-    pub(super) fn lie_in_wait(&self, at: fn(SharpPoint) -> bool) -> bool {
-        self.held.values().any(|fault| matches!(fault, Fault::CrashAt(_, it) if at(it.at)))
+    /// The faults of one host, oldest first.
+    pub(super) fn of_host(&self, host: NodeId) -> impl Iterator<Item = (HoldId, &Fault)> {
+        let holds = self.by_host.range((host, HoldId(0))..=(host, HoldId(u32::MAX)));
+        holds.map(|(_, hold)| (*hold, &self.held[hold]))
+    }
+
+    /// The holds of the chosen faults of one host, oldest first.
+    pub(super) fn find(&self, host: NodeId, chosen: fn(&Fault) -> bool) -> Vec<HoldId> {
+        self.of_host(host).filter(|(_, fault)| chosen(fault)).map(|(hold, _)| hold).collect()
+    }
+
+    /// Adds a hold, or replaces its fault.
+    pub(super) fn insert(&mut self, hold: HoldId, fault: Fault) {
+        self.remove(hold);
+        if let Target::Host(host) = fault.target() {
+            self.by_host.insert((host, hold));
+        }
+        self.count(&fault, 1);
+        self.held.insert(hold, fault);
+    }
+
+    pub(super) fn remove(&mut self, hold: HoldId) -> Option<Fault> {
+        let fault = self.held.remove(&hold)?;
+        if let Target::Host(host) = fault.target() {
+            self.by_host.remove(&(host, hold));
+        }
+        self.count(&fault, -1);
+        Some(fault)
+    }
+
+    fn count(&mut self, fault: &Fault, change: i64) {
+        if let Fault::Slow(..) | Fault::CrashAt(..) = fault {
+            self.watching_steps += change;
+        }
+        if let Fault::CrashAt(_, point) = fault {
+            self.watching_sends += change * i64::from(matches!(point.at, SharpPoint::Send(_)));
+            self.watching_disks += change * i64::from(point.at != SharpPoint::Write);
+        }
     }
 }

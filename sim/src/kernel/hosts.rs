@@ -76,8 +76,8 @@ impl Kernel {
 
     fn settle_cpu(&mut self, id: NodeId) {
         let own = self.config.hosts[id.index()].cpu;
-        let cpu = self.holds.held.values().fold(own, |cpu, fault| match fault {
-            Fault::Slow(host, slow) if *host == id => cpu.slowed_by(*slow),
+        let cpu = self.holds.of_host(id).fold(own, |cpu, (_, fault)| match fault {
+            Fault::Slow(_, slow) => cpu.slowed_by(*slow),
             _ => cpu,
         });
         self.core.hosts[id.index()].rare().cpu = cpu;
@@ -188,22 +188,19 @@ impl Kernel {
     pub(super) fn leave_for_good(&mut self, id: NodeId) -> bool {
         let leaves = !self.has_left(id) && self.stop(id);
         if leaves {
-            self.away.push(id);
+            self.away.insert(id);
         }
         leaves
     }
 
     /// A spare host boots for the first time, or one that has left comes back.
     pub(super) fn join(&mut self, id: NodeId) -> bool {
-        if self.has_left(id) {
-            self.away.retain(|away| *away != id);
+        if self.away.remove(&id) {
             return self.restart_when_stopped(id) || self.start(id);
         }
         let is_spare = self.core.hosts.get(id.index()).is_some_and(|host| host.is_spare);
-        let joins = is_spare && !self.joined.contains(&id);
+        let joins = is_spare && self.joined.insert(id);
         if joins {
-            self.joined.push(id);
-            self.joined.sort_unstable();
             self.core.push_internal(self.core.now, Internal::Boot { host: id, after: 0 });
         }
         joins

@@ -302,7 +302,7 @@ impl Kernel {
         match fate {
             Fate::Arrives(at) => self.core.push(at, Slot::Message(slot)),
             Fate::Clogged(delay_ns) => {
-                self.core.clogged.push(Clogged { from, to, slot, delay_ns });
+                self.core.clog(from, to, Clogged { slot, delay_ns });
             }
             Fate::Lost => {
                 self.core.counts.lost += 1;

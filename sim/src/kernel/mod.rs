@@ -22,6 +22,7 @@ mod step;
 mod streams;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -65,9 +66,11 @@ pub struct Kernel {
     operations: OperationCounts,
     holds: holds::Holds,
     /// Hosts that have left, spare ones among them.
-    away: Vec<NodeId>,
+    away: BTreeSet<NodeId>,
     /// Spare hosts that have joined at some time.
-    joined: Vec<NodeId>,
+    joined: BTreeSet<NodeId>,
+    /// Whether the configuration changes the processor of any host.
+    has_slow_hosts: bool,
     /// Whether a fault needs to see every step: a processor is slow, or a crash waits for a step.
     always_slow: bool,
     /// Whether a tracer, an observer or a fault needs to see each message that leaves.
@@ -132,6 +135,7 @@ impl Kernel {
         let mut kernel = Kernel {
             core: Core::new(&config, kinds),
             nodes,
+            has_slow_hosts: config.hosts.iter().any(|host| host.cpu != crate::Cpu::PLAIN),
             config,
             clients: Vec::new(),
             finals: Vec::new(),
@@ -141,8 +145,8 @@ impl Kernel {
             history: Vec::new(),
             operations: OperationCounts::default(),
             holds: holds::Holds::default(),
-            away: Vec::new(),
-            joined: Vec::new(),
+            away: BTreeSet::new(),
+            joined: BTreeSet::new(),
             always_slow: false,
             watches_sends: false,
             struck: None,
@@ -161,7 +165,7 @@ impl Kernel {
     /// Keeps the time of each host for these milestones.
     pub(crate) fn keep_host_times(&mut self, names: Vec<&'static str>) {
         let hosts = self.core.hosts.len();
-        let times = |name| HostTimes { name, first: vec![None; hosts] };
+        let times = |name| HostTimes { name, first: vec![None; hosts], missing: hosts };
         self.core.host_times = names.into_iter().map(times).collect();
     }
 
@@ -385,7 +389,7 @@ impl Kernel {
     /// The times that [`crate::Sim::keep_host_times`] asked for: by milestone, each host that has
     /// reached it, in the order of hosts.
     pub fn host_times(&self) -> Vec<(&'static str, Vec<(NodeId, SimTime)>)> {
-        let reached = |HostTimes { name, first }: &HostTimes| {
+        let reached = |HostTimes { name, first, .. }: &HostTimes| {
             let hosts = (0_u32..).map(NodeId::host).zip(first);
             (*name, hosts.filter_map(|(host, first)| Some((host, (*first)?))).collect())
         };

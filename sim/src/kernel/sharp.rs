@@ -82,14 +82,13 @@ impl Kernel {
 
     /// Whether any step has to be looked at, apart from those that touch the disk or take time.
     pub(super) fn watches_steps(&self) -> bool {
-        self.config.hosts.iter().any(|host| host.cpu != crate::config::Cpu::PLAIN)
-            || self.holds.held.values().any(|it| matches!(it, Fault::Slow(..) | Fault::CrashAt(..)))
+        self.has_slow_hosts || self.holds.watching_steps > 0
     }
 
     /// Looks at steps, disk operations and messages while some fault wants to know of them.
     pub(super) fn watch_for_faults(&mut self) {
-        let sends = self.holds.lie_in_wait(|at| matches!(at, SharpPoint::Send(_)));
-        self.core.shared.marks_disk = self.holds.lie_in_wait(|at| at != SharpPoint::Write);
+        let sends = self.holds.watching_sends > 0;
+        self.core.shared.marks_disk = self.holds.watching_disks > 0;
         self.watches_sends = sends || self.core.tracer.is_some() || !self.core.observers.is_empty();
         self.always_slow = self.watches_steps();
     }
@@ -214,7 +213,7 @@ impl Kernel {
         if !self.crash_at(id, point.model, operation, point.blank) {
             return;
         }
-        self.holds.held.insert(hold, Fault::Crash(id, point.model));
+        self.holds.insert(hold, Fault::Crash(id, point.model));
         self.disarm(id, hold);
         self.core.attention.push(Stop::Struck(hold));
     }

@@ -17,7 +17,7 @@ fn lossy(loss: Chance, correlation: Chance) -> [Told; 2] {
         (link.loss, link.loss_correlation) = (loss, correlation);
     };
     let shaping = Shaping { loss, loss_correlation: correlation, ..Shaping::default() };
-    let fault = Fault::Shape(vec![(N1, N2)], shaping);
+    let fault = Fault::Shape(vec![(N1, N2)].into(), shaping);
     [
         told(COUNT, |it| own(&mut it.network.everywhere), []),
         told(COUNT, |it| it.network.everywhere.latency = spread(), [fault]),
@@ -96,7 +96,7 @@ fn a_cut_leaves_later_losses_as_they_were() {
             (link.loss, link.loss_correlation) = (percent(20), percent(80));
         });
         wire.send(10, 100);
-        let hold = cut.then(|| wire.world.sim.inject(Fault::Cut(vec![(N1, N2)])).unwrap());
+        let hold = cut.then(|| wire.world.sim.inject(Fault::Cut(vec![(N1, N2)].into())).unwrap());
         wire.send(20, 101).send(30, 102);
         if let Some(hold) = hold {
             wire.world.sim.release(hold);

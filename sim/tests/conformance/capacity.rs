@@ -18,7 +18,7 @@ fn megabit() -> Capacity {
 
 fn limit(config: &mut Config, capacity: Capacity) {
     let link = LinkConfig { capacity, ..config.network.everywhere.clone() };
-    config.network.links = vec![(N1, N2, link)];
+    config.network.links = vec![(vec![(N1, N2)].into(), link)];
 }
 
 fn arrivals(world: &mut World, millis: u64) -> Vec<(u64, u64)> {
@@ -140,7 +140,7 @@ fn what_is_lost_further_on_has_been_transmitted() {
         assert_eq!(nanos, (value + 2) * MILLISECOND);
     }
     let mut world = World::new(2, |config| limit(config, megabit()));
-    let hold = world.inject(0, Fault::Cut(vec![LINK]));
+    let hold = world.inject(0, Fault::Cut(vec![LINK].into()));
     world.say(0, LINK, 0, 10, 125);
     world.release(5, hold);
     world.say(5, LINK, 50, 1, 125);
@@ -177,14 +177,14 @@ fn what_is_harmed_takes_its_share() {
         limit(config, megabit());
     });
     let harm = Shaping { corrupt: Chance::from_ratio(1, 2), ..Shaping::default() };
-    let hold = world.inject(0, Fault::Shape(vec![LINK], harm));
+    let hold = world.inject(0, Fault::Shape(vec![LINK].into(), harm));
     world.say(0, LINK, 0, 200, 125).release(1, hold);
     let seen = arrivals(&mut world, 1_000);
     assert!((70..130).contains(&seen.len()), "{}", seen.len());
     assert!(seen.iter().all(|(value, nanos)| *nanos == (value + 2) * MILLISECOND));
     world.assert_fates();
     let astray = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
-    world.inject(2_000, Fault::Shape(vec![LINK], astray));
+    world.inject(2_000, Fault::Shape(vec![LINK].into(), astray));
     world.say(2_000, LINK, 0, 3, 125);
     let told = ["2002ms n3 has 0", "2003ms n3 has 1", "2004ms n3 has 2"];
     assert_eq!(world.told(3_000), told);
@@ -195,7 +195,7 @@ fn what_is_harmed_takes_its_share() {
 fn what_a_clog_held_enters_the_link() {
     let capacity = Capacity { queue: Some(500), ..megabit() };
     let mut world = World::new(2, |config| limit(config, capacity));
-    let hold = world.inject(0, Fault::Clog(vec![LINK]));
+    let hold = world.inject(0, Fault::Clog(vec![LINK].into()));
     world.say(0, LINK, 0, 8, 125);
     world.release(50, hold);
     let expected: Vec<_> = (0..5).map(|value| (value, (52 + value) * MILLISECOND)).collect();
@@ -215,7 +215,7 @@ fn a_queue_outlives_its_sender() {
 
 fn throttle(world: &mut World, millis: u64, rate: u64, queue: u64) -> HoldId {
     let capacity = Capacity { bandwidth: Some(rate), queue: Some(queue), cost: Duration::ZERO };
-    world.inject(millis, Fault::Throttle(vec![LINK], capacity))
+    world.inject(millis, Fault::Throttle(vec![LINK].into(), capacity))
 }
 
 /// A throttled link carries the throttle's rate as long as it is held, and the rest at once when
@@ -260,8 +260,8 @@ fn the_lower_of_two_throttles_counts() {
 fn a_throttle_must_tighten_and_ends_with_heal() {
     let mut world = World::new(2, |config| limit(config, megabit()));
     let loose = Capacity { bandwidth: Some(2_000_000), ..Capacity::default() };
-    assert_eq!(world.sim.inject(Fault::Throttle(vec![LINK], loose)), None);
-    assert_eq!(world.sim.inject(Fault::Throttle(vec![], Capacity::default())), None);
+    assert_eq!(world.sim.inject(Fault::Throttle(vec![LINK].into(), loose)), None);
+    assert_eq!(world.sim.inject(Fault::Throttle(vec![].into(), Capacity::default())), None);
     throttle(&mut world, 0, 1_000, 1_000_000);
     world.say(0, LINK, 0, 1, 125).stop_at(10);
     world.sim.heal();
@@ -279,7 +279,7 @@ fn a_throttle_leaves_the_words_and_is_in_the_digest() {
     let run = |rate: Option<u64>| {
         let mut world = World::new(2, |_| {});
         let salt = Shaping { salt: 9, loss: Chance::from_ratio(1, 3), ..Shaping::default() };
-        world.inject(0, Fault::Shape(vec![LINK], salt));
+        world.inject(0, Fault::Shape(vec![LINK].into(), salt));
         if let Some(rate) = rate {
             throttle(&mut world, 0, rate, 1_000_000);
         }

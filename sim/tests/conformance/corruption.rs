@@ -21,7 +21,8 @@ fn always(link: &mut LinkConfig) {
 
 /// By the network's own chance, and by a fault's.
 fn corrupting() -> [Told; 2] {
-    let fault = Fault::Shape(vec![(N1, N2)], Shaping { corrupt: fifth(), ..Shaping::default() });
+    let fault =
+        Fault::Shape(vec![(N1, N2)].into(), Shaping { corrupt: fifth(), ..Shaping::default() });
     [told(COUNT, |it| it.network.everywhere.corrupt = fifth(), []), told(COUNT, |_| {}, [fault])]
 }
 
@@ -158,6 +159,6 @@ fn client_mail_is_never_corrupted() {
     let mut world = World::new(3, |_, _, _| {});
     let corrupt = Shaping { corrupt: Chance::ALWAYS, ..Shaping::default() };
     let sim = world.stop_at(5);
-    assert_eq!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, C1)], corrupt.clone())), None);
-    assert!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, N3)], corrupt)).is_some());
+    assert_eq!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, C1)].into(), corrupt.clone())), None);
+    assert!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, N3)].into(), corrupt)).is_some());
 }

@@ -1,7 +1,8 @@
 //! Faults that strike messages of some kinds only.
 
 use seedbed_sim::{
-    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Chance, Distribution, Fault, HoldId, Shaping,
+    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Chance, Distribution, Fault, HoldId, LinkFilter,
+    Shaping,
 };
 
 use crate::puppet::{C1, N1, N2, N3, World};
@@ -12,7 +13,7 @@ const MS: u64 = 1_000_000;
 fn shape(change: impl Fn(&mut Shaping)) -> Fault {
     let mut shaping = Shaping { kinds: vec![1], ..Shaping::default() };
     change(&mut shaping);
-    Fault::Shape(vec![(N1, N2)], shaping)
+    Fault::Shape(vec![(N1, N2)].into(), shaping)
 }
 
 /// Whether something happened to a message that takes a millisecond otherwise.
@@ -35,7 +36,7 @@ fn only_some_kinds_are_shaped() {
         shape(|it: &mut Shaping| it.delay = late()),
         shape(|it: &mut Shaping| it.corrupt = Chance::ALWAYS),
         shape(|it: &mut Shaping| it.misdirect = Chance::ALWAYS),
-        Fault::CutKinds(vec![(N1, N2)], vec![1]),
+        Fault::CutKinds(vec![(N1, N2)].into(), vec![1]),
     ];
     for fault in faults {
         let told = told(30, |_| {}, [fault.clone()]);
@@ -49,7 +50,7 @@ fn only_some_kinds_are_shaped() {
 #[test]
 fn a_cut_of_some_kinds_ends() {
     let mut wire = Wire::new(3, |_| {});
-    let cut = |links, kinds| Fault::CutKinds(links, kinds);
+    let cut = |links: Vec<_>, kinds| Fault::CutKinds(links.into(), kinds);
     let other = wire.world.sim.inject(cut(vec![(N2, N1), (N1, N3)], vec![0, 1, 2])).unwrap();
     let first = wire.world.sim.inject(cut(vec![(N3, N1), (N1, N2)], vec![2, 0])).unwrap();
     let second = wire.world.sim.inject(cut(vec![(N1, N2)], vec![2])).unwrap();
@@ -73,7 +74,7 @@ fn a_cut_of_some_kinds_ends() {
 fn links_of_a_cut_of_some_kinds_are_freed() {
     let play = |free: &dyn Fn(&mut Wire, HoldId) -> bool| {
         let mut wire = Wire::new(3, |_| {});
-        let fault = Fault::CutKinds(vec![(N1, N2), (N3, N2)], vec![0, 1, 2]);
+        let fault = Fault::CutKinds(vec![(N1, N2), (N3, N2)].into(), vec![0, 1, 2]);
         let hold = wire.world.sim.inject(fault).unwrap();
         wire.send(10, 3);
         let freed = free(&mut wire, hold);
@@ -82,7 +83,7 @@ fn links_of_a_cut_of_some_kinds_are_freed() {
     };
     let link = |to_free| {
         move |wire: &mut Wire, hold: HoldId| {
-            wire.world.sim.free_links_of(hold, &|from, to| (from, to) == to_free)
+            wire.world.sim.free_links_of(hold, &mut LinkFilter::new(vec![to_free].into()))
         }
     };
     assert_eq!(play(&link((N1, N2))), (true, 3));
@@ -101,12 +102,13 @@ fn kinds_that_never_pass_are_no_fault() {
     let mut world = World::new(3, |_, _, _| {});
     let lossy = |kinds| Shaping { loss: Chance::ALWAYS, kinds, ..Shaping::default() };
     let sim = world.stop_at(5);
-    let mut shapes = |link, kinds| sim.inject(Fault::Shape(vec![link], lossy(kinds))).is_some();
+    let mut shapes =
+        |link, kinds| sim.inject(Fault::Shape(vec![link].into(), lossy(kinds))).is_some();
     assert!(!shapes((N1, N2), vec![CLIENT_REQUEST_KIND, CLIENT_REPLY_KIND]));
     assert!(!shapes((C1, N1), vec![0, CLIENT_REPLY_KIND]));
     assert!(shapes((C1, N1), vec![0, CLIENT_REQUEST_KIND]));
     assert!(shapes((N1, C1), vec![CLIENT_REPLY_KIND]));
     assert!(shapes((N1, N2), vec![0]));
-    assert_eq!(sim.inject(Fault::CutKinds(vec![(N1, N2)], vec![])), None);
-    assert_eq!(sim.inject(Fault::CutKinds(vec![], vec![1])), None);
+    assert_eq!(sim.inject(Fault::CutKinds(vec![(N1, N2)].into(), vec![])), None);
+    assert_eq!(sim.inject(Fault::CutKinds(vec![].into(), vec![1])), None);
 }

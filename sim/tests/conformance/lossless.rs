@@ -37,16 +37,16 @@ fn fault(act: Act) -> Option<(Fault, u64)> {
     let host = |first: bool| if first { N1 } else { N2 };
     Some(match act {
         Act::Say { .. } => return None,
-        Act::Cut { forth, millis } => (Fault::Cut(link(forth)), millis),
-        Act::Clog { forth, millis } => (Fault::Clog(link(forth)), millis),
+        Act::Cut { forth, millis } => (Fault::Cut(link(forth).into()), millis),
+        Act::Clog { forth, millis } => (Fault::Clog(link(forth).into()), millis),
         Act::Lossy { millis } => {
             let half = Shaping { loss: Chance::from_ratio(1, 2), ..Shaping::default() };
-            (Fault::Shape(vec![(N1, N2), (N2, N1)], half), millis)
+            (Fault::Shape(vec![(N1, N2), (N2, N1)].into(), half), millis)
         }
         Act::Throttle { millis } => {
             let capacity =
                 Capacity { bandwidth: Some(5_000), queue: Some(300), ..Capacity::default() };
-            (Fault::Throttle(vec![(N1, N2), (N2, N1)], capacity), millis)
+            (Fault::Throttle(vec![(N1, N2), (N2, N1)].into(), capacity), millis)
         }
         Act::Crash { first, millis } => (Fault::Crash(host(first), None), millis),
         Act::Pause { first, millis } => (Fault::Pause(host(first)), millis),

@@ -16,7 +16,7 @@ fn misdirecting(hosts: u32) -> [Told; 2] {
     let shaping = Shaping { misdirect: fifth(), ..Shaping::default() };
     let mut own = Wire::new(hosts, |it| it.network.everywhere.misdirect = fifth());
     let mut fault = Wire::new(hosts, |_| {});
-    fault.world.sim.inject(Fault::Shape(vec![(N1, N2)], shaping)).unwrap();
+    fault.world.sim.inject(Fault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
     own.send(10, COUNT);
     fault.send(10, COUNT);
     [own.told(), fault.told()]
@@ -58,7 +58,7 @@ fn two_hosts_have_no_third() {
     assert_eq!((told.counts.misdirected, told.counts.delivered), (0, 10));
     let mut world = World::new(2, |_, _, _| {});
     let shaping = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
-    assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(N1, N2)], shaping)), None);
+    assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(N1, N2)].into(), shaping)), None);
 }
 
 /// A partition holds for what goes astray as well, on both ways; so does a clog.
@@ -74,9 +74,9 @@ fn nothing_goes_astray_through_a_cut() {
         (before, wire.told().counts)
     };
     for link in [(N1, N2), (N1, N3)] {
-        let (_, after) = play(Fault::Cut(vec![link]));
+        let (_, after) = play(Fault::Cut(vec![link].into()));
         assert_eq!((after.cut, after.delivered, after.misdirected), (10, 0, 0), "{link:?}");
-        let (before, after) = play(Fault::Clog(vec![link]));
+        let (before, after) = play(Fault::Clog(vec![link].into()));
         assert_eq!((before.delivered, before.in_flight_at_end), (0, 10), "{link:?}");
         assert_eq!((after.delivered, after.misdirected), (10, 10), "{link:?}");
     }
@@ -110,5 +110,8 @@ fn misdirection_leaves_latencies_as_they_were() {
 fn client_mail_never_goes_astray() {
     let mut world = World::new(3, |_, _, _| {});
     let shaping = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
-    assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(C1, N1), (N1, C1)], shaping)), None);
+    assert_eq!(
+        world.stop_at(5).inject(Fault::Shape(vec![(C1, N1), (N1, C1)].into(), shaping)),
+        None
+    );
 }

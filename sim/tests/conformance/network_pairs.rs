@@ -94,17 +94,17 @@ fn fault(kind: Kind) -> Fault {
         }
         Kind::Corrupt => shaping.corrupt = chance,
         Kind::Misdirect => shaping.misdirect = chance,
-        Kind::Cut => return Fault::Cut(links),
-        Kind::Clog => return Fault::Clog(links),
-        Kind::CutKinds => return Fault::CutKinds(links, vec![CUT_KIND]),
+        Kind::Cut => return Fault::Cut(links.into()),
+        Kind::Clog => return Fault::Clog(links.into()),
+        Kind::CutKinds => return Fault::CutKinds(links.into(), vec![CUT_KIND]),
         Kind::Throttle => {
             let bandwidth = Some(8 * 1_000_000_000 / BYTE_NS);
             let capacity = Capacity { bandwidth, queue: None, cost: Duration::ZERO };
-            return Fault::Throttle(links, capacity);
+            return Fault::Throttle(links.into(), capacity);
         }
         Kind::Rule => unreachable!("rules are many"),
     }
-    Fault::Shape(links, shaping)
+    Fault::Shape(links.into(), shaping)
 }
 
 /// Three batches: at one, three and five seconds. Chances and rules hold all the time, cuts and

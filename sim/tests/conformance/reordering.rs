@@ -18,7 +18,7 @@ fn held(reorder: Chance, by: Option<Distribution>) -> [Vec<u64>; 2] {
         (link.latency, link.reorder, link.reorder_delay) = (spread(), reorder, by.clone());
     };
     let shaping = Shaping { reorder, reorder_delay: by.clone(), ..Shaping::default() };
-    let fault = Fault::Shape(vec![(N1, N2)], shaping);
+    let fault = Fault::Shape(vec![(N1, N2)].into(), shaping);
     [
         told(COUNT, |it| own(&mut it.network.everywhere), []),
         told(COUNT, |it| it.network.everywhere.latency = spread(), [fault]),

@@ -75,7 +75,7 @@ fn what_waits_for_room_leaves_after_a_stop() {
 #[test]
 fn a_host_that_is_back_speaks_after_what_it_said_before() {
     let mut world = World::of_streams(2, |_| {});
-    let clog = world.inject(5, Fault::Clog(vec![(N1, N2)]));
+    let clog = world.inject(5, Fault::Clog(vec![(N1, N2)].into()));
     for value in 0..2 {
         let then = 10 + 50 * value;
         world.say(then, (N1, N2), value, 1, 10);
@@ -102,7 +102,7 @@ fn a_host_that_is_back_speaks_after_what_it_said_before() {
 /// A cut of `dead_link` ends this too, and so does a crash of the host that has come back.
 #[test]
 fn what_lingers_is_lost_with_its_link_or_its_machine() {
-    let cut = || Fault::Cut(vec![(N1, N2)]);
+    let cut = || Fault::Cut(vec![(N1, N2)].into());
     let mut world = World::of_streams(2, |_| {});
     world.inject(5, cut());
     world.say(10, (N1, N2), 1, 1, 10);

@@ -20,7 +20,7 @@ fn both_ways() -> Vec<(NodeId, NodeId)> {
 fn a_lost_message_is_late_and_holds_up_what_follows() {
     let mut world = World::of_streams(3, |_| {});
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
-    let hold = world.inject(0, Fault::Shape(vec![LINK], always));
+    let hold = world.inject(0, Fault::Shape(vec![LINK].into(), always));
     world.say(10, LINK, 1, 1, 10).say(11, (N2, N1), 7, 1, 10).say(11, (N1, N3), 8, 1, 10);
     // Sent at 10, 210 and 610 ms in vain.
     world.say(500, LINK, 2, 1, 10).release(700, hold);
@@ -65,7 +65,9 @@ fn a_heal_ends_the_pause() {
         heal(&mut world, hold);
         world.told(60_000)
     };
-    for fault in [Fault::CutKinds(both_ways(), vec![0]), Fault::Shape(both_ways(), always)] {
+    for fault in
+        [Fault::CutKinds(both_ways().into(), vec![0]), Fault::Shape(both_ways().into(), always)]
+    {
         let expected = ["6501ms n2 has 1", "6501ms n2 has 2"];
         assert_eq!(told(&fault, |world, hold| world.sim.release(hold)), expected);
         assert_eq!(told(&fault, |world, _| world.sim.heal_core(&[N1, N2])), expected);
@@ -77,8 +79,8 @@ fn a_heal_ends_the_pause() {
 fn the_end_of_another_fault_does_not_put_off_the_break() {
     let always = || Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let mut world = World::of_streams(2, |_| {});
-    world.inject(0, Fault::Shape(vec![LINK], always()));
-    let other = world.inject(0, Fault::Shape(vec![LINK], always()));
+    world.inject(0, Fault::Shape(vec![LINK].into(), always()));
+    let other = world.inject(0, Fault::Shape(vec![LINK].into(), always()));
     world.say(5, LINK, 1, 1, 10);
     world.release(6_500, other);
     assert_eq!(world.told(60_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
@@ -145,7 +147,7 @@ fn a_stream_is_whole_whatever_the_network_does() {
         it.jitter = ms(30);
     });
     let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
-    assert_eq!(world.sim.inject(Fault::Shape(both_ways(), double)), None);
+    assert_eq!(world.sim.inject(Fault::Shape(both_ways().into(), double)), None);
     let nth = |nth, action| MessageRule { from: vec![], to: vec![], kind: None, nth, action };
     let doubled = world.inject(0, Fault::Message(nth(1, MessageAction::Duplicate)));
     let lost = world.inject(0, Fault::Message(nth(3, MessageAction::Lose)));
@@ -164,9 +166,9 @@ fn a_stream_is_whole_whatever_the_network_does() {
 fn a_short_cut_only_delays() {
     let mut world = World::of_streams(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
-    let hold = world.inject(10, Fault::Cut(both_ways()));
+    let hold = world.inject(10, Fault::Cut(both_ways().into()));
     world.say(20, LINK, 1, 3, 10);
-    let second = world.inject(5_000, Fault::Cut(vec![LINK]));
+    let second = world.inject(5_000, Fault::Cut(vec![LINK].into()));
     assert_eq!(world.told(10_000), ["1ms n2 has 0"]);
     world.release(10_001, hold);
     world.release(10_009, second);
@@ -187,7 +189,7 @@ fn reached(world: &World) -> Option<u64> {
 fn a_long_cut_breaks_the_stream() {
     let mut world = World::of_streams(3, |_| {});
     world.say(0, LINK, 0, 1, 10).say(0, (N1, N3), 5, 1, 10);
-    let hold = world.inject(10, Fault::Cut(vec![LINK]));
+    let hold = world.inject(10, Fault::Cut(vec![LINK].into()));
     world.say(20, LINK, 1, 3, 10).say(20, (N2, N1), 9, 1, 10);
     let expected = ["1ms n2 has 0", "1ms n3 has 5", "21ms n1 has 9"];
     assert_eq!(world.told(10_009), expected);
@@ -207,10 +209,10 @@ fn what_was_under_way_is_gone() {
     let slow = Distribution::Constant(20_000 * MILLISECOND);
     let mut world = World::of_streams(2, |config| {
         let link = LinkConfig { latency: slow, ..config.network.everywhere.clone() };
-        config.network.links = vec![(N2, N1, link)];
+        config.network.links = vec![(vec![(N2, N1)].into(), link)];
     });
     world.say(0, (N2, N1), 0, 5, 10);
-    let hold = world.inject(10, Fault::Cut(vec![LINK]));
+    let hold = world.inject(10, Fault::Cut(vec![LINK].into()));
     world.say(12_000, (N2, N1), 5, 1, 10).release(12_000, hold);
     assert_eq!(world.told(20_000), ["10010ms n1 loses n2", "10010ms n2 loses n1"]);
     assert_eq!(world.told(40_000), ["32000ms n1 has 5"], "and the new stream owes nothing");
@@ -225,7 +227,7 @@ fn a_stream_that_opens_into_a_cut_breaks_later() {
         config.network.transport =
             Transport::Stream(StreamConfig { dead_link: ms(500), ..StreamConfig::default() });
     });
-    let hold = world.inject(0, Fault::Cut(vec![(N2, N1)]));
+    let hold = world.inject(0, Fault::Cut(vec![(N2, N1)].into()));
     world.say(300, LINK, 0, 1, 10);
     assert_eq!(world.told(799), ["301ms n2 has 0"]);
     assert_eq!(world.told(810), ["800ms n1 loses n2", "800ms n2 loses n1"]);
@@ -239,7 +241,7 @@ fn a_stream_that_opens_into_a_cut_breaks_later() {
 fn a_link_that_loses_everything_breaks_the_stream() {
     let mut world = World::of_streams(2, |_| {});
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
-    world.inject(0, Fault::Shape(vec![LINK], always));
+    world.inject(0, Fault::Shape(vec![LINK].into(), always));
     world.say(5, LINK, 0, 2, 10);
     assert_eq!(world.told(30_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
     assert_eq!(world.sim.messages().lost, 2);
@@ -250,7 +252,7 @@ fn a_link_that_loses_everything_breaks_the_stream() {
 #[test]
 fn clogs_and_pauses_do_not_break() {
     let mut world = World::of_streams(2, |config| config.inbox = 2);
-    let clog = world.inject(0, Fault::Clog(both_ways()));
+    let clog = world.inject(0, Fault::Clog(both_ways().into()));
     let pause = world.inject(0, Fault::Pause(N2));
     world.say(5, LINK, 0, 5, 10).release(50_000, clog);
     world.release(90_000, pause);
@@ -264,7 +266,8 @@ fn a_crash_is_told_one_latency_later() {
     let mut world = World::of_streams(3, |config| {
         let slow = Distribution::Constant(30 * MILLISECOND);
         let link = LinkConfig { latency: slow, ..config.network.everywhere.clone() };
-        config.network.links = vec![(N2, N1, link.clone()), (N1, N2, link)];
+        config.network.links =
+            vec![(vec![(N2, N1)].into(), link.clone()), (vec![(N1, N2)].into(), link)];
     });
     world.say(0, LINK, 0, 1, 10).say(20, (N2, N1), 1, 1, 10).say(20, LINK, 2, 1, 10);
     assert_eq!(world.told(35), ["30ms n2 has 0"]);
@@ -286,7 +289,7 @@ fn the_news_of_a_crash_is_held_by_a_cut() {
     let told = |mended: u64| {
         let mut world = World::of_streams(2, |_| {});
         world.say(0, LINK, 0, 1, 10);
-        let cut = world.inject(10, Fault::Cut(both_ways()));
+        let cut = world.inject(10, Fault::Cut(both_ways().into()));
         let crash = world.inject(20, Fault::Crash(N2, None));
         world.release(30, crash);
         world.release(mended, cut);
@@ -316,10 +319,10 @@ fn whoever_is_told_may_connect_again_at_once() {
         config.network.transport = Transport::Stream(StreamConfig::default());
     });
     world.say(0, LINK, 0, 1, 10);
-    let cut = world.inject(10, Fault::Cut(both_ways()));
+    let cut = world.inject(10, Fault::Cut(both_ways().into()));
     world.release(10_009, cut);
     world.say(10_020, LINK, 1, 1, 10);
-    let cut = world.inject(20_000, Fault::Cut(both_ways()));
+    let cut = world.inject(20_000, Fault::Cut(both_ways().into()));
     world.stop_at(30_005);
     world.sim.release(cut);
     let expected = [
@@ -338,7 +341,7 @@ fn whoever_is_told_may_connect_again_at_once() {
 fn the_news_waits_like_a_message() {
     let mut world = World::of_streams(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
-    world.inject(10, Fault::Cut(vec![LINK]));
+    world.inject(10, Fault::Cut(vec![LINK].into()));
     world.stop_at(10_005).submit(N1, Order::WorkAndSay(50, N2)).unwrap();
     let pause = world.inject(10_008, Fault::Pause(N2));
     world.release(11_000, pause);
@@ -352,7 +355,7 @@ fn the_news_waits_like_a_message() {
 fn a_datagram_is_never_reported_lost() {
     let mut world = World::new(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
-    world.inject(10, Fault::Cut(both_ways()));
+    world.inject(10, Fault::Cut(both_ways().into()));
     world.say(11, LINK, 1, 1, 10);
     world.inject(20_000, Fault::Crash(N2, None));
     assert_eq!(world.told(60_000), ["1ms n2 has 0"]);
@@ -389,7 +392,7 @@ fn breaks_are_in_the_digest() {
                 Transport::Stream(StreamConfig { dead_link: ms(dead_link), ..Default::default() });
         });
         world.say(0, LINK, 0, 1, 10);
-        world.inject(10, Fault::Cut(vec![LINK]));
+        world.inject(10, Fault::Cut(vec![LINK].into()));
         world.stop_at(5_000);
         (world.sim.events(), world.sim.digest())
     };
@@ -423,7 +426,7 @@ fn letting_a_link_go_is_not_a_first_attempt() {
     world.inject(0, Fault::Message(rule(1)));
     let second = world.inject(0, Fault::Message(rule(2)));
     world.say(10, LINK, 1, 1, 10);
-    let clog = world.inject(50, Fault::Clog(vec![LINK]));
+    let clog = world.inject(50, Fault::Clog(vec![LINK].into()));
     world.release(100, clog);
     assert_eq!(world.told(150), ["101ms n2 has 1"]);
     assert!(!world.sim.rule_met(second));

@@ -21,7 +21,8 @@ fn times(
         |config| {
             config.network.everywhere = takes(1);
             config.network.zones = zones;
-            config.network.links = links;
+            let listed = |(from, to, class)| (vec![(from, to)].into(), class);
+            config.network.links = links.into_iter().map(listed).collect();
         },
         |_, ctx, event| {
             if let Event::Asked { op, .. } = event {

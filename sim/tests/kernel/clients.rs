@@ -378,7 +378,7 @@ fn clients_can_be_cut_off() {
         asked::<Once>(ClientConfig::default(), once(Target::Host(N1)), |ctx, id, op| {
             ctx.reply(id, op);
         });
-    world.stop_at(5).inject(Fault::Cut(vec![(N1, C1)])).unwrap();
+    world.stop_at(5).inject(Fault::Cut(vec![(N1, C1)].into())).unwrap();
     assert_eq!(world.seen(2000), ["11ms n1 asked 1 by c1#1"]);
     assert_eq!(history(&world)[1], "1010ms c1#1 as 0 info");
     assert_eq!(world.sim.messages().cut, 1);

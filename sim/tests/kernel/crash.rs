@@ -170,7 +170,7 @@ fn a_dead_host_cannot_die() {
     let before = world.sim.digest();
     assert_eq!(world.sim.inject(Fault::Crash(N1, None)), None);
     assert_eq!(world.sim.inject(Fault::Pause(N1)), None);
-    assert_eq!(world.sim.inject(Fault::Cut(Vec::new())), None);
+    assert_eq!(world.sim.inject(Fault::Cut(Vec::new().into())), None);
     assert_eq!(world.sim.digest(), before);
 }
 

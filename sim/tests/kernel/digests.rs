@@ -78,7 +78,7 @@ fn mixed(twist: Twist) -> (u64, u64) {
     }
     world.sim.add_client(Box::new(Asker), ClientConfig::default(), at(15));
     let mut faults = [
-        (twist.cut_at, Fault::Cut(vec![(N1, N3), (C1, N2)])),
+        (twist.cut_at, Fault::Cut(vec![(N1, N3), (C1, N2)].into())),
         (twist.crash_at, Fault::Crash(N2, Some(CrashModel::Torn))),
         (80, Fault::Pause(N1)),
     ];
@@ -141,9 +141,9 @@ fn a_bit_without_consequence_changes_the_digest() {
                 ctx.set_timer(2, ms(1000));
             }
         });
-        world.sim.inject(Fault::Cut(vec![(N1, N2)])).unwrap();
+        world.sim.inject(Fault::Cut(vec![(N1, N2)].into())).unwrap();
         assert_eq!(world.sim.run(at(cut_at)), Stop::Until);
-        world.sim.inject(Fault::Cut(vec![(N2, N1)])).unwrap();
+        world.sim.inject(Fault::Cut(vec![(N2, N1)].into())).unwrap();
         world.sim.run(at(500));
         assert_eq!(world.sim.messages().cut, 1);
         world.print()
@@ -169,7 +169,7 @@ fn every_setting_of_a_fault_changes_the_digest() {
         let rare = Chance::from_ratio(1, 1 << 32);
         let mut shaping = Shaping { loss: rare, ..Shaping::default() };
         change(&mut shaping);
-        Fault::Shape(vec![(N1, N2)], shaping)
+        Fault::Shape(vec![(N1, N2)].into(), shaping)
     };
     let message = |change: &dyn Fn(&mut MessageRule)| {
         let (from, to, action) = (vec![N1], vec![N2], MessageAction::Lose);
@@ -202,11 +202,11 @@ fn every_setting_of_a_fault_changes_the_digest() {
         message(&|it| it.action = MessageAction::Duplicate),
         message(&|it| it.action = MessageAction::Delay(1)),
         message(&|it| it.action = MessageAction::Delay(2)),
-        Fault::Cut(vec![(N1, N2)]),
-        Fault::Clog(vec![(N1, N2)]),
-        Fault::CutKinds(vec![(N1, N2)], vec![1]),
-        Fault::CutKinds(vec![(N1, N2)], vec![2]),
-        Fault::CutKinds(vec![(N1, N3)], vec![1]),
+        Fault::Cut(vec![(N1, N2)].into()),
+        Fault::Clog(vec![(N1, N2)].into()),
+        Fault::CutKinds(vec![(N1, N2)].into(), vec![1]),
+        Fault::CutKinds(vec![(N1, N2)].into(), vec![2]),
+        Fault::CutKinds(vec![(N1, N3)].into(), vec![1]),
         Fault::Pause(N1),
         Fault::Pause(N2),
         Fault::Crash(N1, Some(CrashModel::Torn)),

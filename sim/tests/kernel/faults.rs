@@ -1,8 +1,8 @@
 //! Faults: what they take, and what it means to let go.
 
 use seedbed_sim::{
-    Chance, CrashModel, Distribution, Fault, HoldId, MessageAction, MessageRule, NodeId, Shaping,
-    UNSYNCED_DATA_LOST,
+    Chance, CrashModel, Distribution, Fault, HoldId, LinkFilter, MessageAction, MessageRule,
+    NodeId, Shaping, UNSYNCED_DATA_LOST,
 };
 
 use crate::puppet::{N1, N2, N3, Word, World, obey, word};
@@ -21,7 +21,7 @@ fn inject(world: &mut World, millis: u64, fault: Fault) -> HoldId {
 fn a_cut_has_a_direction() {
     let mut world = talkers();
     world.order_at(5, N1, 1);
-    let hold = inject(&mut world, 5, Fault::Cut(vec![(N1, N2)]));
+    let hold = inject(&mut world, 5, Fault::Cut(vec![(N1, N2)].into()));
     assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N2, N1));
     world.order_at(10, N1, 2).order_at(10, N2, 3);
     assert_eq!(world.seen(20), ["6ms n2 has 1 of n1", "11ms n1 has 3 of n2"]);
@@ -41,7 +41,7 @@ fn a_gated_message_meets_the_link_as_it_leaves() {
         ctx.send(N2, word(1));
     });
     world.order_at(5, N1, 0);
-    inject(&mut world, 10, Fault::Cut(vec![(N1, N2)]));
+    inject(&mut world, 10, Fault::Cut(vec![(N1, N2)].into()));
     assert_eq!(world.seen(40), Vec::<String>::new());
     assert_eq!(world.sim.messages().cut, 1);
 }
@@ -56,12 +56,12 @@ fn a_clog_holds_and_lets_go() {
                 latency: Distribution::Constant(7_000_000),
                 ..config.network.everywhere.clone()
             };
-            config.network.links = vec![(N3, N1, slow)];
+            config.network.links = vec![(vec![(N3, N1)].into(), slow)];
         },
         obey(|ctx, me, order| ctx.send(if me == N1 { N2 } else { N1 }, word(order))),
     );
-    let first = inject(&mut world, 5, Fault::Clog(vec![(N1, N2), (N3, N1)]));
-    let second = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)]));
+    let first = inject(&mut world, 5, Fault::Clog(vec![(N1, N2), (N3, N1)].into()));
+    let second = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)].into()));
     world.order_at(10, N1, 1).order_at(11, N3, 2).order_at(12, N1, 3).order_at(13, N2, 4);
     assert_eq!(world.seen(20), ["14ms n1 has 4 of n2"]);
     assert_eq!(world.sim.messages().in_flight_at_end, 3);
@@ -77,8 +77,8 @@ fn a_clog_holds_and_lets_go() {
 #[test]
 fn cuts_overlap() {
     let mut world = talkers();
-    let first = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N2, N1)]));
-    let second = inject(&mut world, 6, Fault::Cut(vec![(N1, N2)]));
+    let first = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N2, N1)].into()));
+    let second = inject(&mut world, 6, Fault::Cut(vec![(N1, N2)].into()));
     world.sim.release(first);
     world.sim.release(first);
     assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N2, N1));
@@ -97,9 +97,9 @@ fn heal_ends_every_hold() {
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
     let holds = [
-        inject(&mut world, 5, Fault::Cut(vec![(N1, N2)])),
-        inject(&mut world, 5, Fault::Clog(vec![(N1, N2), (N2, N1)])),
-        inject(&mut world, 5, Fault::Shape(vec![(N3, N1)], always)),
+        inject(&mut world, 5, Fault::Cut(vec![(N1, N2)].into())),
+        inject(&mut world, 5, Fault::Clog(vec![(N1, N2), (N2, N1)].into())),
+        inject(&mut world, 5, Fault::Shape(vec![(N3, N1)].into(), always)),
         inject(&mut world, 5, Fault::Pause(N1)),
         inject(&mut world, 5, Fault::Crash(N3, Some(CrashModel::Strict))),
     ];
@@ -124,13 +124,16 @@ fn heal_ends_every_hold() {
 fn some_hosts_heal() {
     let mut world = talkers();
     let lossy = || Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
-    let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)]));
-    let shape = inject(&mut world, 5, Fault::Shape(vec![(N3, N1)], lossy()));
-    let other = inject(&mut world, 5, Fault::Shape(vec![(N2, N1)], lossy()));
+    let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
+    let shape = inject(&mut world, 5, Fault::Shape(vec![(N3, N1)].into(), lossy()));
+    let other = inject(&mut world, 5, Fault::Shape(vec![(N2, N1)].into(), lossy()));
     let pause = inject(&mut world, 5, Fault::Pause(N3));
     inject(&mut world, 5, Fault::Crash(N2, Some(CrashModel::Strict)));
-    assert!(world.sim.free_links_of(cut, &|from, to| from == N3 || to == N3));
-    assert!(!world.sim.free_links_of(cut, &|from, to| from == N3 || to == N3), "it was free");
+    assert!(world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1), (N1, N3)].into())));
+    assert!(
+        !world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1), (N1, N3)].into())),
+        "it was free"
+    );
     world.sim.release(shape);
     world.sim.release(pause);
     assert!(!world.sim.is_paused(N3) && !world.sim.is_cut(N3, N1) && world.sim.is_cut(N1, N2));
@@ -151,12 +154,12 @@ fn some_hosts_heal() {
 #[test]
 fn some_links_heal() {
     let mut world = talkers();
-    let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)]));
-    let clog = inject(&mut world, 5, Fault::Clog(vec![(N2, N1)]));
+    let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
+    let clog = inject(&mut world, 5, Fault::Clog(vec![(N2, N1)].into()));
     world.order_at(6, N2, 1);
-    assert!(world.sim.free_links_of(clog, &|_, _| true));
-    assert!(world.sim.free_links_of(cut, &|from, to| (from, to) == (N3, N1)));
-    assert!(!world.sim.free_links_of(cut, &|from, to| (from, to) == (N3, N1)));
+    assert!(world.sim.free_links_of(clog, &mut LinkFilter::new(vec![(N2, N1)].into())));
+    assert!(world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1)].into())));
+    assert!(!world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1)].into())));
     assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N3, N1));
     assert_eq!(world.seen(20), ["7ms n1 has 1 of n2"]);
 }
@@ -225,8 +228,8 @@ fn single_messages_are_chosen() {
 fn a_clog_holds_second_copies() {
     let mut world = talkers();
     let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
-    inject(&mut world, 5, Fault::Shape(vec![(N1, N2)], double));
-    let hold = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)]));
+    inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), double));
+    let hold = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)].into()));
     world.order_at(10, N1, 1);
     assert_eq!(world.seen(20), Vec::<String>::new());
     let messages = world.sim.messages();
@@ -260,7 +263,7 @@ fn a_shaping_slows_a_link() {
     let mut world = talkers();
     let delay = Distribution::Constant(20_000_000);
     let slow = Shaping { delay, ..Shaping::default() };
-    let hold = inject(&mut world, 5, Fault::Shape(vec![(N1, N2)], slow));
+    let hold = inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), slow));
     world.order_at(10, N1, 1).order_at(10, N2, 2);
     world.stop_at(12).release(hold);
     world.order_at(13, N1, 3);
@@ -276,9 +279,12 @@ fn duplicating_client_mail_is_no_fault() {
     let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
     let both = Shaping { loss: Chance::ALWAYS, ..double.clone() };
     let sim = world.stop_at(5);
-    assert_eq!(sim.inject(Fault::Shape(vec![(client, N1), (N1, client)], double.clone())), None);
-    assert!(sim.inject(Fault::Shape(vec![(client, N1), (N1, N2)], double)).is_some());
-    assert!(sim.inject(Fault::Shape(vec![(client, N1)], both)).is_some());
+    assert_eq!(
+        sim.inject(Fault::Shape(vec![(client, N1), (N1, client)].into(), double.clone())),
+        None
+    );
+    assert!(sim.inject(Fault::Shape(vec![(client, N1), (N1, N2)].into(), double)).is_some());
+    assert!(sim.inject(Fault::Shape(vec![(client, N1)].into(), both)).is_some());
 }
 
 /// A healed core: its hosts are up and running and hear each other; what faults hold outside of it
@@ -297,10 +303,10 @@ fn a_core_is_healed_and_the_rest_stays_as_it_is() {
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
-    inject(&mut world, 5, Fault::Cut(every_link()));
-    inject(&mut world, 5, Fault::Clog(every_link()));
-    inject(&mut world, 5, Fault::CutKinds(every_link(), vec![0]));
-    inject(&mut world, 5, Fault::Shape(every_link(), always));
+    inject(&mut world, 5, Fault::Cut(every_link().into()));
+    inject(&mut world, 5, Fault::Clog(every_link().into()));
+    inject(&mut world, 5, Fault::CutKinds(every_link().into(), vec![0]));
+    inject(&mut world, 5, Fault::Shape(every_link().into(), always));
     inject(&mut world, 5, Fault::Crash(N2, None));
     inject(&mut world, 5, Fault::Pause(N3));
     inject(&mut world, 5, Fault::Crash(n4, None));

@@ -281,7 +281,7 @@ fn arrivals_are_shown_before_they_are_handled() {
     });
     world.sim.set_invariants(vec![watcher]);
     world.order_at(5, N1, 7).until(50);
-    world.stop_at(60).inject(Fault::Cut(vec![(N1, N2)])).unwrap();
+    world.stop_at(60).inject(Fault::Cut(vec![(N1, N2)].into())).unwrap();
     world.order_at(61, N1, 8).until(100);
     let mut told = told.take();
     told.sort_unstable();
@@ -307,7 +307,7 @@ fn only_those_are_disturbed_that_a_fault_has_touched() {
         let others = [N1, N2, n3, n4].into_iter().filter(move |other| *other != host);
         others.flat_map(move |other| [(host, other), (other, host)]).collect::<Vec<_>>()
     };
-    assert_eq!(disturbed(Fault::Clog(to_and_from(n4))), [n4]);
+    assert_eq!(disturbed(Fault::Clog(to_and_from(n4).into())), [n4]);
     let halves = [N1, N2].into_iter().flat_map(|one| [(one, n3), (n3, one), (one, n4), (n4, one)]);
-    assert_eq!(disturbed(Fault::Cut(halves.collect())), [N1, N2, n3, n4]);
+    assert_eq!(disturbed(Fault::Cut(halves.collect::<Vec<_>>().into())), [N1, N2, n3, n4]);
 }

@@ -150,11 +150,11 @@ fn end_of(number: u32) -> NodeId {
 fn fault_of(action: &Action) -> Option<Fault> {
     let model = [CrashModel::Strict, CrashModel::Ordered, CrashModel::Torn, CrashModel::Reorder];
     Some(match *action {
-        Action::Cut(from, to) => Fault::Cut(vec![(end_of(from), end_of(to))]),
+        Action::Cut(from, to) => Fault::Cut(vec![(end_of(from), end_of(to))].into()),
         Action::CutKinds(from, to) => {
-            Fault::CutKinds(vec![(end_of(from), end_of(to))], vec![0, CLIENT_REPLY_KIND])
+            Fault::CutKinds(vec![(end_of(from), end_of(to))].into(), vec![0, CLIENT_REPLY_KIND])
         }
-        Action::Clog(from, to) => Fault::Clog(vec![(end_of(from), end_of(to))]),
+        Action::Clog(from, to) => Fault::Clog(vec![(end_of(from), end_of(to))].into()),
         Action::Shape(from, to) => {
             let shaping = Shaping {
                 salt: u64::from(from) << 32 | u64::from(to),
@@ -166,7 +166,7 @@ fn fault_of(action: &Action) -> Option<Fault> {
                 misdirect: Chance::from_ratio(1, 5),
                 ..Shaping::default()
             };
-            Fault::Shape(vec![(end_of(from), end_of(to))], shaping)
+            Fault::Shape(vec![(end_of(from), end_of(to))].into(), shaping)
         }
         Action::Message(from, what, nth) => {
             let actions =

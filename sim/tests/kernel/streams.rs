@@ -34,7 +34,7 @@ fn arrivals(
         },
     );
     for shaping in shapings {
-        world.sim.inject(Fault::Shape(vec![(N1, N2)], shaping)).unwrap();
+        world.sim.inject(Fault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
     }
     world.order_at(10, N1, 0).until(5000);
     let mut seen = seen.take();

@@ -196,19 +196,19 @@ impl Run {
                 let pick = self.rng.below(plan.crash_models.len() as u64) as usize;
                 Fault::Crash(victim, Some(plan.crash_models[pick]))
             }
-            3 | 4 => Fault::Cut(around(&hosts, &[victim])),
+            3 | 4 => Fault::Cut(around(&hosts, &[victim]).into()),
             5 | 6 => {
                 let mut mixed = hosts.clone();
                 self.rng.shuffle(&mut mixed);
                 mixed.truncate(1 + self.rng.below(hosts.len() as u64 - 1) as usize);
-                Fault::Cut(around(&hosts, &mixed))
+                Fault::Cut(around(&hosts, &mixed).into())
             }
             7 => {
                 let mut links = around(&hosts, &[victim]);
                 links.retain(|(from, _)| *from == victim);
-                Fault::Cut(links)
+                Fault::Cut(links.into())
             }
-            8 => Fault::Clog(around(&hosts, &[victim])),
+            8 => Fault::Clog(around(&hosts, &[victim]).into()),
             _ => Fault::Pause(victim),
         };
         if let Some(hold) = self.sim.inject(fault) {

@@ -125,11 +125,11 @@ impl Stage {
 
     fn fault(&mut self, line: &str, words: &[&str]) {
         match *words {
-            ["cut", from, "->", to] => self.hold(Fault::Cut(vec![(host(from), host(to))])),
+            ["cut", from, "->", to] => self.hold(Fault::Cut(vec![(host(from), host(to))].into())),
             ["cut", ref names @ ..] => {
                 let group: Vec<NodeId> = names.iter().map(|name| host(name)).collect();
                 let links = self.links(|from, to| group.contains(&from) != group.contains(&to));
-                self.hold(Fault::Cut(links));
+                self.hold(Fault::Cut(links.into()));
             }
             ["lose", kind, from, "->", to] => self.next(kind, from, to, MessageAction::Lose),
             ["double", kind, from, "->", to] => {
@@ -191,7 +191,7 @@ impl Stage {
     fn elect(&mut self, chosen: NodeId) {
         let links = self.links(|from, _| from != chosen);
         let kinds = vec![self.kind("pre-vote"), self.kind("vote")];
-        let hold = self.sim.inject(Fault::CutKinds(links, kinds)).expect("there are others");
+        let hold = self.sim.inject(Fault::CutKinds(links.into(), kinds)).expect("there are others");
         self.until_leads(chosen);
         self.sim.release(hold);
     }

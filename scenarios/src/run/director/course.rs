@@ -1,8 +1,10 @@
 //! Faults that take a course while they last: a partition that comes and goes, hosts that are
 //! clogged one by one.
 
+use std::collections::{BTreeMap, VecDeque};
+
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Fault, HoldId, NodeId, SimTime};
+use seedbed_sim::{Fault, HoldId, NodeId, NodeSet, SimTime};
 
 use super::holds::{Hold, links_of, list};
 use super::random::draw_between;
@@ -16,8 +18,8 @@ use crate::run::world::World;
 pub(super) enum Course {
     /// Lets up, and comes back.
     Flap { flap: Flap, rng: Rng, is_on: bool },
-    /// Clogs and unclogs hosts, each with its hold.
-    Swizzle { steps: Vec<SwizzleStep>, clogged: Vec<(NodeId, HoldId)> },
+    /// Clogs and unclogs hosts, each with its hold. Invariant: steps that clog come first.
+    Swizzle { steps: VecDeque<SwizzleStep>, clogged: BTreeMap<NodeId, HoldId> },
 }
 
 /// One host is clogged, or let go.
@@ -32,11 +34,12 @@ pub(super) struct SwizzleStep {
 impl Course {
     /// Whether it will hold more than it does now, though everything that it holds is freed.
     pub(super) fn goes_on(&self) -> bool {
-        matches!(self, Course::Swizzle { steps, .. } if steps.iter().any(|step| step.clogs))
+        let Course::Swizzle { steps, .. } = self else { return false };
+        steps.front().is_some_and(|step| step.clogs)
     }
 
     /// These hosts are healed: it does nothing more to them. True if it would have.
-    pub(super) fn spare(&mut self, hosts: &[NodeId]) -> bool {
+    pub(super) fn spare(&mut self, hosts: &NodeSet) -> bool {
         // A partition that comes back takes what its holds still have.
         let Course::Swizzle { steps, .. } = self else { return false };
         let before = steps.len();
@@ -76,13 +79,10 @@ impl Director {
         rng: &mut Rng,
         world: &mut World,
     ) -> Fired {
-        let mut steps = swizzle_steps(hosts, lasts, rng);
-        if steps.is_empty() {
-            return Fired::Idle;
-        }
-        let first = steps.remove(0).host;
+        let mut steps = VecDeque::from(swizzle_steps(hosts, lasts, rng));
+        let Some(SwizzleStep { host: first, .. }) = steps.pop_front() else { return Fired::Idle };
         let Some(hold) = self.clog_host(first, world) else { return Fired::Idle };
-        let clogged = vec![(first, hold.0)];
+        let clogged = BTreeMap::from([(first, hold.0)]);
         let text = format!("swizzle-clog {} for {lasts}, first {first}", list(hosts));
         let at = world.now() + duration(steps[0].after);
         self.activate("swizzle_clog", text, vec![hold], None, world);
@@ -123,7 +123,7 @@ impl Director {
                 *is_on = !*is_on;
                 let (low, high) = if *is_on { flap.on } else { flap.off };
                 let next = world.now() + duration(draw_between(rng, low, high));
-                active.holds.retain_mut(|(id, hold)| {
+                active.holds.retain(|_, (id, hold)| {
                     if !*is_on {
                         world.release(*id);
                         return true;
@@ -137,31 +137,30 @@ impl Director {
                 Some(next)
             }
             Some(Course::Swizzle { steps, clogged }) => {
-                while let Some(step) = steps.first().copied()
+                while let Some(step) = steps.front().copied()
                     && since + duration(step.after) <= world.now()
                 {
-                    steps.remove(0);
+                    steps.pop_front();
                     let what = if step.clogs { "clogs" } else { "unclogs" };
                     world.trace_fault(active.kind, &format!("swizzle {what} {}", step.host));
                     if step.clogs {
-                        if let Some(hold) = self.clog_host(step.host, world) {
-                            clogged.push((step.host, hold.0));
-                            active.holds.push(hold);
+                        if let Some((id, hold)) = self.clog_host(step.host, world) {
+                            clogged.insert(step.host, id);
+                            active.holds.insert(id, (id, Box::new(hold)));
                         }
-                    } else if let Some(at) = clogged.iter().position(|it| it.0 == step.host) {
-                        let (_, hold) = clogged.remove(at);
+                    } else if let Some(hold) = clogged.remove(&step.host) {
                         world.release(hold);
-                        active.holds.retain(|(held, _)| *held != hold);
+                        active.holds.remove(&hold);
                     }
                 }
-                steps.first().map(|step| since + duration(step.after))
+                steps.front().map(|step| since + duration(step.after))
             }
         };
-        if active.is_over() {
-            return self.forget_idle(world.now());
-        }
+        let is_over = active.is_over();
         self.active.insert(id, active);
-        if let Some(next) = next {
+        if is_over {
+            self.forget(id, world.now());
+        } else if let Some(next) = next {
             self.schedule(world, next, Action::Course { active: id });
         }
     }

@@ -1,7 +1,7 @@
 //! What was drawn, on record: so that a run can be made again with fewer of its drawn faults, or
 //! with the same ones placed by hand.
 
-use seedbed_sim::{ClockFault, Distribution, Fault, NodeId, Shaping};
+use seedbed_sim::{ClockFault, Distribution, Fault, Links, NodeId, Shaping};
 use serde_json::{Value, json};
 
 use super::holds::Grip;
@@ -89,30 +89,24 @@ pub(super) fn bodies_of(kind: RandomKind, grip: &Grip, members: &[NodeId]) -> Ve
 }
 
 /// The host whose links these are.
-fn host_of(links: &[(NodeId, NodeId)], members: &[NodeId]) -> Option<NodeId> {
-    let is_in_all = |host: &NodeId| links.iter().all(|(from, to)| from == host || to == host);
-    members.iter().copied().find(is_in_all)
+fn host_of(links: &Links, members: &[NodeId]) -> Option<NodeId> {
+    let is_in_all = |host: &NodeId| links.iter().all(|(from, to)| from == *host || to == *host);
+    let (from, to) = links.iter().next()?;
+    members.iter().copied().filter(|host| [from, to].contains(host)).find(is_in_all)
 }
 
 /// Groups, or one direction; nothing for bridges and rings, which no other words describe.
-fn cut(links: &[(NodeId, NodeId)], groups: &[Vec<NodeId>]) -> Option<Value> {
+fn cut(links: &Links, groups: &[Vec<NodeId>]) -> Option<Value> {
     let names = |hosts: &[NodeId]| hosts.iter().map(ToString::to_string).collect::<Vec<String>>();
     if !groups.is_empty() {
         let groups: Vec<Vec<String>> = groups.iter().map(|group| names(group)).collect();
         return Some(json!({ "groups": groups }));
     }
-    let ends = |end: fn(&(NodeId, NodeId)) -> NodeId| {
-        let mut hosts: Vec<NodeId> = links.iter().map(end).collect();
-        hosts.sort_unstable();
-        hosts.dedup();
-        hosts
-    };
-    let (from, to) = (ends(|link| link.0), ends(|link| link.1));
-    let is_one_way = links.len() == from.len() * to.len() && !from.iter().any(|it| to.contains(it));
-    is_one_way.then(|| json!({ "one_way": { "from": names(&from), "to": names(&to) } }))
+    let (from, to) = links.as_product()?;
+    Some(json!({ "one_way": { "from": names(from), "to": names(to) } }))
 }
 
-fn shaped(links: &[(NodeId, NodeId)], shaping: &Shaping, members: &[NodeId]) -> Vec<Value> {
+fn shaped(links: &Links, shaping: &Shaping, members: &[NodeId]) -> Vec<Value> {
     let body = match &shaping.delay {
         Distribution::Uniform { max, .. } => {
             json!({ "by": { "uniform": [Nanos::ZERO, Nanos(*max)] } })

@@ -6,6 +6,7 @@
 //! damage takes hold of its disk. (TigerBeetle's `ClusterFaultAtlas` does the same by the chunk of
 //! each zone.)
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -26,6 +27,18 @@ enum Damage {
     Lost,
     /// They may read wrong, so that a checksum can tell.
     Rotten,
+}
+
+/// The members that have one sort of damage, and how many the contract allows.
+struct DamageBudget {
+    damaged: BTreeSet<NodeId>,
+    max: usize,
+}
+
+impl DamageBudget {
+    fn allows(&self, host: NodeId) -> bool {
+        self.damaged.len() - usize::from(self.damaged.contains(&host)) < self.max
+    }
 }
 
 /// The damage that the contract bounds, if it does any.
@@ -134,10 +147,12 @@ impl Resolver<'_> {
         hosts: &[NodeId],
     ) -> Grip {
         let (mut taken, mut holds) = (Vec::new(), Vec::new());
+        let mut budgets = self.damage_budgets(damage_of(&wrong.trouble));
         for host in hosts {
             let mut wrong = wrong.clone();
-            let damage = damage_of(&wrong.trouble);
-            if damage.is_some_and(|damage| !self.may_damage(*host, damage, &taken)) {
+            // A second wrong bit might hide the first.
+            let is_rotten = self.world.disk(*host).is_rotten();
+            if budgets.iter().any(|budget| is_rotten || !budget.allows(*host)) {
                 continue;
             }
             if let Trouble::BitRot { within, .. } = &mut wrong.trouble {
@@ -149,6 +164,9 @@ impl Resolver<'_> {
             wrong.salt = self.rng.next();
             holds.push(Hold::of_host(*host, Fault::Disk(*host, wrong)));
             taken.push(*host);
+            if self.director.places.members.contains(host) {
+                budgets.iter_mut().for_each(|budget| budget.damaged.extend([*host]));
+            }
         }
         let mut text = format!("{} on {}", describe(wrong), list(&taken));
         if wrong.is_damage() {
@@ -217,36 +235,28 @@ impl Resolver<'_> {
         (!grip.holds.is_empty()).then_some(grip)
     }
 
-    /// Whether damage to the disk of `host` is within the contract, beside what there is and what
-    /// the same fault does to the hosts in `taken`.
-    fn may_damage(&self, host: NodeId, damage: Damage, taken: &[NodeId]) -> bool {
-        let Some(tolerance) = self.director.tolerance else { return true };
-        let is_bad = |other: &&NodeId| {
-            **other != host && (taken.contains(other) || self.is_damaged(**other, damage))
+    /// The limits that the contract sets for new damage. Lost copies also count as damaged ones.
+    fn damage_budgets(&self, damage: Option<Damage>) -> Vec<DamageBudget> {
+        let Some((tolerance, damage)) = self.director.tolerance.zip(damage) else {
+            return Vec::new();
         };
-        let others = self.director.places.members.iter().filter(is_bad).count();
-        match damage {
-            Damage::Lost => {
-                others < tolerance.lost_copies && self.may_damage(host, Damage::Rotten, taken)
-            }
-            // A second wrong bit might hide the first.
-            Damage::Rotten => {
-                others < tolerance.damaged_copies && !self.world.disk(host).is_rotten()
+        let members = &self.director.places.members;
+        let mut lost = BTreeSet::new();
+        lost.extend(members.iter().filter(|host| self.world.disk(**host).has_lied()));
+        for (_, hold) in self.director.active.values().flat_map(|active| active.holds.values()) {
+            if let Fault::Disk(host, wrong) = &hold.fault
+                && damage_of(&wrong.trouble) == Some(Damage::Lost)
+                && members.contains(host)
+            {
+                lost.insert(*host);
             }
         }
-    }
-
-    fn is_damaged(&self, host: NodeId, damage: Damage) -> bool {
-        let may_lie = |fault: &Fault| match fault {
-            Fault::Disk(it, wrong) => {
-                *it == host && damage_of(&wrong.trouble) == Some(Damage::Lost)
-            }
-            _ => false,
-        };
-        let disk = self.world.disk(host);
-        let mut holds = self.director.active.values().flat_map(|active| &active.holds);
-        (damage == Damage::Rotten && disk.is_rotten())
-            || disk.has_lied()
-            || holds.any(|(_, hold)| may_lie(&hold.fault))
+        let mut damaged = lost.clone();
+        damaged.extend(members.iter().filter(|host| self.world.disk(**host).is_rotten()));
+        let mut budgets = vec![DamageBudget { damaged, max: tolerance.damaged_copies }];
+        if damage == Damage::Lost {
+            budgets.push(DamageBudget { damaged: lost, max: tolerance.lost_copies });
+        }
+        budgets
     }
 }

@@ -1,5 +1,7 @@
 //! One firing of a fault: which hosts and links it takes, and whether it took effect.
 
+use std::collections::BTreeSet;
+
 use seedbed_sim::rng::Rng;
 
 use super::holds::list;
@@ -13,7 +15,7 @@ use crate::run::world::World;
 
 impl Director {
     pub(crate) fn resolver<'a>(&'a self, world: &'a World, rng: &'a mut Rng) -> Resolver<'a> {
-        Resolver { director: self, world, rng, taken: Vec::new() }
+        Resolver { director: self, world, rng, taken: BTreeSet::new() }
     }
 
     /// Fires a fault; false if one of its selectors matches no host now.
@@ -53,7 +55,7 @@ impl Director {
             Fault::Crash(f) => return self.fire_crash(f, firing, rng, world),
             Fault::Restart(f) => return self.fire_restart(f, rng, world),
             Fault::RollingRestart(f) => {
-                return Some(self.roll(*firing, resolver.hosts(&f.select)?, world));
+                return Some(self.roll(*firing, resolver.hosts(&f.select)?.into(), world));
             }
             Fault::Leave(f) => {
                 let hosts = resolver.hosts(&f.select)?;
@@ -70,7 +72,7 @@ impl Director {
             }
             Fault::Unclog(f) => {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
-                return Some(repaired("unclog", &text, self.unclog(&links, world), world));
+                return Some(repaired("unclog", &text, self.unclog(links, world), world));
             }
             Fault::Clog(f) => {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;

@@ -1,18 +1,20 @@
 //! What active faults hold, when they held it, and the release of it.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use seedbed_sim::{Fault, HoldId, NodeId, SimTime, VecSet};
+use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 
 use super::course::Course;
 use super::disks::strikes;
 use super::{Action, Director, Fired, Firing};
 use crate::format::Nanos;
-use crate::run::build::{duration, links_between};
+use crate::run::build::duration;
+use crate::run::places::distinct;
 use crate::run::world::World;
 
-/// Directed links, by the two ends.
-pub(super) type Links = Vec<(NodeId, NodeId)>;
+/// A text names at most this many items of a list.
+const LISTED_MAX: usize = 32;
 
 /// The kind of fault that leaves hosts down: what ends it starts them, whatever took them down.
 const CRASH: &str = "crash";
@@ -50,8 +52,14 @@ impl Hold {
         matches!(&self.fault, Fault::Disk(_, wrong) if wrong.is_damage())
     }
 
-    /// Heals some hosts and clients.
-    fn free(&mut self, id: &mut HoldId, hosts: &[NodeId], world: &mut World) -> Freed {
+    /// Heals some hosts and clients. `touching` matches their links.
+    fn free(
+        &mut self,
+        id: &mut HoldId,
+        hosts: &NodeSet,
+        touching: &mut LinkFilter,
+        world: &mut World,
+    ) -> Freed {
         if let Some(host) = self.host {
             if self.is_damage() || !hosts.contains(&host) {
                 return Freed::Nothing;
@@ -60,12 +68,9 @@ impl Hold {
             return Freed::All;
         }
         let Some(links) = self.fault.links_mut() else { return Freed::Nothing };
-        let touches = |from: NodeId, to: NodeId| hosts.contains(&from) || hosts.contains(&to);
-        let before = links.len();
         // A partition that flaps may have no hold in the network now. It is freed all the same.
-        world.free_links_of(*id, &touches);
-        links.retain(|(from, to)| !touches(*from, *to));
-        if links.len() == before {
+        world.free_links_of(*id, touching);
+        if links.extract(touching).is_empty() {
             return Freed::Nothing;
         }
         let freed = if links.is_empty() { Freed::All } else { Freed::Some };
@@ -114,12 +119,19 @@ pub(super) struct Active {
     /// `partition {n1}|{n2 n3}`.
     pub(super) text: String,
     pub(super) since: SimTime,
-    pub(super) holds: Vec<(HoldId, Hold)>,
+    /// The index of its entry in [`Director::spans`].
+    span: usize,
+    /// Each hold with its current id, by its first id. A hold that is injected again gets a new id.
+    pub(super) holds: BTreeMap<HoldId, (HoldId, Box<Hold>)>,
     /// What it does while it lasts, if it does not merely last.
     pub(super) course: Option<Course>,
 }
 
 impl Active {
+    pub(super) fn insert(&mut self, (id, hold): (HoldId, Hold)) {
+        self.holds.insert(id, (id, Box::new(hold)));
+    }
+
     /// Whether it holds nothing any more, and will not.
     pub(super) fn is_over(&self) -> bool {
         self.holds.is_empty() && !self.course.as_ref().is_some_and(Course::goes_on)
@@ -137,8 +149,6 @@ pub(crate) struct Span {
     from: SimTime,
     until: Option<SimTime>,
     kind: &'static str,
-    /// The number of the active fault, while it holds.
-    active: u64,
 }
 
 impl Span {
@@ -214,8 +224,12 @@ impl Director {
         world.trace_fault(kind, &told);
         self.activated += 1;
         let active = self.activated;
-        self.spans.push(Span { from: now, until: None, kind, active });
-        self.active.insert(active, Active { kind, text, since: now, holds, course: None });
+        let span = self.spans.len();
+        self.spans.push(Span { from: now, until: None, kind });
+        let mut entry =
+            Active { kind, text, since: now, span, holds: BTreeMap::new(), course: None };
+        holds.into_iter().for_each(|hold| entry.insert(hold));
+        self.active.insert(active, entry);
         if let Some(time) = lasts {
             self.schedule(world, now + duration(time), Action::Release { active });
         }
@@ -223,24 +237,28 @@ impl Director {
 
     /// Notes the moment of something that takes no time.
     pub(super) fn mark(&mut self, kind: &'static str, now: SimTime) {
-        self.spans.push(Span { from: now, until: Some(now), kind, active: 0 });
+        self.spans.push(Span { from: now, until: Some(now), kind });
     }
 
-    /// Forgets faults that hold nothing any more, and closes the spans of all that are gone.
-    pub(super) fn forget_idle(&mut self, now: SimTime) {
-        self.active.retain(|_, active| !active.is_over());
-        for span in self.spans.iter_mut().filter(|span| span.until.is_none()) {
-            if !self.active.contains_key(&span.active) {
-                span.until = Some(now);
-            }
+    /// Forgets the faults that no longer hold anything.
+    fn forget_idle(&mut self, now: SimTime) {
+        let idle = self.active.iter().filter(|(_, active)| active.is_over());
+        for active in idle.map(|(number, _)| *number).collect::<Vec<u64>>() {
+            self.forget(active, now);
         }
+    }
+
+    /// Removes an active fault and closes its span. The caller releases its holds.
+    pub(super) fn forget(&mut self, active: u64, now: SimTime) -> Option<Active> {
+        let ended = self.active.remove(&active)?;
+        self.spans[ended.span].until = Some(now);
+        Some(ended)
     }
 
     pub(super) fn release(&mut self, active: u64, world: &mut World) {
         // A heal may have been faster.
-        let Some(ended) = self.active.remove(&active) else { return };
-        self.forget_idle(world.now());
-        for (hold, _) in &ended.holds {
+        let Some(ended) = self.forget(active, world.now()) else { return };
+        for (hold, _) in ended.holds.values() {
             world.release(*hold);
         }
         world.trace_fault(ended.kind, &format!("{} ends", ended.text));
@@ -255,10 +273,14 @@ impl Director {
         world: &mut World,
     ) -> bool {
         let mut any = false;
+        let mut healed = hosts.map(NodeSet::new).map(|hosts| {
+            let links = Links::around(&hosts, &NodeSet::new(&self.places.everybody()));
+            (hosts, LinkFilter::new(links))
+        });
         for active in self.active.values_mut().filter(|active| chosen(active.kind)) {
-            active.holds.retain_mut(|(id, hold)| {
-                let freed = match hosts {
-                    Some(hosts) => hold.free(id, hosts, world),
+            active.holds.retain(|_, (id, hold)| {
+                let freed = match &mut healed {
+                    Some((hosts, touching)) => hold.free(id, hosts, touching, world),
                     None if hold.is_damage() => Freed::Nothing,
                     None => {
                         world.release(*id);
@@ -268,8 +290,10 @@ impl Director {
                 any |= freed != Freed::Nothing;
                 freed != Freed::All
             });
-            any |= match hosts {
-                Some(hosts) => active.course.as_mut().is_some_and(|course| course.spare(hosts)),
+            any |= match &healed {
+                Some((hosts, _)) => {
+                    active.course.as_mut().is_some_and(|course| course.spare(hosts))
+                }
                 None => active.course.take().is_some(),
             };
         }
@@ -285,19 +309,23 @@ impl Director {
 
     /// After the heal of a core, or of everything: keeps damage, and what is held outside the core.
     pub(super) fn keep_outside(&mut self, core: Option<&[NodeId]>, now: SimTime) {
-        let is_inside =
-            |host: &NodeId| host.is_client() || core.is_none_or(|core| core.contains(host));
+        let inside = NodeSet::new(
+            &[core.unwrap_or(&self.places.hosts), &self.places.all_clients()].concat(),
+        );
+        let mut links_inside = LinkFilter::new(Links::between(&inside, &inside));
         for active in self.active.values_mut() {
-            active.holds.retain_mut(|(_, hold)| match (&hold.host, hold.fault.links_mut()) {
-                (Some(host), _) => !is_inside(host) || hold.is_damage(),
+            active.holds.retain(|_, (_, hold)| match (&hold.host, hold.fault.links_mut()) {
+                (Some(host), _) => !inside.contains(host) || hold.is_damage(),
                 (None, Some(links)) => {
-                    links.retain(|(from, to)| !(is_inside(from) && is_inside(to)));
+                    links.extract(&mut links_inside);
                     !links.is_empty()
                 }
                 (None, None) => false,
             });
+            if active.holds.is_empty() {
+                active.course = None;
+            }
         }
-        self.active.retain(|_, active| !active.holds.is_empty());
         self.forget_idle(now);
     }
 
@@ -306,27 +334,28 @@ impl Director {
         let mut any = false;
         for host in hosts {
             any |= world.restart(*host);
-            let is_down = |fault: &Fault| match fault {
-                Fault::Crash(it, _) | Fault::Wipe(it) | Fault::Stop(it) => it == host,
-                _ => false,
-            };
-            for active in self.active.values_mut() {
-                active.holds.retain(|(_, hold)| !is_down(&hold.fault));
-            }
+        }
+        let hosts = NodeSet::new(hosts);
+        let is_down = |fault: &Fault| match fault {
+            Fault::Crash(it, _) | Fault::Wipe(it) | Fault::Stop(it) => hosts.contains(it),
+            _ => false,
+        };
+        for active in self.active.values_mut() {
+            active.holds.retain(|_, (_, hold)| !is_down(&hold.fault));
         }
         self.forget_idle(world.now());
         any
     }
 
     /// Frees some links that are clogged; true if there was any.
-    pub(super) fn unclog(&mut self, links: &[(NodeId, NodeId)], world: &mut World) -> bool {
+    pub(super) fn unclog(&mut self, links: Links, world: &mut World) -> bool {
         let mut any = false;
-        let links: VecSet<(NodeId, NodeId)> = links.iter().copied().collect();
+        let mut links = LinkFilter::new(links);
         for active in self.active.values_mut() {
-            active.holds.retain_mut(|(id, hold)| {
+            active.holds.retain(|_, (id, hold)| {
                 let Fault::Clog(held) = &mut hold.fault else { return true };
-                any |= world.free_links_of(*id, &|from, to| links.contains(&(from, to)));
-                held.retain(|link| !links.contains(link));
+                any |= world.free_links_of(*id, &mut links);
+                held.extract(&mut links);
                 !held.is_empty()
             });
         }
@@ -335,33 +364,33 @@ impl Director {
     }
 
     /// The hosts that a partition isolates: named by `isolate`, or alone in their group.
-    pub(crate) fn isolated(&self) -> Vec<NodeId> {
+    pub(crate) fn isolated(&self) -> NodeSet {
         let mut alone = Vec::new();
         let holding = self.active.values().filter(|active| !active.lets_up());
-        for (_, hold) in holding.flat_map(|active| &active.holds) {
+        for (_, hold) in holding.flat_map(|active| active.holds.values()) {
             if let Fault::Cut(_) = hold.fault {
                 alone.extend(hold.host);
                 alone.extend(hold.groups.iter().filter(|group| group.len() == 1).flatten());
             }
         }
-        alone
+        NodeSet::new(&distinct(alone))
     }
 
     /// The faults that hold something now, in words, and the hosts that have left, which no heal
     /// brings back.
     pub(crate) fn describe_active(&self, world: &World) -> Vec<String> {
-        let holds_now = |(id, hold): &(HoldId, Hold)| match &hold.fault {
+        let holds_now = |(id, hold): &(HoldId, Box<Hold>)| match &hold.fault {
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => !world.is_up(*host),
             Fault::Pause(host) => world.is_paused(*host),
             Fault::Cut(links) if hold.host.is_none() => {
-                links.iter().any(|(from, to)| world.is_cut(*from, *to))
+                links.iter().any(|(from, to)| world.is_cut(from, to))
             }
             Fault::Message(_) => !world.rule_met(*id),
             Fault::Disk(host, wrong) if wrong.is_damage() => world.disk(*host).is_rotten(),
             _ => true,
         };
         let holding = self.active.values().filter(|active| !active.lets_up());
-        let holding = holding.filter(|active| active.holds.iter().any(holds_now));
+        let holding = holding.filter(|active| active.holds.values().any(holds_now));
         let holding = holding.map(|active| format!("{} since {}", active.text, active.since));
         let away = self.places.hosts.iter().copied().filter(|host| world.has_left(*host));
         let away: Vec<NodeId> = away.collect();
@@ -371,15 +400,21 @@ impl Director {
     }
 }
 
-/// Hosts as people write them: `n1 n2`.
+/// The names of hosts: `n1 n2`. A long list ends in `and 968 more`.
 pub(super) fn list(hosts: &[NodeId]) -> String {
-    hosts.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" ")
+    join_cut(&mut hosts.iter().map(NodeId::to_string), " ")
 }
 
-/// Every link of some hosts, in both directions.
-pub(super) fn links_of(hosts: &[NodeId], members: &[NodeId]) -> Links {
-    let links = links_between(hosts, members);
-    let mut back = links_between(members, hosts);
-    back.retain(|link| !links.contains(link));
-    [links, back].concat()
+/// Joins the first items of a list, and counts the others.
+pub(super) fn join_cut(items: &mut dyn ExactSizeIterator<Item = String>, between: &str) -> String {
+    let shown = items.take(LISTED_MAX).collect::<Vec<_>>().join(between);
+    match items.len() {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+/// Every link between some hosts and the members, in both directions.
+pub(super) fn links_of(hosts: &[NodeId], members: &NodeSet) -> Links {
+    Links::around(&NodeSet::new(hosts), members)
 }

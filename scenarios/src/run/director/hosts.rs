@@ -1,5 +1,7 @@
 //! Faults of hosts and of their clocks.
 
+use std::collections::VecDeque;
+
 use seedbed_sim::rng::{Rng, mix};
 use seedbed_sim::{ClockFault, CrashModel, CrashPoint, Fault, NodeId, SharpPoint};
 
@@ -79,24 +81,26 @@ impl Director {
     pub(super) fn roll(
         &mut self,
         firing: Firing,
-        mut hosts: Vec<NodeId>,
+        mut hosts: VecDeque<NodeId>,
         world: &mut World,
     ) -> Fired {
-        let format::Fault::RollingRestart(restart) = self.leaves[firing.leaf].fault.clone() else {
+        let format::Fault::RollingRestart(restart) = &self.leaves[firing.leaf].fault else {
             return Fired::Idle;
         };
-        let firing = Firing { lasts: Some(restart.down), ..firing };
+        let (down, gap, params) = (restart.down, restart.gap, restart.params.clone());
+        let firing = Firing { lasts: Some(down), ..firing };
         let mut fired = Fired::Idle;
-        while fired == Fired::Idle && !hosts.is_empty() {
-            let host = hosts.remove(0);
-            if let Some(params) = &restart.params {
+        while fired == Fired::Idle
+            && let Some(host) = hosts.pop_front()
+        {
+            if let Some(params) = &params {
                 world.set_params(host, params);
             }
             let grip = Grip::of_hosts("rolling restart", &[host], Fault::Stop);
             fired = self.take(&firing, grip, world);
         }
         if !hosts.is_empty() {
-            let at = world.now() + duration(restart.down) + duration(restart.gap);
+            let at = world.now() + duration(down) + duration(gap);
             self.schedule(world, at, Action::Roll { firing, hosts });
         }
         fired

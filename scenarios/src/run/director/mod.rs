@@ -19,6 +19,7 @@ mod random;
 mod select;
 mod waiting;
 
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use seedbed_sim::rng::{Purpose, Streams};
@@ -84,7 +85,7 @@ enum Action {
     /// A crash has waited for its moment long enough.
     GiveUp { hold: HoldId },
     /// The turn of the next host in a rolling restart.
-    Roll { firing: Firing, hosts: Vec<NodeId> },
+    Roll { firing: Firing, hosts: VecDeque<NodeId> },
     /// A fault that takes a course goes on.
     Course { active: u64 },
     /// Links get priorities, for the first time (0) or others.
@@ -119,12 +120,12 @@ pub(crate) struct Director {
     pub(crate) streams: Streams,
     pub(crate) places: Places,
     leaves: Vec<Leaf>,
-    agenda: VecMap<u64, Action>,
+    agenda: BTreeMap<u64, Action>,
     tags: u64,
     /// Conditions that faults wait for.
     watched: VecMap<u64, (usize, Duration)>,
     draws: Vec<Draw>,
-    active: VecMap<u64, Active>,
+    active: BTreeMap<u64, Active>,
     activated: u64,
     /// The priorities that links have now.
     dealt: Option<u64>,
@@ -134,7 +135,7 @@ pub(crate) struct Director {
     /// or a message if there is no host.
     open: Vec<(HoldId, Option<NodeId>, Firing)>,
     /// Faults that take effect later, by what they hold.
-    waiting: VecMap<HoldId, Waiting>,
+    waiting: BTreeMap<HoldId, Waiting>,
     /// The leaf and the number of the firing that was counted last of those.
     counted: Option<(usize, u64)>,
     /// How often each kind took effect.

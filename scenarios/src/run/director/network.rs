@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Capacity, Chance, Distribution, Fault, MessageRule, NodeId, Shaping};
+use seedbed_sim::{
+    Capacity, Chance, Distribution, Fault, Links, MessageRule, NodeId, NodeSet, Shaping,
+};
 
-use super::holds::{Grip, Links, links_of, list};
+use super::holds::{Grip, links_of, list};
 use super::random::draw_hosts;
 use super::select::Resolver;
 use crate::format::{self, Bandwidth, Latency, MessageFault, Nanos, Size, Targets, Throttle};
-use crate::run::build::{chance, links_between};
+use crate::run::build::chance;
 use crate::run::network::capacity;
 use crate::run::world::World;
 
@@ -45,7 +47,7 @@ impl Resolver<'_> {
             (None, None) => "everywhere".to_owned(),
             (Some(_), _) | (_, Some(_)) => format!("{from_text} -> {to_text}"),
         };
-        Some((links_between(&senders, &receivers), text))
+        Some((Links::between(&NodeSet::new(&senders), &NodeSet::new(&receivers)), text))
     }
 
     /// The links that a clog means: of hosts, or between two ends, among hosts.

@@ -1,15 +1,18 @@
 //! Partitions: who is cut off from whom.
 
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Fault, NodeId};
+use seedbed_sim::{Fault, Links, NodeId, NodeSet};
 
-use super::holds::{Grip, Hold, Links, links_of, list};
+use super::holds::{Grip, Hold, join_cut, links_of, list};
 use super::network::kind_indices;
+use super::random::others;
 use super::select::Resolver;
 use crate::format::{
     ClientCut, Direction, Partition, PartitionShape, RING_HOSTS_MIN, Selector, Targets,
 };
-use crate::run::build::links_between;
+
+/// Up to this many groups, a partition has two products of links for each pair of groups.
+const PAIRED_GROUPS_MAX: usize = 8;
 
 impl Resolver<'_> {
     pub(super) fn grip_partition(&mut self, partition: &Partition) -> Option<Grip> {
@@ -59,12 +62,7 @@ impl Resolver<'_> {
                     if meant.is_empty() && !wants_rest {
                         return None;
                     }
-                    for host in meant {
-                        if !self.taken.contains(&host) {
-                            self.taken.push(host);
-                            found.push(host);
-                        }
-                    }
+                    found.extend(meant.into_iter().filter(|host| self.taken.insert(*host)));
                 }
             }
         }
@@ -93,17 +91,24 @@ pub(super) fn grip_groups(groups: &[Vec<NodeId>]) -> Grip {
 }
 
 fn describe_groups(groups: &[Vec<NodeId>]) -> String {
-    let words: Vec<String> = groups.iter().map(|group| format!("{{{}}}", list(group))).collect();
-    format!("partition {}", words.join("|"))
+    let mut words = groups.iter().map(|group| format!("{{{}}}", list(group)));
+    format!("partition {}", join_cut(&mut words, "|"))
 }
 
 /// Every link between different groups, in both directions.
 fn links_across(groups: &[Vec<NodeId>]) -> Links {
-    let mut links = Vec::new();
-    for (index, group) in groups.iter().enumerate() {
-        for other in &groups[index + 1..] {
-            links.extend(links_between(group, other));
-            links.extend(links_between(other, group));
+    let mut links = Links::default();
+    let mut pending = vec![groups];
+    while let Some(groups) = pending.pop() {
+        // Halving keeps the number of products linear in the number of groups.
+        let size = if groups.len() > PAIRED_GROUPS_MAX { groups.len().div_ceil(2) } else { 1 };
+        pending.extend(groups.chunks(size).filter(|part| part.len() > 1));
+        let sides: Vec<_> = groups.chunks(size).map(|part| NodeSet::new(&part.concat())).collect();
+        for (index, side) in sides.iter().enumerate() {
+            for other in &sides[index + 1..] {
+                links.add(side, other);
+                links.add(other, side);
+            }
         }
     }
     links
@@ -111,14 +116,14 @@ fn links_across(groups: &[Vec<NodeId>]) -> Links {
 
 /// Each of these is cut off from every other host, by a hold of its own: to heal one of them does
 /// not reconnect it with another.
-pub(super) fn grip_isolation(hosts: &[NodeId], members: &[NodeId]) -> Grip {
+pub(super) fn grip_isolation(hosts: &[NodeId], members: &NodeSet) -> Grip {
     let cut = |host: NodeId| Fault::Cut(links_of(&[host], members));
     Grip::of_hosts("partition isolates", hosts, cut)
 }
 
 pub(super) fn grip_one_way(from: &[NodeId], to: &[NodeId]) -> Grip {
     let text = format!("partition {} -x-> {}", list(from), list(to));
-    grip_cut(text, links_between(from, to), Vec::new())
+    grip_cut(text, Links::between(&NodeSet::new(from), &NodeSet::new(to)), Vec::new())
 }
 
 /// These hosts in drawn order, divided after the first `size`, and each part sorted.
@@ -138,8 +143,7 @@ fn grip_split(size: usize, members: &[NodeId], rng: &mut Rng) -> Grip {
 
 /// The others fall into two drawn halves, and the bridges see both. Nobody is isolated.
 pub(super) fn grip_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rng) -> Grip {
-    let others: Vec<NodeId> =
-        members.iter().copied().filter(|host| !bridges.contains(host)).collect();
+    let others = others(members, bridges);
     let halves = split(&others, others.len() / 2, rng);
     let text = format!("{} bridged by {}", describe_groups(&halves), list(bridges));
     grip_cut(text, links_across(&halves), Vec::new())
@@ -167,7 +171,7 @@ pub(super) fn grip_ring(members: &[NodeId], rng: &mut Rng) -> Grip {
             }
         }
     }
-    grip_cut(format!("partition ring of majorities {}", list(&ring)), links, Vec::new())
+    grip_cut(format!("partition ring of majorities {}", list(&ring)), links.into(), Vec::new())
 }
 
 #[cfg(test)]
@@ -180,7 +184,7 @@ mod tests {
 
     fn cut_links(grip: &Grip) -> Vec<(NodeId, NodeId)> {
         match &grip.holds[0].fault {
-            Fault::Cut(links) => links.clone(),
+            Fault::Cut(links) => links.iter().collect(),
             other => panic!("{other:?}"),
         }
     }
@@ -213,6 +217,14 @@ mod tests {
         for count in 0..4 {
             assert_eq!(cut_links(&grip_ring(&hosts(count), &mut rng)), []);
         }
+    }
+
+    #[test]
+    fn each_link_between_many_groups_is_cut_once() {
+        let groups: Vec<_> = hosts(74).chunks(2).map(<[NodeId]>::to_vec).collect();
+        let cut = cut_links(&grip_groups(&groups));
+        assert!(cut.iter().all(|(from, to)| from.index() / 2 != to.index() / 2));
+        assert_eq!([cut.len(), cut.iter().collect::<VecSet<_>>().len()], [74 * 72; 2]);
     }
 
     #[test]

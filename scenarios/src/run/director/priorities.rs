@@ -5,12 +5,11 @@
 //! here; and where they take one thread back at a few moments, all links are dealt anew.
 
 use seedbed_sim::rng::Purpose;
-use seedbed_sim::{Distribution, Fault, Shaping, SimTime};
+use seedbed_sim::{Distribution, Fault, Links, Shaping, SimTime};
 
-use super::holds::{Hold, Links};
+use super::holds::Hold;
 use super::network::describe_delay;
 use super::{Action, Director};
-use crate::run::build::links_between;
 use crate::run::world::World;
 
 /// How the kind is named in records and traces.
@@ -41,10 +40,10 @@ impl Director {
         }
         let mut rng = self.streams.open_named(Purpose::Fault, u64::from(number), KIND);
         let members = &self.places.members;
-        let mut links = links_between(members, members);
+        let mut links: Vec<_> = Links::between(members, members).iter().collect();
         rng.shuffle(&mut links);
         let last_ns = LAST_MIN_NS << rng.below(8);
-        let mut classes: [Links; CLASSES] = Default::default();
+        let mut classes: [Vec<_>; CLASSES] = Default::default();
         let count = links.len();
         for (place, link) in links.into_iter().enumerate() {
             classes[place * CLASSES / count].push(link);
@@ -54,7 +53,7 @@ impl Director {
             if !links.is_empty() {
                 let delay = Distribution::Constant(last_ns >> (CLASSES - 1 - class));
                 let shaping = Shaping { delay, salt: rng.next(), ..Shaping::default() };
-                let hold = Hold::of_links(Fault::Shape(links, shaping));
+                let hold = Hold::of_links(Fault::Shape(links.into(), shaping));
                 holds.extend(world.inject(hold.fault.clone()).map(|id| (id, hold)));
             }
         }

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{
-    Chance, ClockFault, Cpu, CrashPoint, Distribution, Fault, NodeId, Shaping, SharpPoint, SimTime,
+    Chance, ClockFault, Cpu, CrashPoint, Distribution, Fault, Links, NodeId, NodeSet, Shaping,
+    SharpPoint, SimTime,
 };
 use serde_json::json;
 
 use super::decisions::bodies_of;
-use super::holds::{Grip, Links, links_of, list};
+use super::holds::{Grip, links_of, list};
 use super::hosts::{
     describe_clock, grip_clocks, grip_crash, grip_crash_at, grip_pause, step_clocks,
 };
@@ -19,8 +20,10 @@ use super::partitions::{grip_bridge, grip_groups, grip_isolation, grip_one_way, 
 use super::select::Resolver;
 use super::waiting::WRITE_PATIENCE;
 use super::{Action, Director, Fired, Firing, PATIENCE, POLL};
-use crate::format::{self, BRIDGE_HOSTS_MIN, Nanos, RING_HOSTS_MIN, RandomFaults, RandomKind};
-use crate::run::build::{duration, links_between};
+use crate::format::{
+    self, BRIDGE_HOSTS_MIN, Nanos, PAIRWISE_HOSTS_MAX, RING_HOSTS_MIN, RandomFaults, RandomKind,
+};
+use crate::run::build::duration;
 use crate::run::world::World;
 
 /// One drawn fault.
@@ -301,12 +304,13 @@ impl Resolver<'_> {
         let (director, world, rng) = (self.director, self.world, &mut *self.rng);
         let hosts = &director.places.hosts;
         let down = hosts.iter().filter(|it| world.takes_part(**it) && !world.is_up(**it)).count();
-        let awaited = director.awaited_crashes();
+        let mut awaited = director.awaited_crashes();
+        awaited.sort_unstable();
         let crashes_max = director.tolerance.map_or(director.places.members.len(), |it| it.crashes);
         if down + awaited.len() >= crashes_max {
             return None;
         }
-        let free = |host: &NodeId| world.is_up(*host) && !awaited.contains(host);
+        let free = |host: &NodeId| world.is_up(*host) && awaited.binary_search(host).is_err();
         let up: Vec<_> = pool.iter().copied().filter(free).collect();
         let host = *rng.pick(&up)?;
         let salt = rng.next();
@@ -356,18 +360,20 @@ fn draw_offset(rng: &mut Rng) -> i64 {
     if rng.below(2) == 0 { by } else { -by }
 }
 
-fn others(members: &[NodeId], group: &[NodeId]) -> Vec<NodeId> {
+pub(super) fn others(members: &[NodeId], group: &[NodeId]) -> Vec<NodeId> {
+    let group = NodeSet::new(group);
     members.iter().copied().filter(|host| !group.contains(host)).collect()
 }
 
 /// A third each: a bridge, a ring of majorities (another bridge, where only some hosts may be
-/// struck or there are too few), and one direction between two drawn groups.
+/// struck or there are too few or too many), and one direction between two drawn groups.
 fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<Grip> {
     if (members.len() as u64) < BRIDGE_HOSTS_MIN {
         return None;
     }
     let victim = *rng.pick(pool)?;
-    let is_ring = pool.len() == members.len() && members.len() as u64 >= RING_HOSTS_MIN;
+    let is_ring = pool.len() == members.len()
+        && (RING_HOSTS_MIN..=PAIRWISE_HOSTS_MAX).contains(&(members.len() as u64));
     Some(match rng.below(3) {
         1 if is_ring => grip_ring(members, rng),
         0 | 1 => grip_bridge(&[victim], members, rng),
@@ -418,10 +424,10 @@ fn draw_shaping(kind: RandomKind, rng: &mut Rng) -> (Shaping, String) {
 }
 
 /// Half of the time the links between all hosts, half of the time those of one host.
-fn draw_links(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<(Links, String)> {
+fn draw_links(rng: &mut Rng, pool: &[NodeId], members: &NodeSet) -> Option<(Links, String)> {
     let victim = *rng.pick(pool)?;
     let (links, place) = if rng.below(2) == 0 {
-        (links_between(members, members), "between all hosts".to_owned())
+        (Links::between(members, members), "between all hosts".to_owned())
     } else {
         (links_of(&[victim], members), format!("to and from {victim}"))
     };

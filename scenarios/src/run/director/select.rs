@@ -1,5 +1,7 @@
 //! Selectors: whom a fault means at the moment at which it fires.
 
+use std::collections::BTreeSet;
+
 use seedbed_sim::NodeId;
 use seedbed_sim::rng::Rng;
 
@@ -16,7 +18,7 @@ pub(crate) struct Resolver<'a> {
     pub(crate) rng: &'a mut Rng,
     /// Those that other groups of the same fault have: nobody is drawn from them, and they are not
     /// among the rest.
-    pub(crate) taken: Vec<NodeId>,
+    pub(crate) taken: BTreeSet<NodeId>,
 }
 
 impl Resolver<'_> {

@@ -32,7 +32,7 @@ impl Director {
     pub(super) fn await_effect(&mut self, firing: &Firing, world: &mut World) {
         let active = self.activated;
         let text = self.active[&active].text.clone();
-        for (id, hold) in self.active[&active].holds.clone() {
+        for (id, hold) in self.active[&active].holds.clone().into_values() {
             let crashes = hold.host.filter(|_| matches!(hold.fault, Fault::CrashAt(..)));
             let waiting = Waiting { firing: *firing, text: text.clone(), active, crashes };
             self.waiting.insert(id, waiting);
@@ -61,7 +61,8 @@ impl Director {
         world.trace_fault(firing.kind, &format!("{text} strikes{for_how_long}"));
         if let Some(active) = self.active.get_mut(&active) {
             active.since = world.now();
-            active.holds = vec![(hold, Hold::of_host(host, Fault::Crash(host, None)))];
+            active.holds.clear();
+            active.insert((hold, Hold::of_host(host, Fault::Crash(host, None))));
         }
         if let Some(time) = firing.lasts {
             self.schedule(world, world.now() + duration(time), Action::Release { active });
@@ -74,7 +75,7 @@ impl Director {
             return;
         };
         // What no longer holds has been healed.
-        if self.active.remove(&active).is_none() {
+        if self.forget(active, world.now()).is_none() {
             return;
         }
         world.release(hold);
@@ -93,7 +94,7 @@ impl Director {
     pub(super) fn call_off(&mut self, world: &mut World) {
         for (hold, waiting) in std::mem::take(&mut self.waiting) {
             if waiting.crashes.is_some() {
-                self.active.remove(&waiting.active);
+                self.forget(waiting.active, world.now());
                 world.release(hold);
             }
         }

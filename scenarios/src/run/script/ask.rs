@@ -26,7 +26,7 @@ impl Program<'_, '_, '_> {
         let deadline = begun + duration(step.within);
         let hosts = match &step.among {
             Some(among) => self.resolve_patiently(among).await.unwrap_or_default(),
-            None => self.desk().driver.director.places.members.clone(),
+            None => self.desk().driver.director.places.members.to_vec(),
         };
         let hosts: Vec<NodeId> = hosts.into_iter().filter(|host| !host.is_client()).collect();
         if hosts.is_empty() {

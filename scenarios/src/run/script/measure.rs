@@ -1,6 +1,6 @@
 //! `measure`: what steps cost.
 
-use seedbed_sim::{NodeId, SimTime};
+use seedbed_sim::{NodeSet, SimTime};
 
 use super::program::{Done, Program};
 use crate::format::{Counted, MeasureSteps, Nanos, Per, Targets};
@@ -12,8 +12,8 @@ const NANOS: u128 = 1_000_000_000;
 /// Which messages are counted.
 struct Chosen {
     kinds: Option<Vec<u16>>,
-    from: Option<Vec<NodeId>>,
-    to: Option<Vec<NodeId>>,
+    from: Option<NodeSet>,
+    to: Option<NodeSet>,
 }
 
 /// Where the counts stand.
@@ -71,9 +71,11 @@ impl Program<'_, '_, '_> {
     }
 
     /// The hosts at one end of the links that are meant; nobody, if there is nobody for a while.
-    async fn end(&mut self, targets: Option<&Targets>) -> Option<Vec<NodeId>> {
+    async fn end(&mut self, targets: Option<&Targets>) -> Option<NodeSet> {
         match targets {
-            Some(targets) => Some(self.resolve_patiently(targets).await.unwrap_or_default()),
+            Some(targets) => {
+                Some(NodeSet::new(&self.resolve_patiently(targets).await.unwrap_or_default()))
+            }
             None => None,
         }
     }
@@ -87,7 +89,7 @@ impl Program<'_, '_, '_> {
                 Sent { messages, bytes }
             }
             Some(chosen) => desk.books.borrow().sent(|from, to, kind| {
-                let is_in = |hosts: &Option<Vec<NodeId>>, host| {
+                let is_in = |hosts: &Option<NodeSet>, host| {
                     hosts.as_ref().is_none_or(|hosts| hosts.contains(&host))
                 };
                 let is_kind = chosen.kinds.as_ref().is_none_or(|kinds| kinds.contains(&kind));

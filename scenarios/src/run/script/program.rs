@@ -218,7 +218,9 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             StepCondition::Connected(comparison) => comparison.holds(self.connected().len() as u64),
             StepCondition::Reachable(hosts) => {
                 let (hosts, connected) = (self.resolve(&hosts), self.connected());
-                hosts.is_some_and(|hosts| hosts.iter().all(|host| connected.contains(host)))
+                hosts.is_some_and(|hosts| {
+                    hosts.iter().all(|host| connected.binary_search(host).is_ok())
+                })
             }
             StepCondition::Leader(wanted) => {
                 self.desk().driver.world.select(super::expect::LEADER).is_empty() != wanted
