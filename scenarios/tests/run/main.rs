@@ -10,6 +10,7 @@ mod golden;
 mod gossip;
 mod hosts;
 mod labs;
+mod large;
 mod library;
 mod links;
 mod network;
