@@ -11,6 +11,7 @@ mod golden;
 mod gossip;
 mod hosts;
 mod labs;
+mod large;
 mod library;
 mod limits;
 mod links;

@@ -421,7 +421,9 @@ impl Kernel {
 
     fn member_after(&self, host: NodeId) -> NodeId {
         let members = self.asked();
-        let position = members.iter().position(|member| *member == host).unwrap_or(0);
+        let position = members.binary_search(&host).ok();
+        // Members are sorted, but a core need not be.
+        let position = position.or_else(|| members.iter().position(|it| *it == host)).unwrap_or(0);
         members[(position + 1) % members.len()]
     }
 
