@@ -1,5 +1,6 @@
 //! The registry as something that reads scenarios and makes runs.
 
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
@@ -119,4 +120,18 @@ impl Runs for Laboratory {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         quietly(|| self.bench.run(unit, seed, options))
     }
+}
+
+/// Refuses a scenario whose failure files would replace those of an earlier one.
+pub fn require_unique_name(
+    loaded: &Loaded,
+    file: &Path,
+    names: &mut BTreeMap<String, PathBuf>,
+) -> Result<(), Errors> {
+    let first = names.entry(loaded.scenario.name.replace('/', "-")).or_insert(file.to_owned());
+    if first == file {
+        return Ok(());
+    }
+    let message = format!("`{}` has the same name as `{}`", file.display(), first.display());
+    Err(loaded.document.error(&ScenarioPath::root().key("name"), message, None).into())
 }

@@ -72,8 +72,8 @@ impl Watch for Reporter<'_> {
 
     fn stuck(&self, plan: &Plan, run: &Running) {
         let text = format!(
-            "error: {}, and may never end: does a handler loop? With --out, what has finished is \
-             written, and --resume goes on without this seed\n",
+            "error: {}: this run may never end. Does a handler loop? With --out, finished runs are \
+             saved, and --resume continues without this seed\n",
             describe(plan, run)
         );
         self.bar.suspend(|| self.console.complain(&text));

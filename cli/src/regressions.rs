@@ -16,29 +16,36 @@ use seedbed_scenarios::sweep::{Plan, Runs, Standard, Unit, Written};
 
 use crate::commands::replay::{is_scenario, read_failure};
 use crate::files::json_files;
-use crate::{Console, Halt, Laboratory};
+use crate::{Console, Exit, Halt, Laboratory};
 
 const FOLDER: &str = "seedbed-regressions";
 
-/// Replays all files, reports those that fail again, and returns the violated properties.
-pub fn replay_all(laboratory: &Laboratory, console: &Console) -> Result<BTreeSet<String>, Halt> {
+/// Replays all files, reports those that fail again or are invalid, and returns the violated
+/// properties with the exit code.
+pub fn replay_all(
+    laboratory: &Laboratory,
+    console: &Console,
+) -> Result<(BTreeSet<String>, Exit), Halt> {
     let folder = Path::new(FOLDER);
-    let mut violated = BTreeSet::new();
+    let (mut violated, mut exit) = (BTreeSet::new(), Exit::Fine);
     if !folder.is_dir() {
-        return Ok(violated);
+        return Ok((violated, exit));
     }
     let files = json_files(folder).map_err(Halt::disk(folder))?;
     for path in &files {
-        if let Some(record) = replay(path, laboratory)? {
+        let replayed =
+            replay(path, laboratory).map_err(|halt| exit = exit.or(halt.report(console)));
+        if let Ok(Some(record)) = replayed {
+            exit = exit.or(Exit::Violated);
             let message = record.message.unwrap_or_default();
             console.complain(&format!("{} fails again: {message}\n", path.display()));
             violated.extend(record.property.into_iter().chain(record.also));
         }
     }
-    if violated.is_empty() && !files.is_empty() {
+    if exit == Exit::Fine && !files.is_empty() {
         console.complain(&format!("regressions: {} replayed, none fails again\n", files.len()));
     }
-    Ok(violated)
+    Ok((violated, exit))
 }
 
 /// Copies the shortest failure of each property into the folder, except `known` properties and

@@ -116,7 +116,9 @@ pub(super) fn read_with_bases(
         let message = "this file is not a scenario";
         let help = "a scenario has `format_version`, `name`, `protocol` and `nodes`, or `extends`";
         let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
-        return Err(error.at(first.source.place(&Path::root(), false)).into());
+        let mistakes = Scenario::read(&Value::Object(first.fields)).err().into_iter().flatten();
+        let path = mistakes.map(|it| it.path).find(|path| !path.0.is_empty()).unwrap_or_default();
+        return Err(error.at(first.source.place(&path, true)).into());
     }
     let (mut sources, mut fields, mut origins) = (Vec::new(), Map::new(), VecMap::new());
     let mut chain = vec![files.identity(path)];
@@ -169,7 +171,7 @@ fn read_base(
         Ok(_) | Err(_) => {
             let message = format!("`{}` is not a scenario", path.display());
             let help =
-                "if it is one, add `\"format_version\": 1` to it to see its errors".to_owned();
+                "its content is not shown; `check` it alone to see where it is wrong".to_owned();
             Err(error_at_extends(source, ErrorKind::Shape, &message, Some(help)))
         }
     }

@@ -111,7 +111,9 @@ impl FileKind {
             FileKind::Study
         } else if has(&["type", "f"]) || has(&["process"]) {
             FileKind::History
-        } else if Scenario::KEYS.iter().copied().any(is_telling) {
+        } else if Scenario::KEYS.iter().copied().any(is_telling)
+            || (has(&["name"]) && (has(&["format_version"]) || has(&["about"])))
+        {
             FileKind::Scenario
         } else {
             FileKind::Other
@@ -122,17 +124,19 @@ impl FileKind {
 /// Whether a text is clearly a scenario or a study, even a broken one. Errors may quote only such
 /// a text: any other may hold secrets.
 pub(super) fn may_be_quoted(text: &str) -> bool {
-    let has = |key: &str| text.contains(&format!("\"{key}\""));
-    let known = Scenario::KEYS.iter().filter(|key| **key != "$schema" && has(key)).count();
-    let is_marked = has("format_version") || has("extends") || (has("protocol") && has("nodes"));
-    match serde_json::from_str::<Value>(text) {
-        Ok(Value::Object(fields)) => {
-            let is_known = |key: &&String| {
-                [Scenario::KEYS, Study::KEYS].iter().any(|keys| keys.contains(&key.as_str()))
-            };
-            is_marked && fields.keys().filter(is_known).count() * 2 > fields.len()
-        }
-        Ok(_) => false,
-        Err(_) => is_marked && known > 1 && text.trim_start().starts_with('{'),
+    let Ok(Value::Object(fields)) = serde_json::from_str(text) else {
+        let compact: String = text.split_whitespace().collect();
+        let marks = [r#""format_version":1"#, "scenario.schema.json"];
+        return compact.starts_with('{') && marks.iter().any(|mark| compact.contains(mark));
+    };
+    let keys = [Scenario::KEYS, Study::KEYS, &["$comment"]].concat();
+    let is_foreign = |key: &&String| {
+        !keys.contains(&key.as_str()) && nearest(key, keys.iter().copied()).is_none()
+    };
+    let foreign = fields.keys().filter(is_foreign).count();
+    let has = |key: &str| fields.contains_key(key);
+    match fields.get("format_version") {
+        Some(Value::Number(_)) => foreign * 2 < fields.len(),
+        _ => foreign == 0 && (has("extends") || (has("protocol") && has("nodes"))),
     }
 }

@@ -7,6 +7,7 @@
 
 mod text;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
@@ -132,8 +133,8 @@ pub struct Found {
     pub files: Vec<PathBuf>,
 }
 
-/// More made-up bytes than this are a slip.
-const MADE_UP_MAX: u64 = 1 << 30;
+/// Bytes of memory for each byte of input. A run keeps replicas, and what it computes from them.
+const EXPANSION: u64 = 8;
 /// What a file, a word or its place takes besides its letters.
 const ENTRY_BYTES: u64 = 50;
 
@@ -158,9 +159,11 @@ impl Given {
     /// The files that were read, with their paths from where the command runs.
     pub fn read_files(&self) -> impl Iterator<Item = (&FilePath, &[u8])> {
         let paths = self.found.values().flat_map(|found| &found.files);
-        paths.filter_map(|path| {
+        // Both lists are in the same order.
+        let mut files = self.files.iter();
+        paths.filter_map(move |path| {
             let name = path.file_name()?.to_string_lossy();
-            match &self.files.iter().find(|file| file.name == name)?.content {
+            match &files.find(|file| file.name == name)?.content {
                 Content::Bytes(bytes) => Some((path.as_path(), &bytes[..])),
                 Content::Blank(_) => None,
             }
@@ -194,6 +197,7 @@ pub(super) fn read_inputs(
     scenario: &Scenario,
 ) -> Result<Given, Errors> {
     let folder = document.folder_of("inputs");
+    let mut free = scenario.limits.memory.0;
     let (mut given, mut found, mut errors) = (Vec::new(), VecMap::new(), Vec::new());
     for (index, input) in scenario.inputs.iter().enumerate() {
         let place = Path::root().key("inputs").index(index);
@@ -203,24 +207,23 @@ pub(super) fn read_inputs(
             continue;
         }
         let made = match input {
-            Input::Files(path) => read_files(files, folder, path).map(|(place, read)| {
-                found.insert(index, place);
-                read
-            }),
-            Input::RandomText(text) => affordable(input).map(|()| text.files()),
-            Input::Numbers(numbers) => affordable(input).map(|()| numbers.files()),
-            Input::Blank(blank) => affordable(input).map(|()| blank.files()),
+            Input::Files(path) => {
+                read_files(files, folder, path, &mut free).map(|(place, read)| {
+                    found.insert(index, place);
+                    read
+                })
+            }
+            Input::RandomText(text) => reserve(input.memory(), &mut free).map(|()| text.files()),
+            Input::Numbers(numbers) => reserve(input.memory(), &mut free).map(|()| numbers.files()),
+            Input::Blank(blank) => reserve(input.memory(), &mut free).map(|()| blank.files()),
         };
         match made {
             Ok(made) => given.extend(made),
             Err(message) => errors.push(document.error(&place, message, None)),
         }
     }
-    let mut names: VecMap<&str, usize> = VecMap::new();
-    for file in &given {
-        *names.entry(&file.name).or_default() += 1;
-    }
-    if let Some((name, _)) = names.iter().find(|(_, count)| **count > 1) {
+    let mut names = BTreeSet::new();
+    if let Some(name) = given.iter().map(|file| &file.name).find(|name| !names.insert(*name)) {
         let message = format!("several input files are named `{name}`");
         errors.push(document.error(&Path::root().key("inputs"), message, None));
     }
@@ -232,6 +235,7 @@ fn read_files(
     files: &dyn Files,
     folder: &FilePath,
     path: &str,
+    free: &mut u64,
 ) -> Result<(Found, Vec<InputFile>), String> {
     let here = PathBuf::from(path);
     let beside = folder.join(path);
@@ -254,6 +258,7 @@ fn read_files(
     let read = paths.iter().map(|path| {
         let bytes = files.read(path);
         let bytes = bytes.map_err(|error| format!("cannot read `{}`: {error}", path.display()))?;
+        reserve(bytes.len() as u64, free)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Ok(InputFile { name, content: Content::Bytes(bytes.into()) })
     });
@@ -280,12 +285,13 @@ pub(super) fn list_disk(path: &FilePath) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Refuses what would fill the memory.
-fn affordable(input: &Input) -> Result<(), String> {
-    let bytes = input.memory();
-    if bytes > MADE_UP_MAX {
-        return Err(format!("{bytes} bytes are too many to make up: at most {MADE_UP_MAX}"));
-    }
+/// Takes the memory for some bytes of input from what `limits.memory` has left.
+fn reserve(bytes: u64, free: &mut u64) -> Result<(), String> {
+    let needed = bytes.saturating_mul(EXPANSION);
+    *free = free.checked_sub(needed).ok_or_else(|| {
+        let needed = needed.div_ceil(1 << 20);
+        format!("this input needs about {needed}MiB of memory: raise `limits.memory`")
+    })?;
     Ok(())
 }
 
@@ -346,11 +352,11 @@ mod tests {
             Input::Blank(Blank { files: many, size: Size(0) }),
         ];
         for input in refused {
-            assert!(affordable(&input).is_err(), "{input:?}");
+            assert!(reserve(input.memory(), &mut (4 << 30)).is_err(), "{input:?}");
         }
         let sorted = Input::Blank(Blank { files: 15_000, size: Size(64 << 20) });
         for input in [text(100, 1000, &[("needle", 9)]), sorted] {
-            assert_eq!(affordable(&input), Ok(()), "{input:?}");
+            assert_eq!(reserve(input.memory(), &mut (4 << 30)), Ok(()), "{input:?}");
         }
     }
 

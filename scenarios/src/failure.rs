@@ -281,9 +281,10 @@ impl Failure {
     /// # Errors
     /// The first file that is missing or has changed.
     pub fn check_inputs(&self, given: &Given) -> Result<(), String> {
+        let files: Vec<_> = given.read_files().map(|(it, bytes)| (it.file_name(), bytes)).collect();
         for (path, stated) in &self.inputs {
             let name = Path::new(path).file_name();
-            let Some((_, bytes)) = given.read_files().find(|(it, _)| it.file_name() == name) else {
+            let Some((_, bytes)) = files.iter().find(|(it, _)| *it == name) else {
                 return Err(format!("inputs: `{path}` is not among the scenario's input files"));
             };
             if hex(canonical::hash_content(bytes)) != *stated {

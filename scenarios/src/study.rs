@@ -120,8 +120,11 @@ impl Checker<'_> {
                 Err(why) => self.add(&place.index(index), why, None),
             }
         }
-        if let Err(why) = grid_points(set, &vary) {
-            self.add(&place, why, None);
+        let points = grid_points(set, &vary).map_err(|why| self.add(&place, why, None));
+        // The scenario may lie in another folder, whose files the study must not choose from.
+        if points.iter().flatten().flatten().any(|(path, value)| names_input_files(path, value)) {
+            let help = Some("name them in the scenario".to_owned());
+            self.add(&place, "a study cannot set or vary the paths of input files", help);
         }
         vary
     }
@@ -258,6 +261,12 @@ fn is_untaken(name: &str, scenario: &Scenario, catalog: &Catalog) -> bool {
     let mut entries = scenario.protocol.names().filter_map(|name| catalog.protocols.get(name));
     let known = entries.any(|entry| entry.measures.iter().any(|one| one.name == name));
     known && !scenario.wants_measure(name)
+}
+
+fn names_input_files(path: &str, value: &Value) -> bool {
+    let path = Path::parse(path.trim()).unwrap_or_default().to_string();
+    let is_path = path.ends_with(".files") && value.is_string();
+    path.starts_with("inputs") && (is_path || value.to_string().contains(r#""files":""#))
 }
 
 fn is_statistic(name: &str) -> bool {

@@ -1,16 +1,16 @@
 //! `check`: reports errors in scenario and study files.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
 use seedbed_scenarios::format::unusual_values;
 use seedbed_scenarios::study::load_study;
-use seedbed_scenarios::sweep::{Point, plan_units};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::files::{Files, find_files};
 use crate::halt::{draw, list};
+use crate::laboratory::require_unique_name;
 use crate::{Console, Exit, Halt, Laboratory};
 
 /// The arguments of `check`.
@@ -26,12 +26,12 @@ impl Arguments {
         let files = find_files(&self.paths)?;
         files.report_skipped(console);
         let Files { scenarios, studies, .. } = files;
-        let (mut right, mut wrong, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
         for file in &scenarios {
             match laboratory.load(file, &[]) {
                 Ok(loaded) => {
                     warnings.extend(unusual_values(&loaded, &laboratory.bench.catalog));
-                    right.push(vec![(Point::new(), loaded.scenario, Value::Null)]);
+                    wrong.extend(require_unique_name(&loaded, file, &mut names).err());
                 }
                 Err(errors) => wrong.push(errors),
             }
@@ -59,10 +59,6 @@ impl Arguments {
         let to_json =
             || json!({ "files": all, "fine": fine, "errors": errors, "warnings": warnings });
         console.print_result(to_json, text);
-        if bad > 0 {
-            return Ok(Exit::BadFile);
-        }
-        plan_units(right).map_err(|error| Halt::new(Exit::BadFile, error))?;
-        Ok(Exit::Fine)
+        Ok(if bad > 0 { Exit::BadFile } else { Exit::Fine })
     }
 }

@@ -42,6 +42,11 @@ impl Arguments {
                  {scenario} is the first\n"
             ));
         }
+        if merged.invalid_files > 0 {
+            let count = merged.invalid_files;
+            let message = format!("the shards skipped invalid files ({count}): `check` names them");
+            return Err(Halt::new(Exit::BadFile, message));
+        }
         let exit = if merged.missing.is_some() { Exit::Unproven } else { Exit::Fine };
         Ok(exit.or(sweep_text::exit_of(&merged.judgements, &merged.summary)))
     }

@@ -34,7 +34,7 @@ pub struct Arguments {
     digest: Option<u64>,
     /// Ends as `git bisect run` wants it: 100 if the property is violated again, 0 if not, and 125
     /// if this build cannot tell.
-    #[arg(long, conflicts_with_all = ["seed", "digest"])]
+    #[arg(long, conflicts_with_all = ["seed", "digest", "set"])]
     bisect: bool,
     /// Sets a field of the scenario.
     #[arg(long, value_name = "PATH=VALUE", requires = "seed")]
@@ -57,6 +57,10 @@ impl Arguments {
                 false => Err(halt),
             });
         };
+        if FileKind::of_file(&self.file) == Some(FileKind::Failure) {
+            let message = "a failure file has its own seed and settings: omit --seed and --set";
+            return Err(Halt::new(Exit::CommandLine, message));
+        }
         let units = laboratory.load_units(&self.file, &self.set)?;
         if units.len() > 1 && self.digest.is_some() {
             let message = "the scenario has several protocols: choose one with --set protocol=NAME";
@@ -111,7 +115,11 @@ impl Arguments {
              unknown or vacuous\n",
             OTHER_SEEDS - pass - fail
         ));
-        Ok(if self.bisect && pass == 0 { Exit::Skip } else { Exit::Fine })
+        Ok(match pass {
+            0 if self.bisect => Exit::Skip,
+            0 => Exit::Unproven,
+            _ => Exit::Fine,
+        })
     }
 
     /// Reports two runs of a seed, and returns the exit code.

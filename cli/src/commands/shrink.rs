@@ -37,8 +37,9 @@ pub struct Arguments {
 impl Arguments {
     pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
         let path = &self.file;
-        let failure = read_failure(path, "run it, and shrink the failure file that it leaves")?;
-        laboratory.unit_of_failure(path, &failure)?;
+        let mut failure = read_failure(path, "run it, and shrink the failure file that it leaves")?;
+        // From here on, the scenario names exactly the input files that were allowed.
+        failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
         let output = self.output.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let jobs = self.jobs.map_or_else(cores, NonZeroUsize::get);
         let seconds = self.time.duration().as_secs_f64();

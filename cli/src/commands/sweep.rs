@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use crate::console::entropy;
 use crate::files::{Files, find_files};
-use crate::laboratory::read_settings;
+use crate::laboratory::{read_settings, require_unique_name};
 use crate::progress::Reporter;
 use crate::signals::{self, STOP};
 use crate::{Console, Exit, Format, Halt, Laboratory, canary, regressions, services};
@@ -142,12 +142,16 @@ impl Arguments {
             study: asked.study.as_ref(),
             strategy: self.strategy,
         };
-        let header = header_of(&plan, &build, &made);
+        let mut header = header_of(&plan, &build, &made);
+        if !invalid.is_empty() {
+            header.0["invalid_files"] = json!(invalid.len());
+            console.complain("some files are invalid: the others run first, then errors follow\n");
+        }
         let options = self.options();
         signals::catch().map_err(Halt::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
-        let known = regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
-        let mut exit = if known.is_empty() { Exit::Fine } else { Exit::Violated };
+        let (known, mut exit) =
+            regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
         if self.paths.iter().any(|path| path.is_dir()) {
             canary::check(laboratory)?;
         }
@@ -409,11 +413,13 @@ fn load_all(
     laboratory: &Laboratory,
 ) -> (Vec<AtPoints>, Vec<Errors>) {
     let (mut right, mut wrong) = (Vec::new(), Vec::new());
+    let mut names = BTreeMap::new();
     for file in files {
         let load = |point: &Point| {
             let setting = |(path, value): (&String, &Value)| format!("{path}={value}");
             let settings: Vec<String> = point.iter().map(setting).collect();
             let loaded = laboratory.load(file, &settings)?;
+            require_unique_name(&loaded, file, &mut names)?;
             let json = loaded.scenario.given.locate(loaded.document.value());
             Ok((point.clone(), loaded.scenario, json))
         };

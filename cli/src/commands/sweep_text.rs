@@ -71,7 +71,7 @@ fn uncovered_table(plan: &Plan, outcome: &SweepOutcome) -> String {
             plan.shard.count_of(unit.standard.own_seeds())
         };
         if judgement.runs < wanted {
-            let missing = format!("{} of {wanted} seeds", wanted - judgement.runs);
+            let missing = format!("{} of {wanted} seeds did not run", wanted - judgement.runs);
             rows.push(vec![unit_name(plan, unit), missing]);
         }
     }

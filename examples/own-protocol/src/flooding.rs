@@ -38,7 +38,7 @@ pub struct Flooding {
 options! {
     /// The scenario's `params`.
     pub struct Params {
-        /// Who is whose neighbour.
+        /// The graph of neighbours.
         pub topology: Topology = Topology::Total,
         /// How long a host waits for acknowledgements before it tells its neighbours again.
         #[range("1ns..1000h", usual = "10ms..1min")]
@@ -48,7 +48,7 @@ options! {
     }
 }
 
-/// Who is whose neighbour.
+/// The graph of neighbours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Topology {

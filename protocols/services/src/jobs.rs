@@ -137,7 +137,8 @@ impl JobSpec {
         let known = P::known();
         if !known.iter().any(|(name, _)| *name == self.run) {
             let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-            let message = format!("`run` must name a program: {}", names.join(", "));
+            let message =
+                format!("unknown program `{}`: use one of {}", self.run, names.join(", "));
             return Err(OptionsError::new("run", message));
         }
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);

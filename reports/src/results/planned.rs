@@ -20,11 +20,11 @@ pub(super) fn runs(header: &HeaderLine) -> Option<u64> {
     if let Seeds::Picked(picked) = &seeds {
         return Some(picked.values().map(|seeds| seeds.len() as u64).sum());
     }
-    let runs = header.scenarios.as_ref()?.iter().map(|planned| {
+    let mut runs = header.scenarios.as_ref()?.iter().map(|planned| {
         let units = (planned.protocols.len() as u64).saturating_mul(points);
         Some(seeds.count(0, planned.standard.own_seeds())?.saturating_mul(units))
     });
-    runs.sum()
+    runs.try_fold(0_u64, |sum, runs| sum.checked_add(runs?))
 }
 
 #[cfg(test)]

@@ -117,11 +117,6 @@ impl World {
         }
     }
 
-    /// What the protocol calls a host now: `leader`; several names are joined by commas.
-    pub(crate) fn role_of(&self, host: NodeId) -> String {
-        self.role_among(host, &self.selected())
-    }
-
     /// Each selector of the protocol with the hosts that it matches now.
     fn selected(&self) -> Vec<(&'static str, NodeSet)> {
         self.selectors.iter().map(|name| (*name, NodeSet::new(&self.select(name)))).collect()

@@ -18,6 +18,9 @@ pub struct Vary {
     pub values: Vec<Value>,
 }
 
+/// The greatest number of points. A sweep keeps a scenario for each.
+const POINTS_MAX: usize = 100_000;
+
 /// Fields that judge a scenario as a whole: varied, they would judge every point differently.
 const FIXED_FIELDS: [&str; 6] = ["name", "seeds", "expect", "sometimes", "measures", "protocol"];
 
@@ -96,12 +99,15 @@ fn split_list(text: &str) -> Option<Vec<&str>> {
 /// Every combination, the first `--vary` outermost. There is always at least one point.
 ///
 /// # Errors
-/// A path that is given twice.
+/// A path that is given twice, or too many points.
 pub fn grid_points(set: &[(String, Value)], vary: &[Vary]) -> Result<Vec<Point>, String> {
     let mut paths = set.iter().map(|(path, _)| path).chain(vary.iter().map(|vary| &vary.path));
     let mut seen = VecSet::new();
     if let Some(path) = paths.find(|path| !seen.insert(*path)) {
         return Err(format!("`{path}` is set or varied twice"));
+    }
+    if vary.iter().map(|vary| vary.values.len()).fold(1, usize::saturating_mul) > POINTS_MAX {
+        return Err(format!("the grid has more than {POINTS_MAX} points: vary fewer values"));
     }
     let mut points = vec![set.iter().cloned().collect::<Point>()];
     for vary in vary {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::plan::Slot;
-use super::tally::UnitTally;
+use super::tally::{UnitTally, Unproven};
 use crate::format::{Chance, Expect, Measure, Scenario, Statistic};
 use crate::run::RUN_PANICKED;
 use crate::run::judge::describe;
@@ -122,7 +122,11 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
             let (property, ran) = (&expected.property, tally.early);
             let seeds = count(expected.within_seeds, "seed");
             if whole && shown.is_none() {
-                findings.push(if ran >= expected.within_seeds {
+                findings.push(if let Some(Unproven { seed, why, .. }) = &tally.first_unknown {
+                    not_shown(format!(
+                        "`{property}` was not violated; seed {seed} is unknown: {why}"
+                    ))
+                } else if ran >= expected.within_seeds {
                     let what = "expected-violation-missing";
                     violated(format!("{what}: `{property}` was not violated in {seeds}"))
                 } else {
@@ -133,7 +137,10 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
         }
     }
     if whole && tally.runs >= standard.seeds {
-        judge_measures(standard, tally, &mut findings);
+        // A run that reached a limit has measured only a part.
+        if tally.unknown == 0 {
+            judge_measures(standard, tally, &mut findings);
+        }
         let planted = standard.planted || point_plants_bug(&slot.point);
         if !planted && !standard.expects_violation() {
             judge_sometimes(standard, tally, &mut findings);

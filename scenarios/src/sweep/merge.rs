@@ -30,6 +30,8 @@ pub struct Merged {
     pub missing: Option<(u64, Slot, u64)>,
     /// Failures without a file, which a sweep writes when it ends: of which unit, and the seed.
     pub without_file: Vec<(Slot, u64)>,
+    /// How many scenario files the shards could not read.
+    pub invalid_files: u64,
 }
 
 /// Makes one result of those in `shards`, in the folder `out`. A run that several of them have
@@ -68,7 +70,8 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<Merged, StoreError> {
     let summary = Summary::new(&collected.tally, &judgements, HostSummary::default());
     write_summary(out, &summary)?;
     let missing = missing(&slots, &seeds, &collected.known);
-    Ok(Merged { summary, judgements, failures, missing, without_file })
+    let invalid_files = header.0["invalid_files"].as_u64().unwrap_or(0);
+    Ok(Merged { summary, invalid_files, judgements, failures, missing, without_file })
 }
 
 /// What all shards say of their sweep.

@@ -36,7 +36,7 @@ impl OverTime {
 
     /// Takes in everything that another one has.
     pub fn merge(&mut self, other: &OverTime) {
-        self.runs += other.runs;
+        self.runs = self.runs.saturating_add(other.runs);
         self.latency.merge(&other.latency);
         for (name, reach) in &other.reached {
             self.reached.entry(name.clone()).or_default().merge(reach);
@@ -89,11 +89,11 @@ impl Reach {
     /// levels than others count with the level that is at least as high.
     #[must_use]
     pub fn shares(&self) -> Vec<(f64, Histogram)> {
-        let most = self.by_levels.keys().copied().max().unwrap_or(0);
+        let most = self.by_levels.keys().copied().max().unwrap_or(0).min(LEVELS_MAX);
         let share = |level: u64| {
             let mut all = Histogram::default();
             for (levels, histograms) in &self.by_levels {
-                let own = (level * levels).div_ceil(most).max(1);
+                let own = level.saturating_mul(*levels).div_ceil(most).max(1);
                 if let Some(histogram) = histograms.get(own as usize - 1) {
                     all.merge(histogram);
                 }

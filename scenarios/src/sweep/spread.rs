@@ -93,7 +93,7 @@ impl Spread {
 
     /// Takes in what other runs of the same scenario, protocol and point measured.
     pub fn merge(&mut self, other: &Spread) {
-        self.runs += other.runs;
+        self.runs = self.runs.saturating_add(other.runs);
         merge_all(&mut self.milestones, &other.milestones);
         merge_all(&mut self.milestones_after_heal, &other.milestones_after_heal);
         merge_all(&mut self.messages, &other.messages);

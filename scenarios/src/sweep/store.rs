@@ -296,6 +296,8 @@ pub(super) struct PartStore {
     folder: PathBuf,
     file: File,
     length: u64,
+    /// The lock on a folder that had to be created again.
+    claim: Option<File>,
     /// Of each row its unit and seed, where it starts in the file, and its length.
     places: Vec<(usize, u64, u64, usize)>,
 }
@@ -311,8 +313,13 @@ impl PartStore {
         mut take: impl FnMut(Job, &Row) -> bool,
     ) -> Result<PartStore, StoreError> {
         let file = create_part(folder)?;
-        let mut store =
-            PartStore { folder: folder.to_owned(), file, length: 0, places: Vec::new() };
+        let mut store = PartStore {
+            folder: folder.to_owned(),
+            file,
+            length: 0,
+            claim: None,
+            places: Vec::new(),
+        };
         store.write_line(&header.line())?;
         for path in files {
             let mut failed = None;
@@ -339,6 +346,9 @@ impl PartStore {
         let path = self.folder.join(PART);
         if path.exists() {
             return Ok(());
+        }
+        if !self.folder.exists() {
+            self.claim = claim(&self.folder)?;
         }
         let mut file = create_part(&self.folder)?;
         self.file

@@ -111,11 +111,15 @@ impl UnitTally {
 
     fn add(&mut self, standard: &Standard, position: u64, record: &RunRecord) {
         self.runs += 1;
-        self.totals.virtual_time_ns += record.virtual_time_ns;
-        self.totals.messages += record.messages.sent;
-        self.totals.bytes += record.messages.bytes;
+        self.totals.virtual_time_ns =
+            self.totals.virtual_time_ns.saturating_add(record.virtual_time_ns);
+        self.totals.messages = self.totals.messages.saturating_add(record.messages.sent);
+        self.totals.bytes = self.totals.bytes.saturating_add(record.messages.bytes);
         let committed = record.measures.get(OPERATIONS_COMMITTED);
-        self.totals.operations += committed.map_or(record.operations.ok, |count| *count as u64);
+        self.totals.operations = self
+            .totals
+            .operations
+            .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         self.spread.add(position, record);
         match record.verdict {
             Verdict::Pass => self.pass += 1,
@@ -167,11 +171,11 @@ impl Tally {
     pub fn add(&mut self, standard: &Standard, job: Job, row: &Row) {
         let record = &row.record;
         self.units[job.unit].add(standard, job.position, record);
-        self.events += record.events;
+        self.events = self.events.saturating_add(record.events);
         for (kind, count) in &record.faults {
             let tally = self.faults.entry(kind.clone()).or_default();
             tally.seeds += u64::from(*count > 0);
-            tally.times += count;
+            tally.times = tally.times.saturating_add(*count);
         }
         let Some(signature) = &row.signature else { return };
         let entry = self.signatures.entry(signature.clone()).or_insert_with(|| SignatureSummary {

@@ -110,7 +110,9 @@ impl Timeline {
         let mut spans: Vec<(&str, u64, u64)> = series
             .faults
             .iter()
-            .map(|(from, until, kind)| (kind.as_str(), *from, (*until).min(until_ns)))
+            .map(|(from, until, kind)| {
+                (kind.as_str(), (*from).min(until_ns), (*until).min(until_ns))
+            })
             .collect();
         spans.sort_unstable();
         let mut last: Option<(&str, u64)> = None;

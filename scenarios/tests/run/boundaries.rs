@@ -97,6 +97,7 @@ fn try_all(make: fn(&Catalog) -> Vec<Value>) {
             continue;
         };
         let (sender, receiver) = mpsc::channel();
+        #[expect(clippy::disallowed_methods, reason = "the test must outlive a run that hangs")]
         std::thread::spawn(move || {
             sender.send(plans[0].run(0, &RunOptions::default()).record).is_ok()
         });
@@ -117,6 +118,7 @@ fn options_of_protocols_and_workloads() {
     try_all(|catalog| {
         let (mut all, mut services) = (Vec::new(), BTreeSet::new());
         let options = |name: &str| match name {
+            "streams" => json!({ "doing": "write" }),
             "job" => json!({ "run": "wc" }),
             "log" | "kv" => json!({ "rate": "20/s" }),
             _ => json!({}),

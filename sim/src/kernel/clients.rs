@@ -30,7 +30,7 @@ pub(crate) struct Client {
     current: Option<Attempted>,
     last: Option<(Value, Outcome<Value>)>,
     /// Intended starts that the open loop has produced and the client has not come to.
-    due: VecDeque<SimTime>,
+    pub(super) due: VecDeque<SimTime>,
     believed_leader: Option<NodeId>,
     state: ClientState,
     /// How often its present final operation has been given up.

@@ -51,6 +51,8 @@ impl Limits {
 /// The part of the estimate that is kept from one check to the next.
 #[derive(Debug, Default)]
 pub(super) struct MemoryCount {
+    /// The event of the last estimate, and its result.
+    last: Option<(u64, u64)>,
     /// The number of history records in `operation_bytes`.
     records: usize,
     /// The memory of history records and of the operator's submissions.
@@ -72,12 +74,16 @@ impl Kernel {
         let Some(free) = limits.memory.checked_sub(used) else {
             return self.core.attention.push(Stop::Limit(Limit::Memory));
         };
-        // An estimate walks all nodes, so it must be rare. The next one is due when half of the
-        // free memory would be used at the average rate so far.
-        let initial = Limits::initial_memory(self.core.hosts.len() as u64, 0);
-        let per_event = used.saturating_sub(initial) / events + 1;
-        let step = (free / 2 / per_event).clamp(events / 8, events * 4);
-        let step = step.clamp(1, (used / 256).max(1 << 16));
+        // An estimate walks all nodes, so it must be rare. The next one is due when a quarter of the
+        // free memory would be used at the rate since the last one.
+        let (events_before, used_before) = self
+            .memory
+            .last
+            .replace((events, used))
+            .unwrap_or((0, Limits::initial_memory(self.core.hosts.len() as u64, 0)));
+        let per_event = used.saturating_sub(used_before) / (events - events_before) + 1;
+        let step = (free / 4 / per_event).max(events / 16).min(events * 4);
+        let step = step.clamp(1, (used / 2048).max(1 << 16));
         self.core.next_check = (events + step).min(limits.events);
     }
 
@@ -110,7 +116,7 @@ impl Kernel {
         let core = &self.core;
         let disks: u64 = core.hosts.iter().map(|host| host.machine.disk.stored_bytes()).sum();
         core.hosts.len() as u64 * HOST_BYTES
-            + self.clients.len() as u64 * CLIENT_BYTES
+            + self.clients.iter().map(|it| CLIENT_BYTES + it.due.len() as u64 * 16).sum::<u64>()
             + (core.messages.slots() + core.internals.slots()) * PENDING_BYTES
             + encoded * EXPANSION
             + disks

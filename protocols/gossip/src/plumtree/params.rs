@@ -96,9 +96,8 @@ options! {
         /// the paper's experiments. All within a period of `shuffle` if absent.
         #[range("0s..1h", usual = "0s..10s")]
         pub join_every: Option<Nanos> = None,
-        /// How often a host takes one of those that it was configured with for a neighbour, whoever
-        /// has to make room. Without it two halves of a group that were cut apart never find each
-        /// other again; with it the tree is never at rest.
+        /// How often a host makes a configured host its neighbour, even if it must drop another.
+        /// Without it, the sides of a partition never merge. With it, the tree keeps changing.
         #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(10)),
     }

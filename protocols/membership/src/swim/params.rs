@@ -119,11 +119,11 @@ options! {
         /// Local health aware probe: a member that has reason to doubt itself probes less often and
         /// waits longer for answers.
         pub probe: bool = false,
-        /// Local health aware suspicion: a suspicion that few share lasts up to so many times as
-        /// long (beta; the paper has 6).
+        /// Local health aware suspicion: a suspicion that few share lasts longer by up to this
+        /// factor (beta; the paper has 6).
         #[range("1..100", usual = "1..10")]
         pub suspicion: Option<NonZeroU32> = None,
-        /// Buddy system: whoever probes a suspect tells it first that it is one.
+        /// Buddy system: a probe of a suspect carries the suspicion first.
         pub buddy: bool = false,
     }
 }

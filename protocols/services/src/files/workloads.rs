@@ -113,9 +113,9 @@ options! {
         /// How many clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 1,
-        /// What each does: reads at random places of random files, writes a file of its own from
-        /// beginning to end, or appends to one that all share.
-        doing: Doing = Doing::Read,
+        /// Required. `read` reads random places of random files, `write` fills a file for each
+        /// client, and `append` appends to one shared file.
+        doing: Option<Doing> = None,
         /// How many bytes an operation moves. They are blank.
         #[range("1B..1GiB", usual = "256B..64MiB")]
         piece: Size = Size(1 << 20),
@@ -195,9 +195,10 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
 
 fn streams(options: Streams) -> Result<WorkloadPlan<Files>, OptionsError> {
     let clients = options.clients;
+    let doing = options.doing.ok_or_else(|| OptionsError::new("", "`doing` is missing"))?;
     let config = client_config(clients, None, options.timeout);
     let program = move |_| {
-        Box::new(Streamer { options: options.clone(), done: 0 }) as Box<dyn Workload<Files>>
+        Box::new(Streamer { options: options.clone(), doing, done: 0 }) as Box<dyn Workload<Files>>
     };
     Ok(WorkloadPlan::new(clients, config, program))
 }
@@ -212,6 +213,7 @@ pub(super) fn line(client: u32, number: u64, size: u64) -> Content {
 
 struct Streamer {
     options: Streams,
+    doing: Doing,
     done: u32,
 }
 
@@ -227,7 +229,7 @@ impl Workload<Files> for Streamer {
         }
         let (place, piece) = (u64::from(self.done), self.options.piece.0);
         self.done += 1;
-        let op = match self.options.doing {
+        let op = match self.doing {
             Doing::Read => {
                 let file = rng.below(u64::from(self.options.count.max(1)));
                 let places = (self.options.size.0 / piece.max(1)).max(1);

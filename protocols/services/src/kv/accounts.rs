@@ -48,7 +48,7 @@ options! {
         #[range("2..10000", usual = "2..100")]
         pub accounts: u32 = 5,
         /// How long a client waits for an answer before it gives an operation up.
-        #[range("1ns..1000h", usual = "50ms..10min")]
+        #[range("1ns..1000h", usual = "50ms..5s")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }

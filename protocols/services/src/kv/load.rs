@@ -38,7 +38,7 @@ options! {
         pub mix: Mix = Mix::default(),
         /// When a client gives up an unanswered operation, which then ends `info`. Until then
         /// it asks again, eight times at most.
-        #[range("1ns..1000h", usual = "50ms..10min")]
+        #[range("1ns..1000h", usual = "50ms..5s")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }

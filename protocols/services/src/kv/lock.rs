@@ -53,7 +53,7 @@ options! {
         #[range("0s..1000h", usual = "0s..10s")]
         pub hold: Nanos = Nanos::from_millis(10),
         /// How long a client waits for an answer before it gives an operation up.
-        #[range("1ns..1000h", usual = "50ms..10min")]
+        #[range("1ns..1000h", usual = "50ms..5s")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }

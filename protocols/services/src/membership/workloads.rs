@@ -62,7 +62,7 @@ options! {
 options! {
     /// The options of the workload `churn`.
     struct Churn {
-        /// How many clients: so many hosts are away at once, at most.
+        /// The number of clients. Each keeps at most one host away.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 1,
         /// How long a host is away.

@@ -36,8 +36,8 @@ options! {
         /// From how many workers a reduce task fetches at once.
         #[range("1..1000000", usual = "1..100")]
         pub fetches: u32 = 5,
-        /// A reduce task fetches from a worker when so many map tasks have ended there, or when all
-        /// have: it comes back for the others.
+        /// A reduce task fetches from a worker once this number of map tasks has ended there, or
+        /// all have. It fetches the others later.
         #[range("1..1000000", usual = "1..1000")]
         pub fetch_batch: u32 = 1,
         /// How long a reduce task waits for what it fetches until it asks again.

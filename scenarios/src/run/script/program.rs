@@ -127,7 +127,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 if self.number == 0 {
                     self.desk().at.clone_from(&path);
                 }
-                self.desk().count_step()?;
+                self.desk().count_steps(1)?;
                 self.follow_seed();
                 self.step(step, &path).await?;
             }
@@ -427,12 +427,12 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 
 impl Desk<'_, '_> {
     /// Applies the limits on events to steps, because a step need not cause an event.
-    fn count_step(&mut self) -> Result<(), Over> {
+    pub(super) fn count_steps(&mut self, count: u64) -> Result<(), Over> {
         let (scenario, now) = (self.driver.scenario, self.driver.world.now());
         if now > self.instant.0 {
             self.instant = (now, self.steps);
         }
-        self.steps += 1;
+        self.steps += count;
         if self.steps > scenario.limits.events {
             Err(Over::at_limit(Limit::Events, scenario))
         } else if self.steps - self.instant.1 > scenario.limits.events_per_instant {

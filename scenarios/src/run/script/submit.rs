@@ -33,6 +33,9 @@ impl Program<'_, '_, '_> {
                 let op = self.draw_op(&step.op);
                 if let Some(number) = self.hand_over(*host, &op, path) {
                     submitted.push((time, *host, number, self.canonical(&op, path)));
+                } else {
+                    // The kernel does not count this operation, but drawing it took time.
+                    self.desk().count_steps(1 + op.to_string().len() as u64 / 64)?;
                 }
             }
         }

@@ -185,6 +185,7 @@ fn an_expected_violation_is_judged_by_sweeps_and_not_by_runs() {
     let text = lab.expect(100, "sweep no-bug.json");
     assert!(text.contains("expected-violation-missing"), "{text}");
     lab.expect(5, "sweep no-bug.json --seeds 9");
+    lab.expect_words(5, "sweep no-bug.json --set limits.events=3", "`limits.events` is 3");
 }
 
 fn expect_of(property: &str, within_seeds: u64) -> Value {

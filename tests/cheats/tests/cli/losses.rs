@@ -177,6 +177,9 @@ fn a_bad_scenario_does_not_stop_the_others() {
     lab.expect(0, "shrink failures/s-a-0.json");
     lab.scenario("s/b.json", "tiny", json!({ "params": { "panic_in_check": true } }));
     lab.write("s/c.json", "{");
-    lab.expect_words(3, "sweep s --seeds 5 --junit junit.xml", "5 pass");
-    assert!(lab.read("junit.xml").contains(r#"failures="1" errors="2""#));
+    lab.write("s/zz.json", &lab.read("s/z.json"));
+    lab.write("seedbed-regressions/damaged.json", "{");
+    lab.expect_words(3, "sweep s --seeds 5 --junit junit.xml --out out", "5 pass");
+    lab.expect_words(3, "merge out --out all", "invalid files (3)");
+    assert!(lab.read("junit.xml").contains(r#"failures="1" errors="3""#));
 }

@@ -18,6 +18,8 @@ fn errors_quote_only_scenarios() {
     symlink("private", lab.path("link.json")).unwrap();
     for private in [
         "TOKEN=secret",
+        r#"{ "protocol": "https", "nodes": ["a"], "password": "secret" }"#,
+        r#"{ "name": "x", "extends": "secret" // a comment"#,
         r#"["secret"]"#,
         r#"{ "name": "x", "token": "secret" }"#,
         r#"{ "hosts": "secret" }"#,
@@ -77,6 +79,19 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     for command in ["replay", "shrink", "explain"] {
         lab.expect_words(3, &format!("{command} failures/s-a-0.json"), "--allow-read");
     }
+    // A file beside the failure must not make `shrink` read one of that name elsewhere.
+    lab.write("failures/private/key", "decoy");
+    forge(&lab, "failures/s-a-0.json", |failure| {
+        (failure["inputs"], failure["scenario"]["inputs"]) =
+            (json!({}), json!([{ "files": "private" }]));
+    });
+    lab.write("failures/forged.json", &lab.read("forged.json"));
+    lab.expect_words(0, "shrink failures/forged.json --for 0s", "failures/private");
+    let set = json!({ "inputs[0].files": "linked/text" });
+    let study = json!({ "format_version": 1, "name": "t", "scenario": "../s/a.json",
+        "set": set, "measures": [] });
+    lab.write("t/study.json", &study.to_string());
+    lab.expect_words(3, "check t", "paths of input files");
     lab.write("s/own/text", "other words");
     lab.expect_words(3, replay, "has changed");
 }
