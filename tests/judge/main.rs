@@ -2,6 +2,7 @@
 
 mod chapter;
 mod golden;
+mod inputs;
 mod public;
 mod runs;
 

@@ -142,7 +142,8 @@ fn ends_of(
         value: value.clone(),
         time_ns: Some(begin),
         error: None,
+        is_final: false,
     };
     let time_ns = Some(until);
-    Ok([invoke, Event { place, actor, kind, f, key, value, time_ns, error: None }])
+    Ok([invoke, Event { place, actor, kind, f, key, value, time_ns, error: None, is_final: false }])
 }

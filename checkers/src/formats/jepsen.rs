@@ -17,6 +17,7 @@
 //! | `:key` | a key beside the value, as the histories of porcupine have it |
 //! | `:time`, `:time_ns` | nanoseconds; if missing or going back, the order of records decides |
 //! | `:error` | anything but nil says that the operation ended with an error |
+//! | `:final?` | `true` marks a final read of a counter |
 //!
 //! Keywords and strings that name something mean the same there. Values keep the colon of a
 //! keyword, so that `:x` and `"x"` differ. Sets are read as sorted lists, maps as lists of
@@ -200,6 +201,7 @@ struct Fields {
     key: Option<Json>,
     time: Option<Json>,
     error: Option<Json>,
+    is_final: Option<Json>,
 }
 
 impl Fields {
@@ -213,6 +215,7 @@ impl Fields {
             "key" => Some(&mut self.key),
             "time" | "time_ns" => Some(&mut self.time),
             "error" => Some(&mut self.error),
+            "final?" => Some(&mut self.is_final),
             _ => None,
         }
     }
@@ -242,7 +245,8 @@ impl Fields {
         let error = self.error.filter(|error| !error.is_null());
         let value = self.value.unwrap_or(Json::Null);
         let time_ns = self.time.as_ref().and_then(Json::as_u64);
-        Ok(Some(Event { place, actor, kind, f, key: self.key, value, time_ns, error }))
+        let is_final = self.is_final == Some(Json::Bool(true));
+        Ok(Some(Event { place, actor, kind, f, key: self.key, value, time_ns, error, is_final }))
     }
 }
 

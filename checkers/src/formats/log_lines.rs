@@ -36,13 +36,21 @@ pub fn events_of(text: &str) -> Result<Records, HistoryError> {
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         let Some(record) = record_of(line) else { continue };
         let event = event_of(record, Place { line: number, record: number });
-        let is_incomplete = event.is_err() || record.split_whitespace().nth(3).is_none();
+        let is_incomplete = event.is_err()
+            || record.split_whitespace().nth(3).is_none()
+            || record.ends_with(char::REPLACEMENT_CHARACTER);
         if is_incomplete && !line.ends_with('\n') && !events.is_empty() {
             return Ok((events, Some(number)));
         }
         events.extend(event.map_err(|error| error.on_line(number))?);
     }
     Ok((events, None))
+}
+
+/// The number of the last line, if its record ends in a number or a word that may be cut off.
+pub(super) fn unterminated_line(text: &str) -> Option<usize> {
+    let record = record_of(text.rsplit('\n').next()?)?;
+    (!record.ends_with([']', '}', ')', '"', ' ', '\t', '\r'])).then(|| text.lines().count())
 }
 
 /// The record in a line, without the prefix that the logger added.
@@ -82,7 +90,17 @@ fn event_of(record: &str, place: Place) -> Result<Option<Event>, HistoryError> {
     let error = error.or_else(|| (value == TIMED_OUT).then(|| value.clone()));
     let actor = Actor::Number(number);
     let f = f.to_owned();
-    Ok(Some(Event { place, actor, kind, f, key: None, value, time_ns: None, error }))
+    Ok(Some(Event {
+        place,
+        actor,
+        kind,
+        f,
+        key: None,
+        value,
+        time_ns: None,
+        error,
+        is_final: false,
+    }))
 }
 
 /// Takes the next word off the text.

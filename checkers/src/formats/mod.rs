@@ -229,14 +229,18 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
     };
     let (events, cut_off) = match format {
         Format::JsonLines => {
+            let is_cut_off = |last: &str| {
+                last.starts_with('{')
+                    && serde_json::from_str::<Json>(last).is_err_and(|error| error.is_eof())
+            };
+            let (text, notes) = match text.rsplit_once('\n') {
+                Some((rest, last)) if is_cut_off(last) => {
+                    (rest, vec![cut_off_note(text.lines().count())])
+                }
+                Some(_) | None => (text, Vec::new()),
+            };
             let content = Content::JsonLines(text.to_owned());
-            return Ok(vec![Source {
-                name: None,
-                format,
-                workload: None,
-                notes: Vec::new(),
-                content,
-            }]);
+            return Ok(vec![Source { name: None, format, workload: None, notes, content }]);
         }
         Format::Cases => {
             let cases = cases::cases_of(text)?.into_iter();
@@ -249,9 +253,19 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
     };
     let mut untyped = Untyped::pair(events)?.without_versions().take_apart()?;
     if let Some(line) = cut_off {
-        untyped.notes.push(format!("the last record, on line {line}, is cut off and left out"));
+        untyped.notes.push(cut_off_note(line));
+    } else if format == Format::JepsenLog
+        && let Some(line) = log_lines::unterminated_line(text)
+    {
+        untyped.notes.push(format!(
+            "line {line} has no final newline; if its value is cut off, delete the line"
+        ));
     }
     Ok(vec![source(None, format, None, untyped)])
+}
+
+fn cut_off_note(line: usize) -> String {
+    format!("the last record, on line {line}, is cut off and left out")
 }
 
 fn source(

@@ -11,7 +11,7 @@
 //! where the consumer's previous poll of that key ended. After an `:assign` or a failed call, and
 //! in histories with `:subscribe`, the position is unknown: the poll starts at its first offset.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
@@ -27,7 +27,7 @@ impl Untyped {
     /// Takes calls apart that stand for several operations.
     ///
     /// # Errors
-    /// If a drain has no answer.
+    /// If a drain is not answered with a list.
     pub(super) fn take_apart(mut self) -> Result<Untyped, HistoryError> {
         let is_kafka = self.calls.iter().any(|call| micro_ops(&call.argument).is_some());
         if !is_kafka && self.calls.iter().all(|call| call.f != "drain") {
@@ -62,12 +62,38 @@ impl Untyped {
             }
             places.push(first..calls.len());
         }
+        confirm_sends(&mut calls);
         let order = self.order.into_iter();
         self.order = order
             .flat_map(|(call, is_end)| places[call].clone().map(move |place| (place, is_end)))
             .collect();
         self.calls = calls;
         Ok(self)
+    }
+}
+
+/// A call that ended in `info` has committed if a poll returned a message that only it sent.
+/// Its sends then count as acknowledged, if they have offsets.
+fn confirm_sends(parts: &mut [Call]) {
+    let (mut senders, mut polled) = (BTreeMap::new(), BTreeSet::new());
+    for part in parts.iter() {
+        let Some(key) = &part.key else { continue };
+        if part.f == "send" {
+            let sender = senders.entry(format!("{key} {}", part.argument));
+            sender.and_modify(|only| *only = None).or_insert(Some(part.place));
+        } else if let Some(End { kind: Kind::Ok, value: Json::Array(found), .. }) = &part.end {
+            polled.extend(found.iter().map(|message| format!("{key} {}", message[1])));
+        }
+    }
+    let committed: BTreeSet<_> =
+        polled.iter().filter_map(|message| *senders.get(message)?).collect();
+    for part in parts.iter_mut().filter(|part| committed.contains(&part.place)) {
+        if let Some(end) = &mut part.end
+            && end.kind == Kind::Info
+            && end.value.is_u64()
+        {
+            end.kind = Kind::Ok;
+        }
     }
 }
 
@@ -89,7 +115,10 @@ fn dequeues(call: &Call) -> Result<Vec<Call>, HistoryError> {
         Some((Kind::Ok, Json::Array(taken))) => {
             Ok(taken.iter().cloned().chain([Json::Null]).map(dequeue).collect())
         }
-        Some((Kind::Ok | Kind::Fail, _)) => Ok(vec![dequeue(Json::Null)]),
+        Some((Kind::Ok, other)) => Err(HistoryError::new(format!(
+            "the answer to this `drain` must be a list of values, found {other}"
+        ))),
+        Some((Kind::Fail, _)) => Ok(vec![dequeue(Json::Null)]),
         Some((Kind::Info | Kind::Invoke, _)) | None => Err(HistoryError::new(
             "this `drain` has no answer, so the values that it took are unknown".to_owned(),
         )),
@@ -115,14 +144,19 @@ fn messages(call: &Call, positions: &mut Positions) -> Vec<Call> {
         let is_skipped = OF_CONSUMERS.contains(&call.f.as_str());
         return if is_skipped { Vec::new() } else { vec![call.clone()] };
     };
-    let answers = call.end.as_ref().filter(|end| end.kind == Kind::Ok);
+    let answers = call.end.as_ref().filter(|end| end.kind != Kind::Fail);
+    let is_ok = answers.is_some_and(|end| end.kind == Kind::Ok);
     let answers = answers.and_then(|end| micro_ops(&end.value));
     let mut parts = Vec::new();
     for (place, micro_op) in asked.iter().enumerate() {
         let answer = answers.and_then(|answers| answers.get(place)?.as_array());
         if name_of(micro_op) == Some("send") {
             // `[:send key [offset value]]`; without an offset its fate is unknown.
-            let offset = answer.and_then(|answer| answer.get(2)?.get(0));
+            // An `info` may repeat the value instead, which may be a list.
+            let sent = answer.and_then(|answer| answer.get(2));
+            let offset = sent
+                .filter(|sent| Some(*sent) != micro_op.get(2) || is_ok)
+                .and_then(|sent| sent.get(0));
             let offset = offset.filter(|offset| !offset.is_null()).cloned();
             let value = micro_op.get(2).cloned().unwrap_or_default();
             parts.push(part(call, "send", micro_op.get(1), value, offset));

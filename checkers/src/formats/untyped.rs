@@ -60,6 +60,8 @@ pub struct Event {
     pub time_ns: Option<u64>,
     /// The error that the record names, if it does.
     pub error: Option<Json>,
+    /// Whether the record has `:final? true`.
+    pub is_final: bool,
 }
 
 /// How a call ended.
@@ -96,6 +98,8 @@ pub struct Call {
     pub place: Place,
     /// The end, unless the file says nothing of it.
     pub end: Option<End>,
+    /// Whether the invocation or the end has `:final? true`.
+    pub is_final: bool,
 }
 
 /// A history of calls that nobody has given a meaning to.
@@ -216,7 +220,7 @@ impl Untyped {
         time_ns: u64,
         activity: &mut Activity,
     ) -> Result<(), HistoryError> {
-        let Event { place, actor, kind, f, key, value, error, time_ns: _ } = event;
+        let Event { place, actor, kind, f, key, value, error, is_final, time_ns: _ } = event;
         let (open, is_end) = match (kind, activity.open) {
             (Kind::Invoke, None) => (self.calls.len(), false),
             (Kind::Invoke, Some(open)) => {
@@ -239,7 +243,7 @@ impl Untyped {
             activity.open = Some(open);
             let process = activity.process;
             let (argument, invoked_ns) = (value, time_ns);
-            let call = Call { process, f, key, argument, invoked_ns, place, end: None };
+            let call = Call { process, f, key, argument, invoked_ns, place, end: None, is_final };
             self.calls.push(call);
             return Ok(());
         }
@@ -251,6 +255,7 @@ impl Untyped {
             )));
         }
         call.end = Some(End { kind, value, whole_value: None, error, time_ns, place });
+        call.is_final |= is_final;
         activity.open = None;
         if kind == Kind::Info {
             activity.process = activity.process.next_generation();

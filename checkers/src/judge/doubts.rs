@@ -52,7 +52,8 @@ pub(super) fn second_opinion(
         && let Some((text, initial)) = first_read(untyped)
         && passes(Question { initial: Some(initial), ..question.clone() })
     {
-        let note = format!("it is right with `--initial {text}`, which the first read returned");
+        let note =
+            format!("the history passes with `--initial {text}`, which the first read returned");
         judgement.notes.push(note);
     }
     // Jepsen and Maelstrom check these workloads at a level below linearizability.

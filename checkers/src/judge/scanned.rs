@@ -9,8 +9,9 @@ use serde_json::Value as Json;
 use super::levels::Level;
 use super::{Counts, Judgement, Question};
 use crate::formats::typed::{IdOp, Operations, Translate, Typed, is_keyed, typed};
+use crate::formats::untyped::Call;
 use crate::formats::{Content, Source};
-use crate::history::{History, HistoryError, Outcome};
+use crate::history::{History, HistoryError, Kind, Outcome};
 use crate::log::{LogOp, LogRet, log_consistent};
 use crate::models::{CounterOp, LockOp, QueueOp, SetOp};
 use crate::scans::{
@@ -76,7 +77,11 @@ pub(super) fn of_counter(source: &Source, question: &Question) -> Answer {
     let initial = question.initial.as_ref().and_then(Value::as_int).unwrap_or(0);
     if question.level == Level::EventualConvergence {
         let Question { quiet_ns, budget, .. } = *question;
-        return scan(source, |history| final_reads(history, initial, quiet_ns, budget));
+        return scan_each(source, &|operations| {
+            let marked = operations.marked_final();
+            let typed = operations.typed()?;
+            Ok(judgement(&typed, final_reads(&typed.history, initial, marked, quiet_ns, budget)))
+        });
     }
     scan::<CounterOp, _>(source, |history| counter(history, initial))
 }
@@ -104,8 +109,20 @@ pub(super) fn of_log(source: &Source, _question: &Question) -> Answer {
 
 pub(super) fn of_messages(source: &Source, _question: &Question) -> Answer {
     let typed: Typed<MessageOp<Value, Value>, MessageRet<Value>> = typed(source)?;
-    let has_consumers = matches!(&source.content, Content::Calls(calls) if calls.has_consumers);
-    Ok(judgement(&typed, scan_messages(&typed.history, has_consumers)))
+    let unconfirmed: Option<Vec<_>> = match &source.content {
+        Content::Calls(untyped) if untyped.has_consumers => {
+            Some(untyped.calls.iter().filter_map(unconfirmed_offsets).flatten().collect())
+        }
+        Content::Calls(_) | Content::JsonLines(_) => None,
+    };
+    Ok(judgement(&typed, scan_messages(&typed.history, unconfirmed.as_deref())))
+}
+
+/// The keys and offsets that a poll returned, if it ended in `info`.
+fn unconfirmed_offsets(call: &Call) -> Option<impl Iterator<Item = (Value, u64)>> {
+    let messages = call.end.as_ref().filter(|end| end.kind == Kind::Info)?.value.as_array()?;
+    let key: Value = serde_json::from_value(call.key.clone()?).ok()?;
+    Some(messages.iter().filter_map(move |message| Some((key.clone(), message[0].as_u64()?))))
 }
 
 pub(super) fn of_ids(source: &Source, _question: &Question) -> Answer {

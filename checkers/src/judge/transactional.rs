@@ -15,13 +15,12 @@ pub(super) fn transactions(
     question: &Question,
 ) -> Result<Judgement, HistoryError> {
     let mut typed: Typed<TransactionOp<Value, Value>, Completed<Value, Value>> = typed(source)?;
-    let mut is_ambiguous = false;
+    let is_ambiguous = |micro_op: &MicroOp<Value, Value>| {
+        let MicroOp::Read(_, Seen::Value(value)) = micro_op else { return false };
+        question.initial.as_ref() == Some(value)
+    };
     if let Some(initial) = &question.initial {
         typed.history = with_initial(&typed.history, initial)?;
-        let answers = typed.history.records().filter_map(|record| record.ret);
-        is_ambiguous = answers
-            .flat_map(|answer| &answer.0)
-            .any(|read| matches!(read, MicroOp::Read(_, Seen::Value(value)) if value == initial));
     }
     let Level::Isolation(level) = question.level else {
         unreachable!("transactions are judged at isolation levels only")
@@ -31,7 +30,14 @@ pub(super) fn transactions(
         transactions::Budget { steps, bytes: states.saturating_mul(Budget::BYTES_A_STATE) };
     let options = Options { budget, ..Options::default() };
     let mut verdict = check(level, &typed.history, &options);
-    if is_ambiguous && !verdict.is_pass() {
+    let answers = typed.history.records().filter_map(|record| record.ret);
+    if !verdict.is_pass() && answers.flat_map(|answer| &answer.0).any(is_ambiguous) {
+        // A violation without these reads holds whichever version they saw.
+        let certain =
+            map_answers(&typed.history, &|read| (!is_ambiguous(read)).then(|| read.clone()))?;
+        if let verdict @ Verdict::Fail(_) = check(level, &certain, &options) {
+            return Ok(Judgement::about(&typed, verdict, None));
+        }
         let reason = "a transaction writes the initial value; values must be unique for each key";
         verdict = Verdict::Unknown(reason.to_owned());
     }
@@ -63,20 +69,21 @@ fn with_initial(history: &Transactions, initial: &Value) -> Result<Transactions,
         .filter(|micro_op| matches!(micro_op, MicroOp::Write(_, value) if value == initial))
         .map(MicroOp::key)
         .collect();
-    let records = history.records().map(|record| {
-        let ret = record.ret.map(|Completed(micro_ops)| {
-            let shown = |micro_op: &MicroOp<Value, Value>| match micro_op {
-                MicroOp::Read(key, Seen::Value(value))
-                    if value == initial && !written.contains(&key) =>
-                {
-                    MicroOp::Read(key.clone(), Seen::Nothing)
-                }
-                other => other.clone(),
-            };
-            Completed(micro_ops.iter().map(shown).collect())
-        });
-        let Record { time_ns, process, kind, op, .. } = record;
+    map_answers(history, &|micro_op| match micro_op {
+        MicroOp::Read(key, Seen::Value(value)) if value == initial && !written.contains(&key) => {
+            Some(MicroOp::Read(key.clone(), Seen::Nothing))
+        }
+        other => Some(other.clone()),
+    })
+}
+
+/// Replaces or removes the micro-operations of all answers.
+fn map_answers(
+    history: &Transactions,
+    map: &impl Fn(&MicroOp<Value, Value>) -> Option<MicroOp<Value, Value>>,
+) -> Result<Transactions, HistoryError> {
+    History::from_records(history.records().map(|Record { time_ns, process, kind, op, ret }| {
+        let ret = ret.map(|answer| Completed(answer.0.iter().filter_map(map).collect()));
         Record { time_ns, process, kind, op: op.clone(), ret }
-    });
-    History::from_records(records)
+    }))
 }

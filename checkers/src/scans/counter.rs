@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::budget::{Budget, Spent};
-use crate::history::{History, Outcome};
+use crate::history::{History, OperationId, Outcome};
 use crate::models::{CounterOp, CounterRet};
 use crate::sorting::sort_by_words;
 use crate::verdict::Verdict;
@@ -176,11 +176,13 @@ pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<C
 }
 
 /// Maelstrom's check of an eventually consistent counter. A final read must return the sum of all
-/// acknowledged adds and of some adds with unknown outcome. A read is final if it is the last
-/// operation of its process, and begins after all adds and not before `quiet_ns`.
+/// acknowledged adds and of some adds with unknown outcome. A read is final if it is in `marked`,
+/// and begins after all adds and not before `quiet_ns`. If `marked` is empty, the last operation
+/// of each process counts as marked.
 pub fn final_reads(
     history: &History<CounterOp, CounterRet>,
     initial: i64,
+    mut marked: Vec<OperationId>,
     mut quiet_ns: u64,
     budget: Budget,
 ) -> Scan<()> {
@@ -206,7 +208,10 @@ pub fn final_reads(
         }
     }
     let mut has_final_read = false;
-    for id in last.into_values() {
+    if marked.is_empty() {
+        marked.extend(last.into_values());
+    }
+    for id in marked {
         let read = history.operation(id);
         if let (CounterOp::Read, Outcome::Ok(CounterRet::Value(value))) = (read.op, &read.outcome)
             && read.invoked_ns >= quiet_ns
@@ -221,7 +226,7 @@ pub fn final_reads(
         }
     }
     if !has_final_read {
-        blame.unknown("counter: no process ends with a read after the last add");
+        blame.unknown("counter: no final read succeeded after the last add");
     }
     Scan { verdict: blame.verdict, report: () }
 }

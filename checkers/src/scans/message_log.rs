@@ -16,7 +16,7 @@
 //! - *stale*: a poll that ends before a message that was acknowledged before it was invoked. It is
 //!   counted, and no violation: polls may be short.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -142,13 +142,14 @@ type Findings<'r, 'h> = (&'r mut MessageReport, &'r mut Blame<'h>);
 pub fn message_log<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     history: &History<MessageOp<K, V>, MessageRet<V>>,
 ) -> Scan<MessageReport> {
-    scan_messages(history, false)
+    scan_messages(history, None)
 }
 
-/// [`message_log`]. With `has_consumers`, polls must also leave no gaps, as in Jepsen's checker.
+/// [`message_log`]. With `unconfirmed`, polls must also leave no gaps, as in Jepsen's checker.
+/// It lists the keys and offsets from polls that ended in `info`; these are not gaps.
 pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     history: &History<MessageOp<K, V>, MessageRet<V>>,
-    has_consumers: bool,
+    unconfirmed: Option<&[(K, u64)]>,
 ) -> Scan<MessageReport> {
     let mut report = MessageReport::default();
     let mut blame = Blame::new(history);
@@ -164,6 +165,8 @@ pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     let key_of = |id: OperationId| match &history.operation(id).op {
         MessageOp::Send(key, _) | MessageOp::Poll(key, _) => key,
     };
+    let seen: BTreeSet<_> =
+        unconfirmed.into_iter().flatten().map(|(key, offset)| (key, *offset)).collect();
     let mut ids: Vec<OperationId> = history.iter().map(|(id, _)| id).collect();
     // There may be millions of messages: these sorts are compiled for their types.
     ids.sort_by_key(|&id| key_of(id));
@@ -172,8 +175,9 @@ pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
         log.judge_places(key, (&mut report, &mut blame));
         log.judge_order(key, (&mut report, &mut blame));
         log.judge_polls(key, (&mut report, &mut blame));
-        if has_consumers && blame.verdict.is_pass() {
-            log.judge_gaps(key, (&mut report, &mut blame));
+        if unconfirmed.is_some() && blame.verdict.is_pass() {
+            let is_seen = |offset| seen.contains(&(key_of(own[0]), offset));
+            log.judge_gaps(key, &is_seen, (&mut report, &mut blame));
         }
     }
     Scan { verdict: blame.verdict, report }
@@ -295,7 +299,12 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
     }
 
     /// Finds Jepsen's `poll-skip` and `lost-write`. Requires polls with growing offsets.
-    fn judge_gaps(&self, key: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) {
+    fn judge_gaps(
+        &self,
+        key: &dyn fmt::Debug,
+        is_seen: &dyn Fn(u64) -> bool,
+        (report, blame): Findings<'_, '_>,
+    ) {
         let known: BTreeMap<u64, OperationId> =
             self.places.iter().map(|place| (place.offset, place.id)).collect();
         let mut polled = BTreeMap::new();
@@ -312,6 +321,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
         for &Ack { offset, id, .. } in &self.acks {
             if let Some((next, poll)) = polled.range(offset..).next()
                 && *next != offset
+                && !is_seen(offset)
             {
                 report.lost += 1;
                 blame.fail("kept", [id, *poll], || {

@@ -152,14 +152,22 @@ impl Arguments {
             true => io::stdin().lock().read_to_end(&mut bytes).map(|_| ()),
             false => read_regular(path).map(|read| bytes = read),
         };
-        read.map_err(|error| Halt::bad_file(path, error))?;
+        read.map_err(|error| {
+            let is_refused = error.kind() == io::ErrorKind::InvalidInput && !path.is_dir();
+            let help = if is_refused { "; use `seedbed judge - < FILE`" } else { "" };
+            Halt::bad_file(path, format!("{error}{help}"))
+        })?;
         if bytes.starts_with(&GZIP) {
             bytes = unpacked(&bytes).map_err(|problem| Halt::bad_file(path, problem))?;
         }
-        let text = String::from_utf8(bytes).map_err(|error| {
+        let text = String::from_utf8(bytes).or_else(|error| {
+            // The file ends inside a character. The readers skip a last record that is cut off.
+            if error.utf8_error().error_len().is_none() {
+                return Ok(String::from_utf8_lossy(error.as_bytes()).into_owned());
+            }
             let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
             let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-            Halt::bad_file(path, format!("line {line}: this is no text in UTF-8"))
+            Err(Halt::bad_file(path, format!("line {line}: this is no text in UTF-8")))
         })?;
         formats::read(&text, self.input).or_else(|error| {
             expect_kind(path, FileKind::History)?;
@@ -190,8 +198,9 @@ fn unpacked(bytes: &[u8]) -> Result<Vec<u8>, String> {
     if flags & 2 != 0 {
         rest = rest.get(2..).unwrap_or_default();
     }
-    let unpacked = decompress_to_vec_with_limit(rest, UNPACKED_MAX)
-        .map_err(|error| format!("this gzip file cannot be unpacked: {error}"))?;
+    let unpacked = decompress_to_vec_with_limit(rest, UNPACKED_MAX).map_err(|error| {
+        format!("cannot unpack this gzip file: {error}; try `zcat FILE | seedbed judge -`")
+    })?;
     let trailer = [crc32(&unpacked), unpacked.len() as u32].map(u32::to_le_bytes);
     if !bytes.ends_with(trailer.as_flattened()) {
         return Err("this gzip file is damaged or has several members: \

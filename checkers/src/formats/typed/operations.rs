@@ -12,7 +12,7 @@ use super::super::jepsen::without_place;
 use super::super::untyped::{Call, End, Untyped};
 use super::super::{Content, Source};
 use super::{Meaning, Problem, Translate, Typed, without_key};
-use crate::history::{History, HistoryError, Kind, Outcome, Record, ends_another};
+use crate::history::{History, HistoryError, Kind, OperationId, Outcome, Record, ends_another};
 use crate::linearizable::Interner;
 use crate::models::KeyedOp;
 use crate::sorting::sort_by_key;
@@ -162,6 +162,12 @@ impl<'a> Operations<'a> {
             operations.push(Record { time_ns, process: call.process, kind, op: (), ret }, line)?;
         }
         Ok(operations)
+    }
+
+    /// The operations that have `:final? true`.
+    pub fn marked_final(&self) -> Vec<OperationId> {
+        let is_final = |index: &usize| matches!(&self.contents[*index].content, Said::Call(call) if call.is_final);
+        (0..self.contents.len()).filter(is_final).map(OperationId::at).collect()
     }
 
     /// The operations on each object, in the order of the keys.

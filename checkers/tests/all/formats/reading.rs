@@ -23,7 +23,7 @@ fn refused(text: &str) -> String {
 
 /// A call in one line: who, what, asked; end and answer.
 fn line(call: &Call) -> String {
-    let Call { process, f, key, argument, invoked_ns, place, end } = call;
+    let Call { process, f, key, argument, invoked_ns, place, end, .. } = call;
     let key = key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
     let begin = format!("{process} {f}{key} {argument} at {invoked_ns} on {}", place.line);
     match end {

@@ -69,7 +69,7 @@ fn what_is_wrong_fails() {
 fn notes_say_what_else_a_file_may_mean() {
     let notes = |name: &str, model: &str| judged_as(name, model).notes.join("\n");
     assert!(notes("failed-cas.edn", "cas-register").contains("without an error (1)"));
-    assert!(notes("began-with-0.edn", "register").contains("--initial 0"));
+    assert!(notes("began-with-0.edn", "register").contains("passes with `--initial 0`"));
     assert!(notes("number-read-as-text.edn", "register").contains("83 was written as a number"));
     let cut_off = one_source(&outside("cut-off.edn"));
     assert_eq!(cut_off.notes, ["the last record, on line 2, is cut off and left out"]);

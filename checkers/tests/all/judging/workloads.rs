@@ -9,7 +9,7 @@ use seedbed_checkers::{Budget, Value, Verdict};
 use super::{judged, one_source};
 
 /// Expands sequential operations, `PROCESS F ARGUMENT[ = ANSWER]; ...`, to a `history.txt`.
-/// The answer `?` stands for `info`.
+/// The answer `?` stands for `info`, and may precede a value. `!` stands for `fail`.
 fn history(operations: &str) -> String {
     let expand = |operation: &str| {
         let (asked, answer) = operation.split_once(" = ").unwrap_or((operation, ""));
@@ -19,6 +19,8 @@ fn history(operations: &str) -> String {
         let (kind, answer) = match answer {
             "" => ("ok", argument),
             "?" => ("info", argument),
+            "!" => ("fail", argument),
+            _ if answer.starts_with('?') => ("info", &answer[1..]),
             _ => ("ok", answer),
         };
         format!("{process} :invoke :{f} {argument}\n{process} :{kind} :{f} {answer}\n")
@@ -64,6 +66,8 @@ fn a_drain_empties_the_queue() {
     for options in ["queue", "queue unordered"] {
         check(options, "0 enqueue 1; 0 enqueue 2; 1 drain nil = $", "[1 2]", "[1]");
     }
+    let error = read(&history("0 enqueue 1; 0 drain nil = 1"), None).unwrap_err();
+    assert!(error.to_string().contains("must be a list"), "{error}");
 }
 
 #[test]
@@ -86,6 +90,44 @@ fn consumers_see_each_message_once() {
     check("message-log", &format!("{sends}; {next}"), "[0 10]", "[1 11]");
     check("message-log", &format!("{sends}; {all}; {first}; {next}"), "[1 11]", "[2 12]");
     check("message-log", &format!("{sends}; {first}; $ assign [7]; {first}"), "1", "2");
+}
+
+#[test]
+fn a_poll_that_ends_in_info_fills_gaps_and_opens_none() {
+    let operations = "0 send [[:send 7 5] [:send 7 6]] = [[:send 7 [0 5]] [:send 7 [1 6]]];
+        1 txn [[:poll]] = $";
+    let (first, second) = ("[[:poll {7 [[0 5]]}]]", "[[:poll {7 [[1 6]]}]]");
+    check("message-log", operations, &format!("?{second}"), second);
+    let operations = format!("{operations}; 2 poll [[:poll]] = {second}");
+    check("message-log", &operations, &format!("?{first}"), "?");
+}
+
+#[test]
+fn a_polled_message_proves_that_its_only_sender_committed() {
+    let operations = "0 txn [[:send 7 5] [:send 8 6]] = ?[[:send 7 [3 5]] [:send 8 6]];
+        0 send [[:send 7 9]] = [[:send 7 [3 9]]]; 1 send [[:send 8 $]] = ?;
+        2 poll [[:poll]] = [[:poll {8 [[0 6]]}]]";
+    check("message-log", operations, "6", "4");
+}
+
+#[test]
+fn marks_select_the_final_reads_of_a_counter() {
+    let mut question = Question::of(ModelKind::named("counter").unwrap());
+    question.level = question.model.level("eventual-convergence").unwrap();
+    for (marked, last) in [(1, 0), (0, 1)] {
+        let text = format!(
+            "{{:process 0 :type :ok :f :add :value 1}}
+             {{:process 0 :type :ok :f :read :value {marked} :final? true}}
+             {{:process 0 :type :ok :f :read :value {last}}}"
+        );
+        assert_eq!(judge(&one_source(&text), &question).unwrap().verdict.is_pass(), marked == 1);
+    }
+}
+
+#[test]
+fn a_write_of_the_initial_value_hides_no_other_anomaly() {
+    let operations = "0 txn [[:w 1 0]]; 0 txn [[:w 2 5]] = !; 1 txn [[:r 1 0] [:r 2 $]]";
+    check("rw-register read-committed 0", operations, "0", "5");
 }
 
 #[test]
