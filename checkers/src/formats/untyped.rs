@@ -111,6 +111,8 @@ pub struct Untyped {
     pub order: Vec<(usize, bool)>,
     /// Whether the times are of a clock; if not, they only count the records.
     pub is_timed: bool,
+    /// Whether the file has no invocations, so that all operations have the same time.
+    pub has_only_ends: bool,
     /// Whether its values came with versions, which were taken off.
     pub had_versions: bool,
     /// Whether the polls come from Kafka consumers, which must see every message.
@@ -159,6 +161,7 @@ impl Untyped {
             both.push(end);
         }
         let mut untyped = Untyped::pair_as_timed(both)?;
+        untyped.has_only_ends = true;
         untyped.notes.push(
             "no operation has a beginning: those of different processes are taken to be concurrent"
                 .to_owned(),

@@ -42,6 +42,8 @@ pub(super) fn second_opinion(
             ));
             return Ok(other);
         }
+        // Evidence without the ambiguous operations holds in both readings.
+        judgement = other;
         judgement.notes.push(format!(
             "some operations ended in `fail` without an error ({count}): the history is wrong both \
              if they did not take place and if their comparisons failed"
@@ -122,4 +124,22 @@ fn number_read_as_text(untyped: &Untyped) -> Option<i64> {
     });
     let written: BTreeSet<i64> = arguments.filter_map(Json::as_i64).collect();
     reads(untyped).filter_map(|read| read.as_str()?.parse().ok()).find(|it| written.contains(it))
+}
+
+/// Judges a linearizable history again if it has no invocations. Equal times do not order the
+/// operations of one process, but sequential consistency does.
+pub(super) fn check_process_order(
+    source: &Source,
+    question: &Question,
+    judgement: Judgement,
+) -> Result<Judgement, HistoryError> {
+    let has_only_ends = matches!(&source.content, Content::Calls(calls) if calls.has_only_ends);
+    if !has_only_ends || question.level.name() != "linearizable" {
+        return Ok(judgement);
+    }
+    let Some(level) = question.model.level("sequential") else {
+        let reason = "this model needs invocations to order the operations of a process";
+        return Ok(Judgement { verdict: Verdict::Unknown(reason.to_owned()), ..judgement });
+    };
+    super::judge(source, &Question { level, ..question.clone() })
 }

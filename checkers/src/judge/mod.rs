@@ -134,7 +134,8 @@ pub fn judge(source: &Source, question: &Question) -> Result<Judgement, HistoryE
             let Counts { ok, fail, info } = judgement.counts;
             Ok(Judgement { counts: Counts { ok: 0, fail: ok + fail, info }, ..judgement })
         }
-        Verdict::Pass | Verdict::Unknown(_) => Ok(judgement),
+        Verdict::Pass => doubts::check_process_order(source, question, judgement),
+        Verdict::Unknown(_) => Ok(judgement),
     }
 }
 

@@ -176,3 +176,14 @@ fn evidence_is_small_and_cheap_after_mixed_operations() {
     assert_eq!(violation.operations.len(), 3);
     assert!(violation.spent.steps < 2 * report.spent.steps, "{}", violation.spent);
 }
+
+#[test]
+fn completions_of_one_process_keep_their_order() {
+    let question = Question::of(ModelKind::named("register").unwrap());
+    let verdict = |reader: u32| {
+        let text = format!("0 :ok :write 1\n0 :ok :write 2\n{reader} :ok :read 1\n");
+        judge(&one_source(&text), &question).unwrap().verdict
+    };
+    assert!(matches!(verdict(0), Verdict::Fail(_)));
+    assert!(verdict(1).is_pass());
+}
