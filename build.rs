@@ -1,11 +1,11 @@
-//! Finds out the commit, so that failure files can name it. A failure to find out is no failure.
+//! Embeds the git commit for use in failure files. Falls back to `unknown`.
 
 use std::process::Command;
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     let commit = git(&["rev-parse", "--short=12", "HEAD"]);
-    // Only paths that exist: cargo would build again and again for one that does not.
+    // Watch only paths that exist: a missing path makes cargo rebuild every time.
     for name in ["HEAD", "logs/HEAD"] {
         let path = git(&["rev-parse", "--path-format=absolute", "--git-path", name]);
         if let Some(path) = path.filter(|path| std::path::Path::new(path).exists()) {
@@ -15,7 +15,7 @@ fn main() {
     println!("cargo:rustc-env=SEEDBED_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
 }
 
-/// What git says, if it is there, this is a repository, and all is well.
+/// Returns git's output, or `None` if git is missing, fails or prints nothing.
 fn git(arguments: &[&str]) -> Option<String> {
     let output = Command::new("git").args(arguments).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;

@@ -1,6 +1,6 @@
 //! seedbed: a deterministic laboratory for distributed systems.
 //!
-//! A binary with its own protocols has every command:
+//! Call [`main`] to get all seedbed commands in your own binary:
 //!
 //! ```no_run
 //! fn main() -> std::process::ExitCode {
@@ -12,14 +12,15 @@
 //! - `standard`: the protocols that seedbed comes with ([`Registry::standard`]). Without it, a
 //!   binary with its own protocol builds in half the time: start with [`Registry::new`].
 //! - `mimalloc`: the allocator of the binary.
-//! - `png`: PNG files beside SVG in `report --plots`.
+//! - `png`: `report --plots` writes PNG files as well as SVG.
 
 mod registry;
 
 /// The simulator: the package `seedbed-sim`.
 pub mod sim {
     pub use seedbed_sim::*;
-    // Its macro names this module, because packages like yours do not depend on `seedbed-sim`.
+    // This variant of the derive macro refers to `seedbed::sim`, because user crates do not depend
+    // on `seedbed-sim` directly.
     pub use seedbed_sim::MessageOfSeedbed as Message;
 }
 
@@ -30,7 +31,7 @@ pub use seedbed_checkers as checkers;
 pub use seedbed_protocols as protocols;
 pub use seedbed_scenarios as scenarios;
 
-/// What protocols are made with, under the same names as beside the standard protocols.
+/// The building blocks for protocols, at the same paths as with the `standard` feature.
 #[cfg(not(feature = "standard"))]
 pub mod protocols {
     pub use seedbed_services as services;

@@ -1,4 +1,4 @@
-//! The `seedbed` command: the standard protocols.
+//! The `seedbed` binary, with the standard protocols.
 
 use std::process::ExitCode;
 

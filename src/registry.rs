@@ -20,7 +20,7 @@ impl Registry {
         Registry(seedbed_protocols::standard().into_iter().collect())
     }
 
-    /// The same with one more protocol. It replaces one of the same name.
+    /// Adds a protocol. It replaces any protocol with the same name.
     #[must_use]
     pub fn with<P: Protocol>(self) -> Registry {
         Registry(self.0.with(entry::<P>()))

@@ -1,4 +1,4 @@
-//! Damages scenarios, studies, failure files and results, and gives them to the program.
+//! Fuzzes the program with mutated scenarios, studies, failure files and results.
 //!
 //! It must not panic, abort, hang, print a control character or lose a result.
 //! `MUTATIONS=5000..6000` chooses the inputs. The folder of an input that fails is kept.
@@ -46,7 +46,7 @@ fn run(folder: &Path, arguments: &str) -> Result<i32, String> {
     }
 }
 
-/// Replaces a part of a value, mostly by an extreme one of the same unit.
+/// Replaces a random part of `value`, usually with an extreme value of the same unit.
 fn mutate(value: &mut Value, rng: &mut Rng) {
     let ends = |units: &[char]| {
         value.as_str().is_some_and(|text| {
@@ -70,7 +70,7 @@ fn mutate(value: &mut Value, rng: &mut Rng) {
         let word = rng.pick(&words).unwrap();
         *value = serde_json::from_str(word).unwrap_or_else(|_| json!(word));
     } else {
-        // Parts with many digits are likelier, but long lists must not take all draws.
+        // Favour parts with many digits, but cap the weight so that long lists do not dominate.
         let weight = |part: &Value| 2 + part.to_string().matches(char::is_numeric).count().min(8);
         parts.sort_by_cached_key(|part| rng.below(weight(part) as u64 * 1000));
         mutate(parts.pop().unwrap(), rng);

@@ -1,18 +1,18 @@
-//! What can be checked of the rules in ARCHITECTURE.md and CONTRIBUTING.md by reading the tree.
+//! Checks the source tree against the rules in ARCHITECTURE.md and CONTRIBUTING.md.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The longest line, in characters.
 const COLUMNS_MAX: usize = 100;
-/// The longest source file, in lines, tests apart.
+/// The maximum number of lines in a source file, excluding tests.
 const LINES_MAX: usize = 700;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Every Rust file of the project, build results apart.
+/// Every Rust file of the project, excluding build output.
 fn sources() -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![root().to_owned()];
@@ -31,7 +31,7 @@ fn sources() -> Vec<PathBuf> {
     found
 }
 
-/// The crates of ours that a manifest names under `[dependencies]`.
+/// The seedbed crates that a manifest lists under `[dependencies]`.
 fn own_dependencies(manifest: &str) -> Vec<String> {
     let text = fs::read_to_string(root().join(manifest)).expect("a manifest");
     let section = text.split("\n[dependencies]\n").nth(1).unwrap_or_default();
@@ -40,8 +40,8 @@ fn own_dependencies(manifest: &str) -> Vec<String> {
     names.filter(|name| name.starts_with("seedbed")).map(str::to_owned).collect()
 }
 
-/// The map of ARCHITECTURE.md. The runner and the protocols must not see each other, and the kernel
-/// must not see either.
+/// Enforces the map in ARCHITECTURE.md. The runner and the protocols must not depend on each other,
+/// and the kernel must not depend on either.
 #[test]
 fn dependencies_point_one_way() {
     const SERVICES: &[&str] = &["seedbed-checkers", "seedbed-sim", "seedbed-terms"];
@@ -79,7 +79,7 @@ fn dependencies_point_one_way() {
     }
 }
 
-/// The kernel knows no JSON, no file and no thread, because it depends on nothing that does.
+/// Keeps JSON, file access and threads out of the kernel.
 #[test]
 fn the_kernel_has_almost_no_dependencies() {
     let text = fs::read_to_string(root().join("sim/Cargo.toml")).expect("a manifest");
@@ -93,7 +93,7 @@ fn the_kernel_has_almost_no_dependencies() {
     assert_eq!(names, ["libm", "rand_chacha", "seedbed-derive", "serde"]);
 }
 
-/// Nothing that decides anything in `sim` or `protocols` may be random, or know the wall clock.
+/// `sim` and `protocols` must not use threads, files, the environment, real time or hash order.
 #[test]
 fn simulated_code_has_no_hidden_inputs() {
     let banned = ["std::thread", "std::fs", "std::env", "SystemTime", "Instant::", "HashMap<"];
@@ -124,8 +124,27 @@ fn lines_and_files_are_short() {
         }
         let code = text.split("#[cfg(test)]").next().unwrap_or_default().lines().count();
         if code > LINES_MAX && !inside.contains("tests/") {
-            wrong.push(format!("{inside}: {code} lines; is there a second noun inside?"));
+            wrong.push(format!("{inside}: {code} lines, more than {LINES_MAX}; split the file"));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn type_names_are_unique_in_each_crate() {
+    let mut seen = std::collections::BTreeMap::new();
+    for path in sources() {
+        let inside = path.strip_prefix(root()).expect("inside").to_string_lossy().into_owned();
+        let Some((package, _)) = inside.split_once("/src/") else { continue };
+        for line in fs::read_to_string(&path).expect("a source file").lines() {
+            let mut words = line.split(' ').skip_while(|word| word.starts_with("pub"));
+            if let Some("struct" | "enum" | "trait" | "type") = words.next() {
+                let name = words.next().and_then(|rest| rest.split(['<', '(', ':', ';']).next());
+                let key = format!("{package}::{}", name.expect("a name"));
+                if let Some(other) = seen.insert(key.clone(), inside.clone()) {
+                    panic!("{key} is defined in both {other} and {inside}");
+                }
+            }
+        }
+    }
 }

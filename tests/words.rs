@@ -1,19 +1,18 @@
-//! Words of real texts, counted by MapReduce while hosts crash, against what coreutils count.
+//! Compares MapReduce word counts of real texts with those of coreutils, with and without faults.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// The faults of a bad minute: whoever does the work, or shares it out, is gone for a while.
+/// Crashes the coordinator and random hosts, and isolates one host.
 const FAULTS: &str = r#"faults=[
     {"crash": {"at": "500ms", "for": "1s", "select": "coordinator"}},
     {"crash": {"every": {"period": "1s", "from": "1s", "until": "8s"}, "for": "700ms",
                "select": "random:1"}},
     {"partition": {"at": "3s", "for": "2s", "isolate": "n2"}}]"#;
 
-/// What `tr`, `sort` and `uniq` say.
-fn counted_by_others(texts: &Path) -> BTreeMap<String, u64> {
+fn count_with_coreutils(texts: &Path) -> BTreeMap<String, u64> {
     let line = format!("cat {}/* | tr -cs A-Za-z '\\n' | LC_ALL=C sort | uniq -c", texts.display());
     let output = Command::new("sh").args(["-c", &line]).output().expect("a shell and coreutils");
     let text = String::from_utf8(output.stdout).expect("letters");
@@ -24,8 +23,7 @@ fn counted_by_others(texts: &Path) -> BTreeMap<String, u64> {
     counts.collect()
 }
 
-/// What a run with these settings writes.
-fn counted_by_us(name: &str, settings: &[&str]) -> BTreeMap<String, u64> {
+fn count_with_mapreduce(name: &str, settings: &[&str]) -> BTreeMap<String, u64> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folder = std::env::temp_dir().join(format!("seedbed-words-{name}-{}", std::process::id()));
     let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
@@ -52,12 +50,11 @@ fn counted_by_us(name: &str, settings: &[&str]) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Counts with these settings, and compares.
 fn check(name: &str, settings: &[&str]) {
     let texts = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/library/mapreduce/texts");
-    let wanted = counted_by_others(&texts);
-    assert!(wanted.len() > 10_000, "books have more words than {}", wanted.len());
-    assert!(counted_by_us(name, settings) == wanted, "{name}: other counts than coreutils'");
+    let wanted = count_with_coreutils(&texts);
+    assert!(wanted.len() > 10_000, "only {} distinct words", wanted.len());
+    assert!(count_with_mapreduce(name, settings) == wanted, "{name}: counts differ from coreutils");
 }
 
 const SLOW: &str = "params.map_rate=500kB/s";
@@ -68,11 +65,11 @@ fn words_are_counted_as_coreutils_count_them() {
 }
 
 #[test]
-fn they_are_while_hosts_crash() {
+fn counts_match_while_hosts_crash() {
     check("storm", &[SLOW, FAULTS]);
 }
 
 #[test]
-fn they_are_on_gfs_while_hosts_crash() {
+fn counts_match_on_gfs_while_hosts_crash() {
     check("storm-on-gfs", &["protocol=mapreduce-gfs", SLOW, FAULTS]);
 }

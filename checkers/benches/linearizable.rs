@@ -1,7 +1,7 @@
-//! How fast linearizability is decided, beside porcupine's own figures for the same files.
+//! Benchmarks the linearizability checker against Porcupine's times for the same files.
 //!
-//! `cargo bench -p seedbed-checkers --bench linearizable -- [WORD]`: only what has
-//! WORD in its name.
+//! `cargo bench -p seedbed-checkers --bench linearizable -- [WORD]` runs the cases whose name
+//! contains WORD.
 
 #![expect(clippy::disallowed_types, reason = "it measures time; no verdict depends on it")]
 
@@ -27,7 +27,7 @@ use simulated::Load;
 
 const RUNS: usize = 9;
 
-/// The median of several runs, in milliseconds, with what came of the last.
+/// Returns the median time in milliseconds and the result of the last run.
 fn median_ms<T>(runs: usize, mut work: impl FnMut() -> T) -> (f64, T) {
     let mut times = Vec::new();
     let mut result = None;
@@ -46,14 +46,13 @@ fn main() {
     synthetic(&word);
 }
 
-/// What checking a file took: by all rules, without the polynomial algorithms, and with reading.
+/// Times for one file: with all rules, without the polynomial algorithms, and including parsing.
 struct Times {
     ms: f64,
     ms_search: f64,
     ms_read: f64,
 }
 
-/// Checks a file, and answers with the times and the verdict.
 fn check_file<M: Model>(
     model: &M,
     text: &str,
@@ -103,7 +102,7 @@ fn public_files(word: &str) {
     println!("{:14} {:>12} {etcd:9.3}\n", "etcd, sum", "");
 }
 
-/// Times checking one history, by all rules and without the polynomial algorithms.
+/// Times the check of one history, with and without the polynomial algorithms.
 fn time<M: Model>(name: &str, word: &str, model: &M, history: impl Fn() -> History<M::Op, M::Ret>) {
     if !name.contains(word) {
         return;

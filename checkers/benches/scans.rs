@@ -1,4 +1,4 @@
-//! What the scans and the weak levels cost on long histories.
+//! Benchmarks the scans and the weak consistency checkers on long histories.
 //!
 //! `cargo bench -p seedbed-checkers --bench scans -- [OPERATIONS]`
 
@@ -12,7 +12,7 @@ use seedbed_checkers::scans::{
     QueueOrder, StaleReads, availability, bank, counter, message_log, mutual_exclusion, queue,
     set_full, unique_ids,
 };
-use seedbed_checkers::weak::{Level, consistent, eventually_converges};
+use seedbed_checkers::weak::{ConsistencyLevel, consistent, eventually_converges};
 use seedbed_checkers::{Budget, History, Keyed, Kv, Process, Register, Verdict};
 
 #[path = "../tests/random/support/fuzz.rs"]
@@ -27,12 +27,12 @@ mod replicas;
 mod simulated;
 
 use fuzz::Random;
-use replicas::{Post, replicated};
+use replicas::{DeliveryPolicy, replicated};
 use simulated::Load;
 
 const RUNS: usize = 5;
 
-/// Prints the median time of several runs, and what came of it.
+/// Prints the median time of several runs, and the verdict.
 fn measure(name: &str, operations: usize, work: impl Fn() -> Verdict) {
     let mut times = Vec::new();
     let mut verdict = Verdict::Pass;
@@ -61,7 +61,7 @@ fn main() {
     measure("availability", operations, || {
         availability(&history, 1_000, AvailabilityDemand::default()).verdict
     });
-    // A read has every element: the entries of all reads together are what counts.
+    // Each read returns the whole set, so the cost depends on the total size of all reads.
     let history = growing_set(operations);
     measure("set-full", operations, || set_full(&history, StaleReads::Forbidden).verdict);
     let history = objects::lock(load);
@@ -80,7 +80,7 @@ fn main() {
     weak_levels(operations / 10);
 }
 
-/// A history by twenty clients, one operation after the other.
+/// A history in which 20 clients invoke operations round-robin.
 fn sequence<O, R>(operations: usize, mut draw: impl FnMut(usize) -> (O, R)) -> History<O, R> {
     let mut history = History::new();
     for index in 0..operations {
@@ -92,7 +92,7 @@ fn sequence<O, R>(operations: usize, mut draw: impl FnMut(usize) -> (O, R)) -> H
     history
 }
 
-/// Adds, and twenty reads on the way.
+/// Adds, interleaved with 20 reads.
 fn growing_set(
     operations: usize,
 ) -> History<seedbed_checkers::SetOp<u64>, seedbed_checkers::SetRet<u64>> {
@@ -107,7 +107,7 @@ fn growing_set(
     })
 }
 
-/// What goes in comes out, thirty others later.
+/// Enqueues and dequeues that keep about 30 values in the queue.
 fn queue_history(
     operations: usize,
 ) -> History<seedbed_checkers::QueueOp<u64>, seedbed_checkers::TakeRet<u64>> {
@@ -122,7 +122,7 @@ fn queue_history(
     })
 }
 
-/// Nine sends and a poll of the last nine, in turn, on ten keys.
+/// Cycles through ten keys, each time sending nine messages and then polling them.
 fn messages(operations: usize) -> History<MessageOp<u64, u64>, MessageRet<u64>> {
     let mut logs: Vec<Vec<u64>> = vec![Vec::new(); 10];
     sequence(operations, |index| {
@@ -159,7 +159,7 @@ fn weak_levels(operations: usize) {
     let history = objects::unique_puts(load, 100);
     let model = Kv::new(String::new());
     println!("a linearizable store, 20 clients, 100 keys, unique values:");
-    for level in Level::ALL {
+    for level in ConsistencyLevel::ALL {
         measure(level.name(), operations, || {
             consistent(level, &model, &history, Budget::default())
         });
@@ -167,11 +167,11 @@ fn weak_levels(operations: usize) {
     measure("eventual-convergence", operations, || eventually_converges(&model, &history, 0));
     let model: Keyed<u64, Register<u64>> = Keyed::new(Register::new(0));
     let operations = operations / 10;
-    for kept in [Level::CausalMemory, Level::CausalConvergence] {
-        println!("replicas that keep {kept}, 5 clients, 10 keys:");
+    for kept in [ConsistencyLevel::CausalMemory, ConsistencyLevel::CausalConvergence] {
+        println!("replicas that guarantee {kept}, 5 clients, 10 keys:");
         let size = (operations as u64, 5, 10);
-        let history = replicated(Post::of(kept), &mut Random(1), size, true);
-        for level in Level::ALL {
+        let history = replicated(DeliveryPolicy::of(kept), &mut Random(1), size, true);
+        for level in ConsistencyLevel::ALL {
             measure(level.name(), operations, || {
                 consistent(level, &model, &history, Budget::default())
             });

@@ -1,4 +1,4 @@
-//! How long a list-append history takes to judge, from the typed history to the verdict.
+//! Benchmarks the transaction checker on list-append histories, excluding parsing.
 //!
 //! ```console
 //! $ cargo bench -p seedbed-checkers --bench transactions
@@ -11,9 +11,9 @@ mod store;
 
 use std::time::Duration;
 
-use seedbed_checkers::transactions::{Level, Options, check};
+use seedbed_checkers::transactions::{IsolationLevel, Options, check};
 
-/// User time of this process, which the neighbours on a shared machine do not change.
+/// User CPU time of this process, which excludes other load on a shared machine.
 fn cpu_time() -> Duration {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let after_name = stat.rsplit(')').next().unwrap_or_default();
@@ -41,7 +41,11 @@ fn main() {
             reads: 50,
         };
         let history = store::run(1, load);
-        for level in [Level::Serializable, Level::StrictSerializable, Level::SnapshotIsolation] {
+        for level in [
+            IsolationLevel::Serializable,
+            IsolationLevel::StrictSerializable,
+            IsolationLevel::SnapshotIsolation,
+        ] {
             let times: Vec<Duration> = (0..if transactions > 200_000 { 3 } else { 7 })
                 .map(|_| {
                     let before = cpu_time();

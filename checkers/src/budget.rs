@@ -1,19 +1,18 @@
-//! How much a checker may do before it says that it does not know.
+//! Limits on the work of a checker. A checker that reaches a limit returns *unknown*.
 //!
-//! Some questions about histories are NP-complete. A search that may take for ever is given a
-//! budget of steps and of states that it may store: counts, never time, so that every machine
-//! comes to the same verdict.
+//! Some checks are NP-complete, so each search has a budget of steps and stored states. Budgets
+//! count work instead of time, so every machine reaches the same verdict.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What a search may spend on one history.
+/// The limits of a search on one history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Budget {
-    /// How many operations it may consider, again and again.
+    /// The maximum number of steps. A step examines one operation.
     pub steps: u64,
-    /// How many states of its search it may store.
+    /// The maximum number of stored search states.
     pub states: u64,
 }
 
@@ -25,13 +24,13 @@ impl Default for Budget {
 }
 
 impl Budget {
-    /// About how many bytes a stored state is worth: searches that store other things count those.
-    pub(crate) const BYTES_A_STATE: u64 = (64 << 20) / 700_000;
+    /// The approximate size of a stored state, for searches that count bytes.
+    pub(crate) const BYTES_PER_STATE: u64 = (64 << 20) / 700_000;
 
     /// No limit: for histories that are known to be easy.
     pub const UNLIMITED: Budget = Budget { steps: u64::MAX, states: u64::MAX };
 
-    /// What is left of the budget.
+    /// The budget that remains after `spent`.
     #[must_use]
     pub fn less(self, spent: Spent) -> Budget {
         let (steps, states) =
@@ -40,7 +39,7 @@ impl Budget {
     }
 }
 
-/// What a search has spent.
+/// The work that a search has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spent {
     /// Operations considered.
@@ -50,18 +49,18 @@ pub struct Spent {
 }
 
 impl Spent {
-    /// Which limit has been reached, in words.
+    /// Describes the limit that was reached, if any.
     pub fn beyond(self, budget: Budget) -> Option<String> {
         if self.steps >= budget.steps {
-            Some(format!("the budget of {} steps is spent", budget.steps))
+            Some(format!("the budget of {} steps is exhausted", budget.steps))
         } else if self.states >= budget.states {
-            Some(format!("the budget of {} stored states is spent", budget.states))
+            Some(format!("the budget of {} stored states is exhausted", budget.states))
         } else {
             None
         }
     }
 
-    /// What has been spent since `before`.
+    /// The work done since `before`.
     #[must_use]
     pub fn since(self, before: Spent) -> Spent {
         let (steps, states) =
@@ -69,7 +68,7 @@ impl Spent {
         Spent { steps, states }
     }
 
-    /// The larger of each: what a budget must allow for both of two histories.
+    /// The maximum of each field.
     #[must_use]
     pub fn max(self, other: Spent) -> Spent {
         Spent { steps: self.steps.max(other.steps), states: self.states.max(other.states) }

@@ -1,4 +1,4 @@
-//! A hash that is the same on every run: for membership and marks, never for an order.
+//! A deterministic hash for membership tests and marks. No ordering may depend on it.
 
 use std::hash::{Hash, Hasher};
 
@@ -29,7 +29,7 @@ impl Hasher for FixedHasher {
         if !rest.is_empty() {
             let mut last = [0; 8];
             last[..rest.len()].copy_from_slice(rest);
-            // The length tells a short end from one that has zeros behind it.
+            // The length distinguishes a short tail from a zero-padded one.
             self.add(u64::from_le_bytes(last) ^ ((rest.len() as u64) << 56));
         }
     }
@@ -55,14 +55,13 @@ impl Hasher for FixedHasher {
     }
 }
 
-/// Spreads every bit of a word over all others (the finish of SplitMix64).
+/// The SplitMix64 finalizer.
 pub(crate) fn mix(word: u64) -> u64 {
     let word = (word ^ (word >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let word = (word ^ (word >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     word ^ (word >> 31)
 }
 
-/// The hash of a value.
 pub(crate) fn hash_of<T: Hash + ?Sized>(value: &T) -> u64 {
     let mut hasher = FixedHasher(SPREAD);
     value.hash(&mut hasher);

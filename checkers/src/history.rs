@@ -1,15 +1,15 @@
-//! Histories: what clients asked, what they were told, and when.
+//! Histories: the operations of clients, with their results and times.
 //!
-//! A history is a list of records: an operation is *invoked* and later *ends* as `ok` with an
-//! answer, as `fail` (it definitely never took place) or as `info` (nobody knows). An operation
-//! that never ends counts as `info` too. A negative answer, such as "no such key", is `ok`.
+//! A history is a list of records. An operation is *invoked* and later completes as `ok` (with a
+//! result), `fail` (it had no effect) or `info` (the outcome is unknown). An operation that never
+//! completes counts as `info`. A negative result, such as "no such key", is `ok`.
 //!
-//! **Intervals are closed.** Operation A comes before operation B only if A's end is strictly
-//! earlier than B's invocation. Equal timestamps mean concurrent: within one clock tick nobody
-//! can tell which was first, and a checker that assumed an order would blame correct systems.
+//! **Intervals are closed.** Operation A precedes operation B only if A completes strictly before B
+//! is invoked. Equal timestamps count as concurrent. The order within one clock tick is unknown,
+//! and assuming one would reject correct systems.
 //!
-//! Times are nanoseconds of whatever clock the recorder used; it must be one clock for all.
-//! Records need not be sorted across processes, but each process's own must be in its order.
+//! Times are in nanoseconds and must all come from one clock. The records of each process must be
+//! in order. Records of different processes may be interleaved in any way.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,18 +17,19 @@ use std::fmt;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::process::Process;
+use crate::text::exact_time;
 
-/// What a record says about its operation.
+/// The type of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// The process asked.
+    /// The process invoked the operation.
     Invoke,
-    /// The process was answered.
+    /// The operation returned a result.
     Ok,
-    /// The operation definitely did not take place, and never will.
+    /// The operation did not take effect, and never will.
     Fail,
-    /// The process gave up waiting: the operation may have taken place, or may yet.
+    /// The process stopped waiting. The operation may have taken effect, or may do so later.
     Info,
 }
 
@@ -43,20 +44,20 @@ impl fmt::Display for Kind {
     }
 }
 
-/// One line of a history. An end repeats the operation, so that a line can be read on its own.
+/// One line of a history. A completion repeats the operation, so each line is self-contained.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[serde(bound(deserialize = "O: Deserialize<'de>, R: Deserialize<'de>"))]
 pub struct Record<O, R> {
-    /// When, in nanoseconds.
+    /// The time in nanoseconds.
     pub time_ns: u64,
-    /// Who.
+    /// The process that invoked the operation.
     pub process: Process,
-    /// What happened to the operation.
+    /// The type of the record.
     pub kind: Kind,
     /// The operation.
     pub op: O,
-    /// The answer, with `ok` only. The key is absent otherwise: `null` is an answer like others.
+    /// The result. Present only with `ok`, where `null` is a valid result.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(default = "no_answer", deserialize_with = "present_answer")]
     pub ret: Option<R>,
@@ -66,7 +67,7 @@ fn no_answer<R>() -> Option<R> {
     None
 }
 
-/// Serde would read `null` as an absent answer, and "there is no such key" would be lost.
+/// By default serde reads `null` as `None`, which would lose the result "no such key".
 fn present_answer<'de, D, R>(deserializer: D) -> Result<Option<R>, D::Error>
 where
     D: Deserializer<'de>,
@@ -75,39 +76,37 @@ where
     R::deserialize(deserializer).map(Some)
 }
 
-/// Names an operation within its history, in the order of the invocations.
+/// Identifies an operation in its history. IDs increase in invocation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct OperationId(u64);
 
 impl OperationId {
-    /// The operation's place in [`History::operations`], from 0.
+    /// The index in [`History::operations`].
     pub fn index(self) -> usize {
-        usize::try_from(self.0).expect("an operation in memory has a place in memory")
+        usize::try_from(self.0).expect("an operation index fits in usize")
     }
 
-    /// A sort key: the operation's place.
     pub(crate) fn number(self) -> u64 {
         self.0
     }
 
     pub(crate) fn at(index: usize) -> OperationId {
-        OperationId(u64::try_from(index).expect("a count of things in memory fits 64 bits"))
+        OperationId(u64::try_from(index).expect("usize fits in u64"))
     }
 }
 
 /// How an operation ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome<R> {
-    /// It took place, and this was the answer.
+    /// The operation took effect and returned this result.
     Ok(R),
-    /// It never took place.
+    /// The operation did not take effect.
     Fail,
-    /// It may have taken place, or may yet: also while no end is recorded.
+    /// The outcome is unknown, or the operation has not completed yet.
     Info,
 }
 
 impl<R> Outcome<R> {
-    /// The kind of the record that ends such an operation.
     fn kind(&self) -> Kind {
         match self {
             Outcome::Ok(_) => Kind::Ok,
@@ -117,24 +116,24 @@ impl<R> Outcome<R> {
     }
 }
 
-/// An invocation with its end.
+/// An invocation paired with its completion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<O, R> {
-    /// Who asked.
+    /// The process that invoked the operation.
     pub process: Process,
-    /// What was asked.
+    /// The request.
     pub op: O,
-    /// When it was asked.
+    /// The invocation time.
     pub invoked_ns: u64,
-    /// When its end was recorded. The end of an `info` bounds nothing: see [`Operation::until_ns`].
+    /// The completion time. An `info` operation can take effect later: see [`Operation::until_ns`].
     pub ended_ns: Option<u64>,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome<R>,
 }
 
 impl<O, R> Operation<O, R> {
-    /// The last instant at which the operation can have taken effect; `None` is "any time from
-    /// its invocation on", for the effect of an operation given up may land much later.
+    /// The latest time at which the operation can take effect. `None` if the outcome is unknown,
+    /// because a request that timed out can still take effect much later.
     pub fn until_ns(&self) -> Option<u64> {
         match self.outcome {
             Outcome::Ok(_) | Outcome::Fail => self.ended_ns,
@@ -144,12 +143,12 @@ impl<O, R> Operation<O, R> {
 }
 
 impl<O, R> Operation<O, R> {
-    /// The interval as [`Operation`]s show it: ` from 1.000000ms to 2.000000ms`.
+    /// The interval as it appears in the `Display` output.
     pub(crate) fn interval(&self) -> Interval {
         Interval { invoked_ns: self.invoked_ns, ended_ns: self.ended_ns }
     }
 
-    /// This operation without its types.
+    /// Erases the types of the request and the result.
     pub(crate) fn any(&self) -> AnyOperation<'_>
     where
         O: fmt::Display,
@@ -165,16 +164,13 @@ impl<O, R> Operation<O, R> {
     }
 }
 
-/// An operation of any type: it can be shown.
+/// A type-erased operation that can only be displayed.
 pub(crate) type AnyOperation<'a> = Operation<&'a dyn fmt::Display, &'a dyn fmt::Display>;
 
-/// A history of operations of any type. Code that only shows operations takes this, and is compiled
-/// once.
+/// A type-erased history. Code that only displays operations uses it, and so is compiled once.
 pub(crate) trait AnyHistory {
-    /// The number of operations.
     fn len(&self) -> usize;
 
-    /// One operation.
     fn any(&self, id: OperationId) -> AnyOperation<'_>;
 }
 
@@ -188,7 +184,6 @@ impl<O: fmt::Display, R: fmt::Display> AnyHistory for History<O, R> {
     }
 }
 
-/// A beginning, and an end unless there is none.
 pub(crate) struct Interval {
     invoked_ns: u64,
     ended_ns: Option<u64>,
@@ -196,11 +191,9 @@ pub(crate) struct Interval {
 
 impl fmt::Display for Interval {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(" from ")?;
-        write_time(formatter, self.invoked_ns)?;
+        write!(formatter, " from {}", exact_time(self.invoked_ns))?;
         if let Some(ended_ns) = self.ended_ns {
-            formatter.write_str(" to ")?;
-            write_time(formatter, ended_ns)?;
+            write!(formatter, " to {}", exact_time(ended_ns))?;
         }
         Ok(())
     }
@@ -219,17 +212,12 @@ impl AnyOperation<'_> {
             Outcome::Ok(ret) => write!(formatter, ": ok, {ret}"),
             Outcome::Fail => formatter.write_str(": fail"),
             Outcome::Info if self.ended_ns.is_some() => formatter.write_str(": info"),
-            Outcome::Info => formatter.write_str(": no end"),
+            Outcome::Info => formatter.write_str(": pending"),
         }
     }
 }
 
-fn write_time(formatter: &mut fmt::Formatter<'_>, time_ns: u64) -> fmt::Result {
-    const NS_PER_MS: u64 = 1_000_000;
-    write!(formatter, "{}.{:06}ms", time_ns / NS_PER_MS, time_ns % NS_PER_MS)
-}
-
-/// What is wrong with a record, or with a line of text that should have been one.
+/// An invalid record or line of a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryError {
     line: Option<usize>,
@@ -245,12 +233,12 @@ impl HistoryError {
         HistoryError { line: Some(line), ..self }
     }
 
-    /// What is wrong, without the place.
+    /// The error message, without the line number.
     pub fn problem(&self) -> &str {
         &self.problem
     }
 
-    /// The number of the offending record or line, from 1, where it came from a list of them.
+    /// The 1-based number of the invalid record or line, if known.
     pub fn line(&self) -> Option<usize> {
         self.line
     }
@@ -267,33 +255,30 @@ impl fmt::Display for HistoryError {
 
 impl std::error::Error for HistoryError {}
 
-/// What a process is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Activity {
-    /// It waits for the end of this operation.
+enum ProcessState {
     Busy(OperationId),
-    /// Its last operation ended at this time.
-    Idle { since_ns: u64 },
-    /// Its last operation is `info`, so it may never ask again under this name.
+    Idle {
+        since_ns: u64,
+    },
+    /// The last operation ended in `info`, so the process cannot invoke another one.
     Retired,
 }
 
-/// A record's place, without the operation that both records of a pair share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     id: OperationId,
     kind: Kind,
 }
 
-/// The order of a history's records, and the state of each process. It holds the rules of pairing,
-/// and no types: they are compiled once.
+/// Pairs invocations with completions. It is not generic, so it is compiled once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Ledger {
+struct Pairing {
     entries: Vec<Entry>,
-    activities: BTreeMap<Process, Activity>,
+    activities: BTreeMap<Process, ProcessState>,
 }
 
-impl Ledger {
+impl Pairing {
     fn invoke(
         &mut self,
         process: Process,
@@ -301,33 +286,36 @@ impl Ledger {
         id: OperationId,
     ) -> Result<(), HistoryError> {
         let problem = match self.activities.get(&process) {
-            Some(Activity::Busy(_)) => {
+            Some(ProcessState::Busy(_)) => {
                 format!("{process} invokes an operation while one is outstanding")
             }
-            Some(Activity::Retired) => {
+            Some(ProcessState::Retired) => {
                 let next = process.next_generation();
-                format!("{process} goes on after an `info`; it should be {next}")
+                format!(
+                    "{process} invokes an operation after an `info`; use the process name {next}"
+                )
             }
-            Some(&Activity::Idle { since_ns }) if time_ns < since_ns => format!(
-                "{process} invokes at {time_ns} ns, before the end of its last operation at \
-                 {since_ns} ns"
+            Some(&ProcessState::Idle { since_ns }) if time_ns < since_ns => format!(
+                "{process} invokes an operation at {time_ns} ns, before its previous one \
+                 completes at {since_ns} ns"
             ),
-            Some(Activity::Idle { .. }) | None => {
+            Some(ProcessState::Idle { .. }) | None => {
                 self.entries.push(Entry { id, kind: Kind::Invoke });
-                self.activities.insert(process, Activity::Busy(id));
+                self.activities.insert(process, ProcessState::Busy(id));
                 return Ok(());
             }
         };
         Err(HistoryError::new(problem))
     }
 
-    /// The operation that a process ends.
     fn outstanding(&self, process: Process, kind: Kind) -> Result<OperationId, HistoryError> {
         match self.activities.get(&process) {
-            Some(&Activity::Busy(id)) => Ok(id),
-            Some(Activity::Idle { .. } | Activity::Retired) | None => Err(HistoryError::new(
-                format!("{process} ends (`{kind}`) an operation, but none is outstanding"),
-            )),
+            Some(&ProcessState::Busy(id)) => Ok(id),
+            Some(ProcessState::Idle { .. } | ProcessState::Retired) | None => {
+                Err(HistoryError::new(format!(
+                    "{process} has a completion (`{kind}`) without an invocation"
+                )))
+            }
         }
     }
 
@@ -340,18 +328,18 @@ impl Ledger {
         time_ns: u64,
     ) -> Result<(), HistoryError> {
         if ended_ns.is_some() {
-            let problem = format!("an operation of {process} ends a second time");
+            let problem = format!("an operation of {process} completes twice");
             return Err(HistoryError::new(problem));
         }
         if time_ns < invoked_ns {
             return Err(HistoryError::new(format!(
-                "an operation of {process} ends at {time_ns} ns, before its invocation at \
+                "an operation of {process} completes at {time_ns} ns, before its invocation at \
                  {invoked_ns} ns"
             )));
         }
         let activity = match entry.kind {
-            Kind::Info => Activity::Retired,
-            Kind::Ok | Kind::Fail | Kind::Invoke => Activity::Idle { since_ns: time_ns },
+            Kind::Info => ProcessState::Retired,
+            Kind::Ok | Kind::Fail | Kind::Invoke => ProcessState::Idle { since_ns: time_ns },
         };
         self.entries.push(entry);
         self.activities.insert(process, activity);
@@ -359,59 +347,59 @@ impl Ledger {
     }
 }
 
-/// `ok` has an answer, and nothing else has.
-fn check_answer(kind: Kind, has_answer: bool) -> Result<(), HistoryError> {
+fn check_result(kind: Kind, has_answer: bool) -> Result<(), HistoryError> {
     match (kind, has_answer) {
         (Kind::Ok, true) | (Kind::Invoke | Kind::Fail | Kind::Info, false) => Ok(()),
-        (Kind::Ok, false) => Err(HistoryError::new("`ok` without an answer (`ret`)".to_owned())),
+        (Kind::Ok, false) => Err(HistoryError::new("`ok` requires a result (`ret`)".to_owned())),
         (Kind::Invoke | Kind::Fail | Kind::Info, true) => {
-            Err(HistoryError::new(format!("`{kind}` with an answer (`ret`)")))
+            Err(HistoryError::new(format!("`{kind}` cannot have a result; remove `ret`")))
         }
     }
 }
 
-/// The error for an end that names another operation than the outstanding one.
-pub(crate) fn ends_another(process: Process, kind: Kind) -> HistoryError {
-    HistoryError::new(format!("{process} ends (`{kind}`) another operation than it invoked"))
+pub(crate) fn completion_mismatch(process: Process, kind: Kind) -> HistoryError {
+    HistoryError::new(format!(
+        "{process} completes (`{kind}`) a different operation than it invoked"
+    ))
 }
 
-/// A recorded history of operations `O` with answers `R`, paired as it is built.
+/// A history of operations `O` with results `R`. Records are paired as they are added.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History<O, R> {
     operations: Vec<Operation<O, R>>,
-    ledger: Ledger,
+    ledger: Pairing,
 }
 
 impl<O, R> Default for History<O, R> {
     fn default() -> History<O, R> {
-        History { operations: Vec::new(), ledger: Ledger::default() }
+        History { operations: Vec::new(), ledger: Pairing::default() }
     }
 }
 
 impl<O, R> History<O, R> {
-    /// A history in which nothing has happened yet.
+    /// An empty history.
     pub fn new() -> History<O, R> {
         History::default()
     }
 
-    /// Records that `process` asks for `op`.
+    /// Records that `process` invokes `op`.
     ///
     /// # Panics
-    /// If the process still waits for an earlier operation, has been retired by an `info`, or
-    /// asks before its last operation ended.
+    /// If the previous operation of the process is outstanding, ended in `info`, or completed after
+    /// `time_ns`.
     pub fn invoke(&mut self, process: Process, time_ns: u64, op: O) -> OperationId {
         self.try_invoke(process, time_ns, op).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Records that operation `id` was answered with `ret`.
+    /// Records that operation `id` returned `ret`.
     ///
     /// # Panics
-    /// If the operation has ended before, or is invoked later than this.
+    /// If the operation has already completed, or was invoked after `time_ns`.
     pub fn ok(&mut self, id: OperationId, time_ns: u64, ret: R) {
         self.end(id, time_ns, Outcome::Ok(ret));
     }
 
-    /// Records that operation `id` never took place, and never will.
+    /// Records that operation `id` did not take effect, and never will.
     ///
     /// # Panics
     /// As [`History::ok`].
@@ -419,8 +407,8 @@ impl<O, R> History<O, R> {
         self.end(id, time_ns, Outcome::Fail);
     }
 
-    /// Records that nobody knows what became of operation `id`. Its process is retired: the
-    /// client goes on as [`Process::next_generation`].
+    /// Records that the outcome of operation `id` is unknown. This retires its process. The client
+    /// continues as [`Process::next_generation`].
     ///
     /// # Panics
     /// As [`History::ok`].
@@ -428,7 +416,7 @@ impl<O, R> History<O, R> {
         self.end(id, time_ns, Outcome::Info);
     }
 
-    /// The operations, in the order of their invocations' records.
+    /// The operations, in the order in which their invocations were recorded.
     pub fn operations(&self) -> &[Operation<O, R>] {
         &self.operations
     }
@@ -436,12 +424,12 @@ impl<O, R> History<O, R> {
     /// One operation.
     ///
     /// # Panics
-    /// If the identifier is of another history, which has more operations than this one.
+    /// If `id` is out of range for this history.
     pub fn operation(&self, id: OperationId) -> &Operation<O, R> {
         &self.operations[id.index()]
     }
 
-    /// The operations with their names, in the order of their invocations' records.
+    /// Iterates over [`History::operations`] with their IDs.
     pub fn iter(&self) -> impl Iterator<Item = (OperationId, &Operation<O, R>)> {
         let named = |(index, operation)| (OperationId::at(index), operation);
         self.operations.iter().enumerate().map(named)
@@ -461,21 +449,24 @@ impl<O, R> History<O, R> {
         })
     }
 
-    /// To which operation each of [`History::records`] belongs.
+    /// The operation ID of each record in [`History::records`].
     pub(crate) fn record_ids(&self) -> impl Iterator<Item = OperationId> {
         self.ledger.entries.iter().map(|entry| entry.id)
     }
 
     fn ended_ns(&self, id: OperationId) -> u64 {
-        self.operation(id).ended_ns.expect("an operation with an end record has an end")
+        self.operation(id).ended_ns.expect("a completed operation has a completion time")
     }
 
-    /// Pairs records that were kept elsewhere.
+    /// Builds a history by pairing `records`.
     ///
     /// # Errors
-    /// If a process does two things at once, goes on after an `info`, goes back in time, ends
-    /// what it never asked, ends another operation than it asked, or if an answer is there
-    /// without `ok` or missing with it. The error's line is the record's number, from 1.
+    /// The error has the 1-based number of the first invalid record. A record is invalid if:
+    ///
+    /// - it is an invocation, and the previous operation of its process is outstanding or `info`;
+    /// - it is earlier than the previous record of its process;
+    /// - it is a completion without a matching invocation;
+    /// - it is `ok` without a result, or has a result without being `ok`.
     pub fn from_records<I>(records: I) -> Result<History<O, R>, HistoryError>
     where
         I: IntoIterator<Item = Record<O, R>>,
@@ -488,16 +479,16 @@ impl<O, R> History<O, R> {
         Ok(history)
     }
 
-    /// Adds one record that was made elsewhere, and says to which operation it belongs.
+    /// Adds a record and returns the ID of its operation.
     ///
     /// # Errors
-    /// As [`History::from_records`]; the history is then as it was.
+    /// See [`History::from_records`]. An error leaves the history unchanged.
     pub fn push(&mut self, record: Record<O, R>) -> Result<OperationId, HistoryError>
     where
         O: PartialEq,
     {
         let Record { time_ns, process, kind, op, ret } = record;
-        check_answer(kind, ret.is_some())?;
+        check_result(kind, ret.is_some())?;
         let outcome = match (kind, ret) {
             (Kind::Invoke, _) => return self.try_invoke(process, time_ns, op),
             (_, Some(ret)) => Outcome::Ok(ret),
@@ -506,7 +497,7 @@ impl<O, R> History<O, R> {
         };
         let id = self.ledger.outstanding(process, kind)?;
         if self.operation(id).op != op {
-            return Err(ends_another(process, kind));
+            return Err(completion_mismatch(process, kind));
         }
         self.try_end(id, time_ns, outcome)?;
         Ok(id)
@@ -547,7 +538,7 @@ impl<O, R> History<O, R> {
 }
 
 impl History<(), ()> {
-    /// The history of other operations that took place at the same times.
+    /// Fills in the requests and results, and keeps the times.
     pub(crate) fn with<O, R, F>(self, mut content_of: F) -> Result<History<O, R>, HistoryError>
     where
         F: FnMut(OperationId, Outcome<()>) -> Result<(O, Outcome<R>), HistoryError>,

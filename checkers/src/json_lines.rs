@@ -1,24 +1,24 @@
-//! Histories as text: JSON Lines, one record a line.
+//! Histories as JSON Lines, one record per line.
 //!
 //! ```text
 //! {"time_ns":1000,"process":"c1","kind":"invoke","op":{"append":7}}
 //! {"time_ns":2500,"process":"c1","kind":"ok","op":{"append":7},"ret":{"index":1}}
 //! ```
 //!
-//! | key | is |
+//! | key | value |
 //! |---|---|
-//! | `time_ns` | an integer, nanoseconds on one clock for all |
+//! | `time_ns` | an integer: nanoseconds on a clock that all processes share |
 //! | `process` | `"c1"`, `"c1.2"` (that client after an `info`) or `"operator"` |
 //! | `kind` | `"invoke"`, `"ok"`, `"fail"` or `"info"` |
 //! | `op` | the operation, on both records of a pair, in the form of the model |
-//! | `ret` | the answer: there with `ok`, even if it is `null`, and with nothing else |
+//! | `ret` | the result: required with `ok` (it may be `null`), forbidden otherwise |
 //!
-//! An operation is the name of a variant (`"read"`), or an object from that name to what belongs
-//! to it (`{"write":3}`, `{"compare-and-set":[1,2]}`); so is an answer (`"done"`, `{"value":3}`).
-//! An operation on one of many objects is `{"key":"x","op":{"write":3}}`. The page
-//! `docs/reference/models.md` has an example of every operation of every model.
+//! An operation is a name (`"read"`), or an object that maps the name to its arguments
+//! (`{"write":3}`, `{"compare-and-set":[1,2]}`). Results have the same form (`"done"`,
+//! `{"value":3}`). A keyed operation is `{"key":"x","op":{"write":3}}`. `docs/reference/models.md`
+//! has an example of every operation of every model.
 //!
-//! An end belongs to the operation its process has outstanding. Other keys are errors; blank
+//! A completion belongs to the outstanding operation of its process. Unknown keys are errors. Blank
 //! lines are skipped.
 
 use serde::Serialize;
@@ -31,7 +31,7 @@ impl<O: Serialize, R: Serialize> History<O, R> {
     /// The history as JSON Lines; ends with a newline unless empty.
     ///
     /// # Errors
-    /// If an operation or an answer has no JSON form, such as a map whose keys are no strings.
+    /// If an operation or a result cannot be serialized, such as a map with non-string keys.
     pub fn to_json_lines(&self) -> Result<String, HistoryError> {
         let mut text = String::new();
         for (index, Record { time_ns, process, kind, op, ret }) in self.records().enumerate() {
@@ -44,7 +44,6 @@ impl<O: Serialize, R: Serialize> History<O, R> {
     }
 }
 
-/// Writes a line whose operation and answer are JSON already.
 fn write(
     text: &mut String,
     record: &Record<Box<RawValue>, Box<RawValue>>,
@@ -55,10 +54,10 @@ fn write(
 }
 
 impl<O: DeserializeOwned + PartialEq, R: DeserializeOwned> History<O, R> {
-    /// Reads what [`History::to_json_lines`] writes.
+    /// Parses the output of [`History::to_json_lines`].
     ///
     /// # Errors
-    /// If a line is no record, or if the records do not pair: see [`History::from_records`].
+    /// If a line is not a valid record: see [`History::from_records`].
     pub fn from_json_lines(text: &str) -> Result<History<O, R>, HistoryError> {
         let mut history = History::new();
         for (index, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {

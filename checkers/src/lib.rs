@@ -1,16 +1,14 @@
-//! Histories and verdicts: what clients of a distributed system saw, and whether the system may
-//! have behaved so.
+//! Consistency checkers for the client histories of distributed systems.
 //!
-//! - [`History`] records invocations and their ends (`ok`, `fail`, `info`), pairs them into
-//!   [`Operation`]s, and reads and writes JSON Lines (see [`json_lines`]).
-//! - A checker takes a history and returns a [`Verdict`]: pass, fail with an [`Explanation`] that
-//!   names the broken clause and the operations that contradict each other, or unknown.
+//! - [`History`] records invocations and completions (`ok`, `fail`, `info`) and pairs them into
+//!   [`Operation`]s. It reads and writes JSON Lines (see [`json_lines`]).
+//! - A checker takes a history and returns a [`Verdict`]: pass, fail or unknown. A failure has an
+//!   [`Explanation`] with the violated clause and the conflicting operations.
 //! - [`transactions`] judges transactions at 22 isolation levels.
-//! - [`log_consistent`] is the checker of replicated logs; [`log`] says what it demands.
+//! - [`log_consistent`] checks replicated logs. [`log`] lists its rules.
 //!
-//! Checkers are functions of the history alone: the same history gets the same verdict, with the
-//! same evidence, on every machine. The crate knows no simulator; histories may come from
-//! anywhere.
+//! Checkers are deterministic: a history gets the same verdict and evidence on every machine. The
+//! crate does not depend on the simulator, so histories can come from any system.
 //!
 //! ```
 //! use seedbed_checkers::{LogHistory, LogOp, LogRet, Process, log_consistent};
@@ -20,7 +18,7 @@
 //! history.ok(append, 20, LogRet::Index(1));
 //! let read = history.invoke(Process::client(2), 30, LogOp::Read { final_read: true });
 //! assert!(log_consistent(&history).is_pass());
-//! history.ok(read, 40, LogRet::Log(vec![])); // Acknowledged, and gone.
+//! history.ok(read, 40, LogRet::Log(vec![])); // The acknowledged entry is missing.
 //! let verdict = log_consistent(&history).to_string();
 //! assert!(verdict.starts_with("fail: acknowledged-kept: \"x\" was acknowledged at index 1"));
 //! ```
@@ -32,7 +30,7 @@ pub mod formats;
 mod hashing;
 pub mod history;
 pub mod json_lines;
-// It compiles each model with each way to judge it, which unit tests can do without.
+// `judge` instantiates every checker for every model. Unit tests skip that compile time.
 #[cfg(not(test))]
 pub mod judge;
 pub mod linearizable;
@@ -41,6 +39,7 @@ pub mod models;
 pub mod process;
 pub mod scans;
 mod sorting;
+mod text;
 pub mod timeline;
 pub mod transactions;
 pub mod value;
@@ -58,9 +57,9 @@ pub use models::{
 };
 pub use process::Process;
 pub use value::Value;
-pub use verdict::{Evidence, Explanation, Verdict};
+pub use verdict::{Evidence, Explanation, UnknownReason, Verdict};
 
-/// The examples of the crate's front page, compiled.
+/// Runs the examples in the README as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 mod readme {}

@@ -1,20 +1,18 @@
-//! `log-consistent`: does a replicated log keep its promises?
+//! `log-consistent`: the checker for replicated logs.
 //!
-//! Clients append values and are told the index at which each was committed, from 1. Reads
-//! return a host's committed log from index 1 on; an entry that no client asked for, such as a
-//! new leader's no-op, reads as `None`. An append that ended `info`, or never ended, may be in
-//! the log or not; the service does not deduplicate, so a value that was submitted twice may be
-//! in it twice.
+//! An append returns the 1-based index at which its value was committed. A read returns the
+//! committed log of one host, starting at index 1. An internal entry, such as a new leader's no-op,
+//! reads as `None`. An append with an unknown outcome may or may not be in the log. The service
+//! does not deduplicate, so a value submitted twice may appear twice.
 //!
-//! The log is consistent if every clause of [`LogClause`] holds. Two choices are worth knowing:
+//! The log is consistent if every [`LogClause`] holds. The clauses allow two things:
 //!
-//! - A read is not required to be fresh. A host may lag, so what a read returns may be a shorter
-//!   prefix of the log; but what it does return is committed, hence final. Only reads that are
-//!   marked final promise to be complete, and only with respect to appends acknowledged before
-//!   they were invoked. A history without a final read is therefore judged more leniently.
-//! - The order of concurrent appends is free. Intervals are closed: see [`crate::history`].
+//! - A read may be stale: a lagging host returns a shorter prefix of the committed log. Only a
+//!   *final* read must contain every append acknowledged before its invocation. The check is
+//!   therefore weaker on a history without a final read.
+//! - Concurrent appends may commit in any order. Intervals are closed: see [`crate::history`].
 //!
-//! The cost is O(n log n), n being the operations and all the entries of all reads together.
+//! The cost is O(n log n), where n counts the operations and the entries of all reads.
 
 use std::fmt;
 
@@ -24,16 +22,16 @@ use crate::history::{History, OperationId};
 use crate::sorting::{sort_by_key, sort_by_words};
 use crate::verdict::{Explanation, Verdict};
 
-mod places;
-mod survey;
+mod entries;
+mod operations;
 
-use places::{Unacknowledged, check_places, places_read};
-use survey::{Ack, Survey, index_at};
+use entries::{Unacknowledged, check_entries, observed_entries};
+use operations::{Ack, LogOperations, index_at};
 
-/// The name under which scenarios and reports know this checker.
+/// The name of this checker in scenarios and reports.
 pub const NAME: &str = "log-consistent";
 
-/// What a client may ask of a log of values `V`.
+/// An operation on a log of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogOp<V> {
@@ -41,7 +39,7 @@ pub enum LogOp<V> {
     Append(V),
     /// Return the committed log of one host.
     Read {
-        /// Whether the answer must contain everything acknowledged before the invocation.
+        /// Whether the result must contain every append acknowledged before the invocation.
         final_read: bool,
     },
 }
@@ -56,13 +54,13 @@ impl<V: fmt::Debug> fmt::Display for LogOp<V> {
     }
 }
 
-/// What a log may answer.
+/// The result of a [`LogOp`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogRet<V> {
-    /// The append is committed at this index, from 1.
+    /// The append is committed at this 1-based index.
     Index(u64),
-    /// The committed log from index 1 on; `None` is an entry that no client asked for.
+    /// The committed log, starting at index 1. `None` is an internal entry, such as a no-op.
     Log(Vec<Option<V>>),
 }
 
@@ -71,35 +69,35 @@ impl<V> fmt::Display for LogRet<V> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             LogRet::Index(index) => write!(formatter, "index {index}"),
-            LogRet::Log(entries) => write!(formatter, "a log of {} entries", entries.len()),
+            LogRet::Log(entries) => write!(formatter, "a log of length {}", entries.len()),
         }
     }
 }
 
-/// What [`log_consistent`] judges.
+/// The input of [`log_consistent`].
 pub type LogHistory<V> = History<LogOp<V>, LogRet<V>>;
 
 /// The rules of a consistent log, in the order in which violations are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogClause {
-    /// Appends are answered with an index from 1 on, reads with a log.
+    /// An append returns an index of at least 1, and a read returns a log.
     AnswerFits,
-    /// No acknowledged append is lost: a read invoked after the acknowledgement has that value at
-    /// that index, or ends before the index; a final read may not end before it.
+    /// No acknowledged append is lost. A later read that reaches the index has the value there. A
+    /// later final read must reach the index.
     AcknowledgedKept,
-    /// One index, one command: no two appends are acknowledged at one index, no two reads
-    /// disagree about an entry, and no read contradicts an acknowledgement that it did not
-    /// follow (if it did, that is [`LogClause::AcknowledgedKept`]).
+    /// Each index holds one command. No two appends are acknowledged at one index, and reads agree
+    /// with each other and with acknowledgements. A read that contradicts an *earlier*
+    /// acknowledgement violates [`LogClause::AcknowledgedKept`] instead.
     OneIndexOneCommand,
-    /// One command, one index: a value is at no more indices than it was submitted to effect. An
-    /// acknowledged append accounts for its own index, one with an unknown fate for any one.
+    /// A value appears at most once per append. An acknowledged append accounts for its own index,
+    /// and an append with an unknown outcome for any one index.
     OneCommandOneIndex,
-    /// Indices respect real time: if one append was acknowledged before another was invoked,
-    /// then its index is the smaller one, also if the other one was never acknowledged but read.
+    /// If append A is acknowledged before append B is invoked, A has the smaller index. This also
+    /// applies if B was read but never acknowledged.
     RealTimeOrder,
-    /// A value whose every append ended `fail` is in no read.
+    /// No read contains a value whose appends all failed.
     FailedNeverAppears,
-    /// Reads contain nothing that nobody submitted, and nothing before it was submitted.
+    /// A read contains only values that were submitted before it completed.
     OnlySubmitted,
 }
 
@@ -140,11 +138,11 @@ pub fn log_consistent<V: Ord + fmt::Debug>(history: &LogHistory<V>) -> Verdict {
 /// Every violated clause, in the order of [`LogClause::ALL`], with one piece of evidence each.
 pub fn log_violations<V: Ord + fmt::Debug>(history: &LogHistory<V>) -> Vec<Explanation> {
     let mut findings = Findings { history, explanations: Default::default() };
-    let survey = Survey::of(history, &mut findings);
+    let survey = LogOperations::of(history, &mut findings);
     let kept = AcksByIndex::of(&survey.acks, &mut findings);
     check_reads(&survey, &kept, &mut findings);
-    let places = places_read(&survey, &mut findings);
-    let unacknowledged = check_places(&survey, places, &mut findings);
+    let places = observed_entries(&survey, &mut findings);
+    let unacknowledged = check_entries(&survey, places, &mut findings);
     check_real_time_order(&survey, &unacknowledged, &mut findings);
     findings.explanations.into_iter().flatten().collect()
 }
@@ -157,8 +155,8 @@ struct Findings<'a, V> {
 }
 
 impl<V: fmt::Debug> Findings<'_, V> {
-    /// Blames `ids`, unless the clause is known to be violated: the sentence is built only then.
-    fn blame<const N: usize>(
+    /// Records the first violation of `clause`. The summary is built only if needed.
+    fn record<const N: usize>(
         &mut self,
         clause: LogClause,
         ids: [OperationId; N],
@@ -171,29 +169,28 @@ impl<V: fmt::Debug> Findings<'_, V> {
     }
 }
 
-/// Acknowledged appends by index, with the two earliest of different values at each.
+/// For each index, the two earliest acknowledgements with different values.
 ///
-/// Two are enough: an entry agrees with at most one of them, and if any acknowledgement that it
-/// contradicts came before a read, then so did the earlier one that it contradicts.
+/// Two are enough. An entry matches at most one of them, so they include the earliest
+/// acknowledgement that the entry contradicts.
 struct AcksByIndex<'a, V> {
-    /// Sorted by index, then by end; at most two an index.
+    /// Sorted by index, then by completion time.
     acks: Vec<Ack<'a, V>>,
-    /// For each of `acks`, which one from it on ended first: the hardest to excuse in a log that
-    /// ends before it.
+    /// For each position in `acks`, the position of the earliest acknowledgement in that suffix.
     earliest_from: Vec<usize>,
 }
 
 impl<'a, V: Ord + fmt::Debug> AcksByIndex<'a, V> {
     fn of(all: &[Ack<'a, V>], findings: &mut Findings<'a, V>) -> AcksByIndex<'a, V> {
         let mut sorted = all.to_vec();
-        // Acknowledgements are in the order of their operations.
+        // The sort is stable, so ties stay in operation order.
         sort_by_words(&mut sorted, |ack| (ack.index, ack.ended_ns));
         let mut acks: Vec<Ack<'a, V>> = Vec::with_capacity(sorted.len());
         for ack in sorted {
             let kept_from = acks.partition_point(|kept| kept.index < ack.index);
             let kept_here = &acks[kept_from..];
             if let Some(first) = kept_here.first() {
-                findings.blame(LogClause::OneIndexOneCommand, [first.id, ack.id], || {
+                findings.record(LogClause::OneIndexOneCommand, [first.id, ack.id], || {
                     let (first, second, index) = (first.value, ack.value, ack.index);
                     format!("{first:?} and {second:?} were both acknowledged at index {index}")
                 });
@@ -213,9 +210,8 @@ impl<'a, V: Ord + fmt::Debug> AcksByIndex<'a, V> {
     }
 }
 
-/// Holds each read against the acknowledgements.
 fn check_reads<'a, V: Ord + fmt::Debug>(
-    survey: &Survey<'a, V>,
+    survey: &LogOperations<'a, V>,
     kept: &AcksByIndex<'a, V>,
     findings: &mut Findings<'a, V>,
 ) {
@@ -233,8 +229,8 @@ fn check_reads<'a, V: Ord + fmt::Debug>(
             } else {
                 LogClause::OneIndexOneCommand
             };
-            findings.blame(clause, [ack.id, read.id], || {
-                let (value, index, entry) = (ack.value, ack.index, Shown(entry));
+            findings.record(clause, [ack.id, read.id], || {
+                let (value, index, entry) = (ack.value, ack.index, DisplayEntry(entry));
                 format!("{value:?} was acknowledged at index {index}, but a read has {entry} there")
             });
         }
@@ -243,7 +239,7 @@ fn check_reads<'a, V: Ord + fmt::Debug>(
         };
         let ack = &kept.acks[earliest];
         if read.final_read && ack.ended_ns < read.invoked_ns {
-            findings.blame(LogClause::AcknowledgedKept, [ack.id, read.id], || {
+            findings.record(LogClause::AcknowledgedKept, [ack.id, read.id], || {
                 let (value, index) = (ack.value, ack.index);
                 format!(
                     "{value:?} was acknowledged at index {index}, but a later final read ends \
@@ -254,27 +250,25 @@ fn check_reads<'a, V: Ord + fmt::Debug>(
     }
 }
 
-/// An entry in a sentence.
-struct Shown<'a, V>(&'a Option<V>);
+struct DisplayEntry<'a, V>(&'a Option<V>);
 
-impl<V: fmt::Debug> fmt::Display for Shown<'_, V> {
+impl<V: fmt::Debug> fmt::Display for DisplayEntry<'_, V> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(value) => write!(formatter, "{value:?}"),
-            None => formatter.write_str("an entry of no client"),
+            None => formatter.write_str("an internal entry"),
         }
     }
 }
 
-/// Looks for an append whose index is below one acknowledged before it was invoked. Equal
-/// indices are left to the clauses about one index.
+/// Checks [`LogClause::RealTimeOrder`]. Other clauses cover equal indices.
 fn check_real_time_order<'a, V: fmt::Debug>(
-    survey: &Survey<'a, V>,
+    survey: &LogOperations<'a, V>,
     unacknowledged: &[Unacknowledged<'a, V>],
     findings: &mut Findings<'a, V>,
 ) {
-    // An unacknowledged place counts from the earliest append that may have put it there, so
-    // that nothing is held against a value that was submitted several times.
+    // Attribute an unacknowledged entry to the earliest possible append. Otherwise a value that was
+    // submitted several times could cause a false violation.
     let acknowledged = survey.acks.iter().map(|ack| (ack.invoked_ns, ack.index, ack.id, ack.value));
     let read = unacknowledged
         .iter()
@@ -290,11 +284,11 @@ fn check_real_time_order<'a, V: fmt::Debug>(
             highest = highest.filter(|highest| highest.index >= ack.index).or(Some(ack));
         }
         if let Some(before) = highest.filter(|highest| highest.index > index) {
-            findings.blame(LogClause::RealTimeOrder, [before.id, id], || {
+            findings.record(LogClause::RealTimeOrder, [before.id, id], || {
                 let (first, first_index) = (before.value, before.index);
                 format!(
                     "{first:?} was acknowledged at index {first_index} before {value:?} was \
-                     invoked, which is at index {index}"
+                     submitted, but {value:?} is at index {index}"
                 )
             });
         }

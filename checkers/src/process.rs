@@ -1,42 +1,40 @@
-//! The name of a logical process: who asked.
+//! Logical processes, which invoke the operations of a history.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A logical process: it has at most one operation outstanding, ever.
+/// A logical process, with at most one outstanding operation.
 ///
-/// A client whose operation ended without an answer cannot know whether it still runs, so it may
-/// not go on under the same name: it goes on as the next generation of itself. Written `c1` for
-/// the first generation of client 1, `c1.2` for the second, and `operator` for the script's own
-/// process; serialized as that text.
+/// An operation with an unknown outcome may still be running, so its client continues as a new
+/// process: the next *generation*. The text and JSON forms are `c1` for the first generation of
+/// client 1, `c1.2` for the second, and `operator` for the script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Process {
     /// The client's number, as it is shown.
     pub client: u32,
-    /// Which life of the client this is; the first is 1.
+    /// The generation of the client, starting at 1.
     pub generation: u32,
 }
 
-/// The client number that stands for the operator.
 const OPERATOR_CLIENT: u32 = u32::MAX;
 
 impl Process {
-    /// The first life of the operator, who runs a scenario's script.
+    /// The first generation of the operator, which runs a scenario's script.
     pub const OPERATOR: Process = Process { client: OPERATOR_CLIENT, generation: 1 };
 
-    /// The first life of client `number`.
+    /// The first generation of client `number`.
     pub const fn client(number: u32) -> Process {
         Process { client: number, generation: 1 }
     }
 
-    /// Whom this client goes on as once the fate of its operation is unknown.
+    /// The process that replaces this one after an operation with an unknown outcome.
     ///
     /// # Panics
-    /// After `u32::MAX` lives.
+    /// If the generation overflows `u32`.
     pub fn next_generation(self) -> Process {
-        let generation = self.generation.checked_add(1).expect("a client has at most 2^32 lives");
+        let generation = self.generation.checked_add(1).expect("fewer than 2^32 generations");
         Process { client: self.client, generation }
     }
 
@@ -57,7 +55,7 @@ impl fmt::Display for Process {
     }
 }
 
-/// A text that names no process.
+/// An invalid process name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParseProcessError {
     text: String,
@@ -65,7 +63,11 @@ pub struct ParseProcessError {
 
 impl fmt::Display for ParseProcessError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "`{}` names no process: expected `c1`, `c1.2` or `operator`", self.text)
+        write!(
+            formatter,
+            "invalid process `{}`: expected a name such as `c1`, `c1.2` or `operator`",
+            self.text
+        )
     }
 }
 
@@ -85,8 +87,7 @@ impl FromStr for Process {
             None => None,
         };
         match (client, generation) {
-            // One process has one name, or two spellings of it would be paired apart: `c01`,
-            // `c1.1` and `c+1` are refused.
+            // Accept only the canonical spelling, and reject `c01`, `c1.1` and `c+1`.
             (Some(client), Some(generation))
                 if (Process { client, generation }).to_string() == text =>
             {
@@ -115,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_go_both_ways() {
+    fn names_round_trip() {
         let processes = [
             (Process::client(1), "c1"),
             (Process::client(1).next_generation(), "c1.2"),
@@ -133,7 +134,7 @@ mod tests {
     fn a_process_has_one_name_only() {
         let wrong = ["", "c", "1", "n1", "c01", "c+1", "c1.1", "c1.", "c1.2.3", "c4294967295"];
         for name in wrong.into_iter().chain(["operator.1", "operators", "C1", " c1"]) {
-            assert!(name.parse::<Process>().is_err(), "{name:?} was taken for a process");
+            assert!(name.parse::<Process>().is_err(), "{name:?} was accepted");
         }
     }
 }

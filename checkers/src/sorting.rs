@@ -1,12 +1,11 @@
-//! Sorting by keys with two sorts that are compiled once.
+//! Stable sorts that are cheap to compile.
 //!
-//! The standard library's sort is compiled for each type and each closure, and takes 2,200 lines of
-//! LLVM each time. These functions sort the places of the items, and then move the items. Both are
-//! stable.
+//! The standard sort is instantiated for each type and closure, at 2,200 lines of LLVM IR each.
+//! These functions sort indices with shared code, and then permute the items.
 
 use std::cmp::Ordering;
 
-/// Sorts by two words. As fast as the standard library's sort.
+/// Sorts by a pair of integers. As fast as the standard sort.
 pub(crate) fn sort_by_words<T>(items: &mut [T], words_of: impl Fn(&T) -> (u64, u64)) {
     if items.len() < 2 {
         return;
@@ -23,7 +22,7 @@ pub(crate) fn sort_by_words<T>(items: &mut [T], words_of: impl Fn(&T) -> (u64, u
     }
 }
 
-/// Sorts words that are not keys of other items.
+/// Sorts integer triples directly.
 pub(crate) fn sort_words(words: &mut [(u64, u64, u32)]) {
     words.sort_unstable();
 }
@@ -46,10 +45,10 @@ fn order_by(count: usize, compare: &dyn Fn(u32, u32) -> Ordering) -> Vec<u32> {
     order
 }
 
-/// Moves to each place the item whose place `order` has there.
+/// Moves `items[order[i]]` to index `i`.
 fn move_to<T>(items: &mut [T], order: &mut [u32]) {
     for start in 0..items.len() {
-        // Follows one cycle of the permutation. A place that is done has its own number.
+        // Follow one cycle of the permutation. `order[i] == i` marks an index as done.
         let mut place = start;
         loop {
             let from = std::mem::replace(&mut order[place], index(place)) as usize;

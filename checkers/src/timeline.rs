@@ -1,4 +1,4 @@
-//! Operations as bars in lanes, one lane a process: as text, and as a page for a browser.
+//! Draws operations as bars, with one lane per process, as text or HTML.
 
 use std::fmt::Write as _;
 
@@ -7,31 +7,31 @@ use crate::sorting::{sort_by_key, sort_by_words};
 
 mod html;
 
-/// What is said about a bar.
+/// The status of an operation in the linearization shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// It took place as number so many, from 1, in the order shown.
+    /// The operation is at this position, counted from 1.
     Placed(usize),
-    /// It had to take place next, and could not.
+    /// The operation had to come next, but the model does not allow it.
     Blocked,
-    /// It has no place in the order shown.
+    /// The operation is not part of the linearization.
     Unplaced,
 }
 
 /// An operation as a bar.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bar {
-    /// Whose lane it is in.
+    /// The process, which selects the lane.
     pub process: Process,
-    /// What stands on it.
+    /// The short text on the bar.
     pub label: String,
-    /// What is said of it where there is room.
+    /// The full description, for tooltips and the table.
     pub details: String,
-    /// Where it begins.
+    /// The invocation time.
     pub invoked_ns: u64,
-    /// Where it ends; `None` is "never".
+    /// The completion time, or `None` if the operation never completed.
     pub until_ns: Option<u64>,
-    /// What is said about it.
+    /// The status in the linearization.
     pub mark: Mark,
 }
 
@@ -48,18 +48,17 @@ impl Bar {
 /// Bars with a title and notes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timeline {
-    /// What it shows.
+    /// The heading.
     pub title: String,
     /// The operations.
     pub bars: Vec<Bar>,
-    /// What else is to be said.
+    /// Remarks printed below the bars.
     pub notes: Vec<String>,
 }
 
 impl Timeline {
-    /// The picture as lines of text. Times are in their order, not to scale: a column stands for
-    /// each time at which something begins or ends, and is as far from the last one as the
-    /// labels need.
+    /// Renders the timeline as text. Times are in order but not to scale: columns are spaced to fit
+    /// the labels.
     ///
     /// ```text
     /// c1    |-- (1) write 1: done --|
@@ -105,7 +104,7 @@ impl Timeline {
         text
     }
 
-    /// The picture as a page that needs nothing else: no script, no font, no network.
+    /// Renders the timeline as a self-contained HTML page without scripts.
     pub fn to_html(&self) -> String {
         html::page(self)
     }
@@ -114,21 +113,20 @@ impl Timeline {
 /// A row of bars that do not overlap.
 struct Lane {
     process: Process,
-    /// Bars by place, with the columns where they begin and end.
+    /// The index, start column and end column of each bar.
     bars: Vec<(usize, usize, Option<usize>)>,
 }
 
-/// Where bars are drawn.
 struct Layout {
     lanes: Vec<Lane>,
-    /// The first column beyond everything.
+    /// The total width in columns.
     width: usize,
 }
 
 impl Layout {
     /// Places bars so that each has the width that it needs.
     fn of(bars: &[Bar], width_of: &dyn Fn(&Bar) -> usize) -> Layout {
-        // Invocations come before ends of the same time, so that what is concurrent overlaps.
+        // At equal times, invocations sort first, so that concurrent operations overlap.
         let mut events: Vec<(u64, bool)> = Vec::new();
         for bar in bars {
             events.push((bar.invoked_ns, false));

@@ -1,27 +1,26 @@
-//! Values of histories whose types nobody declared.
+//! Dynamically typed values, for histories without a schema.
 //!
-//! A history recorded elsewhere says "write 3" or "read nil" without a schema. A [`Value`] holds
-//! what such histories contain, with the plain JSON form: `null`, `true`, `3`, `"x"`, `[1, "x"]`.
-//! Fractions and objects are refused: no two recorders print them alike, and a checker compares.
+//! A [`Value`] has a plain JSON form: `null`, `true`, `3`, `"x"` or `[1, "x"]`. Fractions and
+//! objects are rejected, because checkers compare values and recorders print these inconsistently.
 
 use std::fmt;
 
 use serde::de::{SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A value of a history without declared types.
+/// A dynamically typed value.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
-    /// Nothing: the value of a key that is not there, or of a register never written.
+    /// The value of an absent key or an unwritten register.
     #[default]
     Nil,
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
     /// An integer.
     Int(i64),
-    /// A text.
+    /// A string.
     Text(String),
-    /// Values in order.
+    /// A list.
     List(Vec<Value>),
 }
 
@@ -50,7 +49,7 @@ impl Value {
         }
     }
 
-    /// Whether it is nothing.
+    /// Whether this is [`Value::Nil`].
     pub fn is_nil(&self) -> bool {
         matches!(self, Value::Nil)
     }
@@ -78,7 +77,7 @@ impl fmt::Display for Value {
     }
 }
 
-/// As it is displayed: operations show their values this way, of whatever type.
+/// The same as `Display`, because operations print their values with `Debug`.
 impl fmt::Debug for Value {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, formatter)
@@ -145,7 +144,7 @@ impl<'de> Visitor<'de> for ValueVisitor {
     type Value = Value;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("null, a truth value, a 64-bit integer, a text or a list of such")
+        formatter.write_str("null, a boolean, a 64-bit integer, a string or a list of these")
     }
 
     fn visit_unit<E>(self) -> Result<Value, E> {
@@ -166,7 +165,7 @@ impl<'de> Visitor<'de> for ValueVisitor {
 
     fn visit_u64<E: serde::de::Error>(self, number: u64) -> Result<Value, E> {
         let number = i64::try_from(number)
-            .map_err(|_| E::custom(format!("{number} is beyond 64-bit signed integers")))?;
+            .map_err(|_| E::custom(format!("{number} does not fit in a signed 64-bit integer")))?;
         Ok(Value::Int(number))
     }
 
@@ -203,9 +202,9 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_compared_is_refused() {
+    fn unsupported_json_is_rejected() {
         for text in ["1.5", "{}", "9223372036854775808", "[1.0]"] {
-            assert!(serde_json::from_str::<Value>(text).is_err(), "{text} was taken for a value");
+            assert!(serde_json::from_str::<Value>(text).is_err(), "{text} was accepted");
         }
     }
 }

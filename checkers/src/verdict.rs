@@ -1,12 +1,13 @@
-//! Verdicts: what a checker says of a history, and why.
+//! Verdicts and their explanations.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::history::{AnyHistory, History, OperationId};
+use crate::process::Process;
 
-/// What a checker says of a history.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
@@ -14,19 +15,45 @@ pub enum Verdict {
     Pass,
     /// The property is violated, and this is the evidence.
     Fail(Explanation),
-    /// The checker could not decide, for this reason: it ran out of its budget, say. It is no
-    /// pass: a bigger budget or a shorter history may still show a violation.
-    Unknown(String),
+    /// The checker could not decide, for example because its budget ran out. This is not a pass: a
+    /// larger budget or a shorter history may reveal a violation.
+    Unknown(UnknownReason),
+}
+
+/// Why a checker could not decide. JSON contains only the message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct UnknownReason {
+    /// The explanation for the user.
+    pub message: String,
+    /// Whether the search ran out of budget, so that a larger budget may help.
+    #[serde(skip)]
+    pub is_out_of_budget: bool,
+}
+
+impl fmt::Display for UnknownReason {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.message)
+    }
 }
 
 impl Verdict {
+    /// An unknown verdict that a larger budget would not change.
+    pub fn unknown(message: String) -> Verdict {
+        Verdict::Unknown(UnknownReason { message, is_out_of_budget: false })
+    }
+
+    /// An unknown verdict of a search that ran out of budget.
+    pub fn out_of_budget(message: String) -> Verdict {
+        Verdict::Unknown(UnknownReason { message, is_out_of_budget: true })
+    }
+
     /// Whether the property holds.
     pub fn is_pass(&self) -> bool {
         matches!(self, Verdict::Pass)
     }
 
-    /// Both verdicts as one: fail goes before unknown, unknown before pass. Of two alike the
-    /// first stays.
+    /// The worse of two verdicts: fail, then unknown, then pass. `self` wins a tie.
     #[must_use]
     pub fn merge(self, other: Verdict) -> Verdict {
         if other.severity() > self.severity() { other } else { self }
@@ -41,7 +68,7 @@ impl Verdict {
     }
 }
 
-/// Many verdicts merge into one; of none at all, nothing is violated.
+/// Merges all verdicts. An empty iterator gives a pass.
 impl FromIterator<Verdict> for Verdict {
     fn from_iter<I: IntoIterator<Item = Verdict>>(verdicts: I) -> Verdict {
         verdicts.into_iter().fold(Verdict::Pass, Verdict::merge)
@@ -61,9 +88,9 @@ impl fmt::Display for Verdict {
 /// Why a property is violated, in a form that a person can check by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Explanation {
-    /// The broken rule's name; the checker's page says what the rule is.
+    /// The name of the violated rule, as the checker's documentation defines it.
     pub clause: String,
-    /// What is wrong, in one sentence.
+    /// The violation, in one sentence.
     pub summary: String,
     /// The few operations that contradict each other.
     pub operations: Vec<Evidence>,
@@ -90,7 +117,7 @@ impl Explanation {
         let mut operations: Vec<Evidence> = Vec::new();
         for id in ids {
             if operations.iter().all(|evidence| evidence.id != id) {
-                operations.push(Evidence { id, line: history.any(id).to_string() });
+                operations.push(Evidence::new(history, id, history.any(id).to_string()));
             }
         }
         Explanation { clause: clause.to_owned(), summary, operations }
@@ -110,10 +137,21 @@ impl fmt::Display for Explanation {
 /// An operation that takes part in a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
-    /// Which one.
+    /// The ID of the operation.
     pub id: OperationId,
-    /// The operation, its interval and its outcome in words.
+    /// The operation, its interval and its outcome, as text.
     pub line: String,
+    /// The invoking process and the time in nanoseconds. Unlike `id`, they stay the same when a
+    /// history is filtered or translated.
+    #[serde(skip)]
+    pub invocation: Option<(Process, u64)>,
+}
+
+impl Evidence {
+    pub(crate) fn new(history: &dyn AnyHistory, id: OperationId, line: String) -> Evidence {
+        let operation = history.any(id);
+        Evidence { id, line, invocation: Some((operation.process, operation.invoked_ns)) }
+    }
 }
 
 #[cfg(test)]
@@ -126,7 +164,7 @@ mod tests {
     }
 
     fn unknown(reason: &str) -> Verdict {
-        Verdict::Unknown(reason.to_owned())
+        Verdict::unknown(reason.to_owned())
     }
 
     #[test]
@@ -141,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_alike_the_first_stays() {
+    fn the_first_verdict_wins_a_tie() {
         assert_eq!(fail("first").merge(fail("second")), fail("first"));
         assert_eq!(unknown("first").merge(unknown("second")), unknown("first"));
         let many = [Verdict::Pass, unknown("first"), fail("first"), unknown("second")];
@@ -157,7 +195,7 @@ mod tests {
         let explanation = Explanation::new("rule", "it is wrong".to_owned(), &history, [id, id]);
         assert_eq!(
             Verdict::Fail(explanation).to_string(),
-            "fail: rule: it is wrong\n  c1 read from 1.500000ms to 2.000001ms: ok, 7"
+            "fail: rule: it is wrong\n  c1 read from 1.5 ms to 2.000001 ms: ok, 7"
         );
     }
 }

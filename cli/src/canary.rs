@@ -1,21 +1,21 @@
 //! A run that must fail. If it passes, the checks are broken, and no verdict can be trusted.
 
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::shrink::Bench;
+use seedbed_scenarios::shrink::ScenarioLoader;
 use seedbed_scenarios::sweep::Unit;
 use serde_json::{Value, json};
 
-use crate::{Exit, Halt};
+use crate::{CommandError, Exit};
 
-/// Makes the run, if this program has the protocol `raft`.
-pub fn check(bench: &dyn Bench) -> Result<(), Halt> {
+/// Runs the canary if this program includes the protocol `raft`.
+pub fn check(bench: &dyn ScenarioLoader) -> Result<(), CommandError> {
     let run = |unit: Unit| bench.run(&unit, 0, &RunOptions::default()).record.verdict;
     if bench.prepare(&scenario(), "raft").map(run).is_none_or(|verdict| verdict == Verdict::Fail) {
         return Ok(());
     }
-    let message = "the checks of this program do not work: they missed a planted bug of Raft, in \
-                   which hosts forget their votes. No verdict can be trusted";
-    Err(Halt::new(Exit::Internal, message))
+    let message = "self-test failed: the checks missed the planted Raft bug \
+         `vote-not-persisted`. Do not trust the verdicts of this build";
+    Err(CommandError::new(Exit::Internal, message))
 }
 
 fn scenario() -> Value {
@@ -30,7 +30,7 @@ fn scenario() -> Value {
 mod tests {
     use seedbed_scenarios::Registry;
     use seedbed_scenarios::run::RunOutput;
-    use seedbed_scenarios::sweep::{Runs, Unit};
+    use seedbed_scenarios::sweep::{Runner, Unit};
 
     use super::*;
     use crate::laboratory::Laboratory;
@@ -38,7 +38,7 @@ mod tests {
     /// A laboratory that leaves out the planted bug.
     struct Blind(Laboratory);
 
-    impl Bench for Blind {
+    impl ScenarioLoader for Blind {
         fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
             let mut harmless = scenario.clone();
             harmless["params"] = json!({});
@@ -46,19 +46,19 @@ mod tests {
         }
     }
 
-    impl Runs for Blind {
+    impl Runner for Blind {
         fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
             self.0.run(unit, seed, options)
         }
     }
 
     #[test]
-    fn the_canary_fails_where_checks_work_and_only_there() {
+    fn the_canary_detects_broken_checks() {
         let standard =
             || Laboratory::new(seedbed_protocols::standard().into_iter().collect(), "", Vec::new());
         assert!(standard().prepare(&scenario(), "raft").is_some(), "there is a canary");
         assert!(check(&standard()).is_ok());
-        assert!(matches!(check(&Blind(standard())), Err(Halt::Other(Exit::Internal, _))));
+        assert!(matches!(check(&Blind(standard())), Err(CommandError::Other(Exit::Internal, _))));
         assert!(
             check(&Laboratory::new(Registry::default(), "", Vec::new())).is_ok(),
             "there is none"

@@ -13,14 +13,14 @@ use serde_json::Value;
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Human,
-    /// For programs.
+    /// Machine-readable JSON.
     Json,
 }
 
-/// The terminal, or the files that stand for it.
+/// Writes escaped text to stdout and stderr.
 #[derive(Debug)]
 pub struct Console {
     /// The output format.
@@ -31,7 +31,7 @@ pub struct Console {
     pub colour_stdout: bool,
     /// Whether stderr shows colours.
     pub colour_stderr: bool,
-    /// Whether stdout is a terminal. Only then it shows numbers that differ from run to run.
+    /// Whether stdout is a terminal. Wall-clock timings are printed only to a terminal.
     pub terminal: bool,
     /// Whether stderr is a terminal that can show progress bars.
     pub bars: bool,
@@ -41,7 +41,7 @@ pub struct Console {
 }
 
 impl Console {
-    /// Looks at the terminal and at the variables `NO_COLOR`, `CLICOLOR_FORCE` and `TERM`.
+    /// Detects the terminal and reads `NO_COLOR`, `CLICOLOR_FORCE` and `TERM`.
     pub fn new(format: Format, program: String) -> Console {
         let set = |name: &str| env::var_os(name).is_some_and(|value| !value.is_empty());
         let (wanted, forced) = (!set("NO_COLOR"), set("CLICOLOR_FORCE"));
@@ -67,11 +67,11 @@ impl Console {
             && error.kind() != ErrorKind::BrokenPipe
         {
             self.broken.store(true, Ordering::Relaxed);
-            self.complain(&format!("error: cannot write the result: {error}\n"));
+            self.print_stderr(&format!("error: cannot write the result: {error}\n"));
         }
     }
 
-    /// Writes a result in the chosen format. JSON is one line, its keys sorted.
+    /// Writes a result in the chosen format. JSON is one line with sorted keys.
     pub fn print_result(&self, json: impl FnOnce() -> Value, text: impl FnOnce() -> String) {
         match self.format {
             Format::Json => self.print(&format!("{}\n", canonical::line(&json()))),
@@ -79,21 +79,21 @@ impl Console {
         }
     }
 
-    /// Writes a text for people: to stdout, or to stderr if stdout is JSON.
+    /// Writes human-readable text to stdout, or to stderr if stdout carries JSON.
     pub fn print_aside(&self, text: &str) {
         match self.format {
             Format::Human => self.print(text),
-            Format::Json => self.complain(text),
+            Format::Json => self.print_stderr(text),
         }
     }
 
     /// Writes to stderr.
-    pub fn complain(&self, text: &str) {
-        // An error of stderr cannot be reported.
+    pub fn print_stderr(&self, text: &str) {
+        // There is nowhere to report a failed write to stderr.
         let _ = io::stderr().lock().write_all(self.escaped(text).as_bytes());
     }
 
-    /// Marks a text of our own, so that it is not escaped when it is written.
+    /// Marks trusted text, so that it is written without escaping.
     pub fn verbatim(&self, text: &str) -> String {
         format!("{0}{text}{0}", self.marker)
     }
@@ -144,8 +144,8 @@ impl Console {
     }
 }
 
-/// Escapes control characters, changes of writing direction, and the commands that CI services
-/// read from logs. The notation is that of JSON, so JSON keeps its meaning.
+/// Escapes control characters, bidirectional overrides, and the commands that CI services read from
+/// logs. Uses JSON escapes, so JSON output keeps its meaning.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     let mut begins_line = true;

@@ -1,18 +1,18 @@
 //! Exit codes, for scripts.
 //!
-//! Codes above 124 are taken: `git bisect run` reads 125 as *skip* and gives up above 127, and
-//! shells use 126 and more. 101 is a panic of seedbed itself.
+//! Codes above 124 are reserved: `git bisect run` reads 125 as *skip* and aborts above 127, and
+//! shells use 126 and up. 101 means that seedbed itself panicked.
 
 /// How a command ended, with its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     /// Everything was as expected.
-    Fine = 0,
+    Success = 0,
     /// An internal error, or a file could not be written.
     Internal = 1,
-    /// The command line is wrong.
+    /// The command line is invalid.
     CommandLine = 2,
-    /// A scenario, failure or history file is wrong.
+    /// A scenario, failure or history file is invalid.
     BadFile = 3,
     /// Nothing ran: an empty range, an empty shard, a folder without scenarios.
     NothingRan = 4,
@@ -28,7 +28,7 @@ pub enum Exit {
     Interrupted = 130,
 }
 
-/// If a command ends in several ways, the first of them in this list is its exit code.
+/// If several exit codes apply, the first in this list wins.
 const PRECEDENCE: [Exit; 10] = [
     Exit::Interrupted,
     Exit::Skip,
@@ -39,11 +39,11 @@ const PRECEDENCE: [Exit; 10] = [
     Exit::Violated,
     Exit::Unproven,
     Exit::NothingRan,
-    Exit::Fine,
+    Exit::Success,
 ];
 
 impl Exit {
-    /// The one of two that takes precedence.
+    /// Returns the exit code with the higher precedence.
     #[must_use]
     pub fn or(self, other: Exit) -> Exit {
         PRECEDENCE.into_iter().find(|exit| [self, other].contains(exit)).unwrap_or(self)

@@ -8,58 +8,56 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::sweep::holds_results;
 
-use crate::{Console, Exit, Halt};
+use crate::{CommandError, Console, Exit};
 
-/// The files that paths name.
+/// The files found at the given paths, by kind.
 #[derive(Debug, Default)]
 pub struct Files {
     /// Scenarios, and files that cannot be read as JSON.
     pub scenarios: Vec<PathBuf>,
     /// Studies.
     pub studies: Vec<PathBuf>,
-    /// JSON files in folders that are neither.
+    /// Other JSON files found in folders.
     pub skipped: Vec<PathBuf>,
 }
 
 impl Files {
-    /// Says which files are skipped.
+    /// Reports the skipped files on stderr.
     pub fn report_skipped(&self, console: &Console) {
         let [first, others @ ..] = &self.skipped[..] else { return };
         let more =
             if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        console.complain(&format!("skipped, not a scenario: {}{more}\n", first.display()));
+        console.print_stderr(&format!("skipped, not a scenario: {}{more}\n", first.display()));
     }
 }
 
-/// Refuses a folder, or a file that belongs to another command.
-pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), Halt> {
+/// Rejects a folder or file that is meant for another command.
+pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
     let kind = if holds_results(path) { Some(FileKind::Results) } else { FileKind::of_file(path) };
     let problem = match kind {
         _ if kind == Some(wanted) => return Ok(()),
-        Some(FileKind::Scenario) => "this is a scenario: `run`, `sweep` and `check` take it",
-        Some(FileKind::Study) => "this is a study: `sweep` takes it",
-        Some(FileKind::Failure) => {
-            "this is a failure file: `replay`, `explain` and `shrink` take it"
-        }
+        Some(FileKind::Scenario) => "this is a scenario: use `run`, `sweep` or `check`",
+        Some(FileKind::Study) => "this is a study: use `sweep`",
+        Some(FileKind::Failure) => "this is a failure file: use `replay`, `explain` or `shrink`",
         Some(FileKind::Results) => {
-            "these are results: `report` and `compare` take them; failure files are in `failures/`"
+            "these are results: use `report` or `compare`; failure files are in `failures/`"
         }
-        Some(FileKind::History) => "this is a history: `judge` takes it",
+        Some(FileKind::History) => "this is a history: use `judge`",
         None if path.is_dir() && wanted == FileKind::Scenario => {
-            "this is a folder: `sweep` runs the scenarios in it"
+            "this is a folder: use `sweep` to run the scenarios in it"
         }
         Some(FileKind::Other) | None => return Ok(()),
     };
-    Err(Halt::bad_file(path, problem))
+    Err(CommandError::bad_file(path, problem))
 }
 
-/// The scenario and study files that paths name, in order, each once; there is at least one. A
-/// folder stands for the files that [`json_files`] finds in it.
-pub fn find_files(paths: &[PathBuf]) -> Result<Files, Halt> {
+/// Finds the scenario and study files at the paths, in order and without duplicates. Folders are
+/// expanded with [`json_files`]. Fails if there are none.
+pub fn find_files(paths: &[PathBuf]) -> Result<Files, CommandError> {
     let mut found = Vec::new();
     for path in paths {
         if path.is_dir() {
-            found.extend(json_files(path).map_err(Halt::disk(path))?);
+            found.extend(json_files(path).map_err(CommandError::disk(path))?);
         } else {
             found.push(path.clone());
         }
@@ -81,7 +79,7 @@ pub fn find_files(paths: &[PathBuf]) -> Result<Files, Halt> {
     if files.scenarios.is_empty() && files.studies.is_empty() {
         let names: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
         let message = format!("no scenario files in {}", names.join(", "));
-        return Err(Halt::new(Exit::NothingRan, message));
+        return Err(CommandError::new(Exit::NothingRan, message));
     }
     Ok(files)
 }

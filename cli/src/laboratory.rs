@@ -1,4 +1,4 @@
-//! The registry as something that reads scenarios and makes runs.
+//! Loads and runs scenarios with the protocols of a registry.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,24 +7,24 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
-    DiskFiles, Document, Errors, FileKind, Loaded, Path as ScenarioPath, Setting, load_document,
-    load_from,
+    DiskFiles, Document, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
+    load_document, load_from,
 };
 use seedbed_scenarios::run::{RunOptions, RunOutput};
-use seedbed_scenarios::shrink::{Bench, Workbench};
-use seedbed_scenarios::sweep::{Point, Runs, Unit, grid_points, plan_units};
+use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
+use seedbed_scenarios::sweep::{Point, Runner, Unit, grid_points, plan_units};
 use seedbed_sim::panic_message;
 use serde_json::Value;
 
 use crate::files::expect_kind;
-use crate::panics::quietly;
-use crate::{Exit, Halt};
+use crate::panics::without_panic_output;
+use crate::{CommandError, Exit};
 
 /// The protocols of this binary.
 #[derive(Debug)]
 pub struct Laboratory {
     /// The protocols, and the names that scenarios can use.
-    pub bench: Workbench,
+    pub bench: RegistryRunner,
     /// The commit that this program was built from.
     pub commit: &'static str,
     /// The folders of `--allow-read`.
@@ -34,10 +34,10 @@ pub struct Laboratory {
 impl Laboratory {
     /// A laboratory with these protocols.
     pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Laboratory {
-        Laboratory { bench: Workbench::new(registry), commit, files: DiskFiles { allowed } }
+        Laboratory { bench: RegistryRunner::new(registry), commit, files: DiskFiles { allowed } }
     }
 
-    /// The same laboratory, which may also read the inputs of these units.
+    /// Returns a copy that may also read the inputs of these units.
     pub fn with_inputs_of(&self, units: &[Unit]) -> Laboratory {
         let found = units.iter().flat_map(|unit| unit.scenario.given.found.values());
         let allowed = found.map(|found| &found.at).chain(&self.files.allowed).cloned().collect();
@@ -45,13 +45,13 @@ impl Laboratory {
     }
 
     /// The version of this program.
-    pub fn build(&self) -> Result<Build, Halt> {
+    pub fn build(&self) -> Result<Build, CommandError> {
         Build::current(env!("CARGO_PKG_VERSION"), self.commit)
-            .map_err(Halt::disk(Path::new("the executable of this program")))
+            .map_err(CommandError::disk(Path::new("the executable of this program")))
     }
 
     /// Reads a scenario file with settings `path=value`.
-    pub fn load(&self, path: &Path, settings: &[String]) -> Result<Loaded, Errors> {
+    pub fn load(&self, path: &Path, settings: &[String]) -> Result<LoadedScenario, Errors> {
         let load = || self.accept(load_from(&self.files, path, settings, &self.bench.catalog)?);
         // Validation calls code of the protocol, such as `liveness_bound`.
         catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
@@ -62,23 +62,23 @@ impl Laboratory {
     }
 
     /// Reads a scenario file with settings: a unit for each of its protocols.
-    pub fn load_units(&self, path: &Path, settings: &[String]) -> Result<Vec<Unit>, Halt> {
+    pub fn load_units(&self, path: &Path, settings: &[String]) -> Result<Vec<Unit>, CommandError> {
         expect_kind(path, FileKind::Scenario)?;
         let loaded = self.load(path, settings)?;
         let points = grid_points(&read_settings(settings)?, &[]);
-        let mut points = points.map_err(|error| Halt::new(Exit::CommandLine, error))?;
+        let mut points = points.map_err(|error| CommandError::new(Exit::CommandLine, error))?;
         units_of(loaded, points.remove(0))
     }
 
-    /// Checks what only the protocols know, beyond the catalog.
-    fn accept(&self, loaded: Loaded) -> Result<Loaded, Errors> {
+    /// Runs the protocol-specific validation that the catalog does not cover.
+    fn accept(&self, loaded: LoadedScenario) -> Result<LoadedScenario, Errors> {
         let Err(error) = self.bench.registry.plans(&loaded.scenario) else { return Ok(loaded) };
         let place = ScenarioPath::parse(&error.path).unwrap_or_default();
         Err(loaded.document.error(&place, error.message, None).into())
     }
 
     /// The unit of a failure that was read from a file.
-    pub fn unit_of_failure(&self, path: &Path, failure: &Failure) -> Result<Unit, Halt> {
+    pub fn unit_of_failure(&self, path: &Path, failure: &Failure) -> Result<Unit, CommandError> {
         let (json, protocol) = (&failure.scenario, &failure.protocol);
         let name = PathBuf::from(format!("{} (scenario)", path.display()));
         let document =
@@ -86,19 +86,22 @@ impl Laboratory {
         let loaded = load_document(&self.files, document, &self.bench.catalog)?;
         failure
             .check_inputs(&loaded.scenario.given)
-            .map_err(|error| Halt::bad_file(path, error))?;
+            .map_err(|error| CommandError::bad_file(path, error))?;
         let units = units_of(self.accept(loaded)?, failure.point.clone())?;
         units.into_iter().find(|unit| unit.protocol == *protocol).ok_or_else(|| {
-            Halt::bad_file(&name, format!("the scenario does not run as protocol `{protocol}`"))
+            CommandError::bad_file(
+                &name,
+                format!("the scenario does not list the protocol `{protocol}`"),
+            )
         })
     }
 }
 
 /// The units of a scenario, one for each of its protocols.
-fn units_of(loaded: Loaded, point: Point) -> Result<Vec<Unit>, Halt> {
+fn units_of(loaded: LoadedScenario, point: Point) -> Result<Vec<Unit>, CommandError> {
     let json = loaded.scenario.given.locate(loaded.document.value());
     plan_units(vec![vec![(point, loaded.scenario, json)]])
-        .map_err(|error| Halt::new(Exit::BadFile, error))
+        .map_err(|error| CommandError::new(Exit::BadFile, error))
 }
 
 /// The paths and values of settings `path=value`, in the order in which they were given.
@@ -110,21 +113,21 @@ pub fn read_settings(texts: &[String]) -> Result<Vec<(String, Value)>, Errors> {
     read.collect()
 }
 
-impl Bench for Laboratory {
+impl ScenarioLoader for Laboratory {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         self.bench.prepare(scenario, protocol)
     }
 }
 
-impl Runs for Laboratory {
+impl Runner for Laboratory {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
-        quietly(|| self.bench.run(unit, seed, options))
+        without_panic_output(|| self.bench.run(unit, seed, options))
     }
 }
 
 /// Refuses a scenario whose failure files would replace those of an earlier one.
 pub fn require_unique_name(
-    loaded: &Loaded,
+    loaded: &LoadedScenario,
     file: &Path,
     names: &mut BTreeMap<String, PathBuf>,
 ) -> Result<(), Errors> {

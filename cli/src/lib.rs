@@ -1,18 +1,18 @@
-//! The command line: every command, for the protocols that a binary gives it.
+//! The command line. The binary supplies the protocols.
 //!
-//! No protocol is compiled in here, so that editing one does not compile this again.
+//! This crate depends on no protocol, so editing a protocol does not recompile it.
 
 mod canary;
+mod ci;
 mod commands;
 mod console;
+mod error;
 mod exit_codes;
 mod files;
-mod halt;
 mod laboratory;
 mod panics;
 mod progress;
 mod regressions;
-mod services;
 mod signals;
 mod text;
 
@@ -24,8 +24,8 @@ use seedbed_scenarios::Registry;
 
 use crate::commands::CommandLine;
 use crate::console::{Console, Format};
+use crate::error::CommandError;
 use crate::exit_codes::Exit;
-use crate::halt::Halt;
 use crate::laboratory::Laboratory;
 use crate::text::shell_word;
 
@@ -44,13 +44,13 @@ fn run_command(registry: Registry, commit: &'static str) -> Exit {
         // This is also how clap returns help. The reader may have closed the pipe.
         Err(error) => {
             let _ = error.print();
-            return if error.use_stderr() { Exit::CommandLine } else { Exit::Fine };
+            return if error.use_stderr() { Exit::CommandLine } else { Exit::Success };
         }
     };
     let console = Console::new(line.format, program);
     let laboratory = Laboratory::new(registry, commit, line.allow_read);
     let result = line.command.execute(&laboratory, &console);
-    let exit = result.unwrap_or_else(|halt| halt.report(&console));
+    let exit = result.unwrap_or_else(|error| error.report(&console));
     if console.is_broken() { exit.or(Exit::Internal) } else { exit }
 }
 

@@ -20,8 +20,8 @@ pub fn install_hook() {
     }));
 }
 
-/// Makes a run, which catches its own panics.
-pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
+/// Calls `run` with panic output suppressed. `run` must catch its own panics.
+pub fn without_panic_output<T>(run: impl FnOnce() -> T) -> T {
     let before = IN_RUN.replace(true);
     let output = run();
     IN_RUN.set(before);

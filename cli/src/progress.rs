@@ -1,4 +1,4 @@
-//! The progress of a sweep: a bar on a terminal, else a line now and then.
+//! Sweep progress: a bar on a terminal, and periodic log lines otherwise.
 
 #![expect(clippy::disallowed_types, reason = "rates on stderr; no run sees them")]
 
@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
-use seedbed_scenarios::sweep::{Plan, Progress, Running, Watch};
+use seedbed_scenarios::sweep::{ActiveRun, Progress, SweepObserver, SweepPlan};
 
 use crate::signals::STATUS_WANTED;
 use crate::{Console, Exit};
@@ -17,13 +17,13 @@ use crate::{Console, Exit};
 pub struct Reporter<'a> {
     console: &'a Console,
     bar: ProgressBar,
-    lines: Mutex<Lines>,
+    lines: Mutex<LastReport>,
 }
 
 /// When the last line was written, and how many runs were finished then. A resumed sweep does not
 /// begin with 0.
 #[derive(Debug)]
-struct Lines(Instant, Option<u64>);
+struct LastReport(Instant, Option<u64>);
 
 impl<'a> Reporter<'a> {
     /// A reporter for a sweep that begins now.
@@ -32,7 +32,7 @@ impl<'a> Reporter<'a> {
             Some(_) => "{bar:30} {pos}/{len} seeds {percent}% {msg} {per_sec} eta {eta}",
             None => "{spinner} {pos} seeds {msg} {per_sec} {elapsed}",
         };
-        let lines = Mutex::new(Lines(Instant::now(), None));
+        let lines = Mutex::new(LastReport(Instant::now(), None));
         Reporter { console, bar: new_bar(console, total, template), lines }
     }
 }
@@ -50,7 +50,7 @@ pub fn new_bar(console: &Console, total: Option<u64>, template: &str) -> Progres
     }
 }
 
-impl Watch for Reporter<'_> {
+impl SweepObserver for Reporter<'_> {
     fn finished(&self, progress: Progress) {
         if self.console.bars {
             self.bar.set_position(progress.done);
@@ -58,35 +58,35 @@ impl Watch for Reporter<'_> {
         } else if let Some(text) =
             self.lines.lock().unwrap_or_else(PoisonError::into_inner).next(&progress)
         {
-            self.console.complain(&text);
+            self.console.print_stderr(&text);
         }
     }
 
-    fn running(&self, plan: &Plan, runs: &[Running]) {
+    fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
         if !STATUS_WANTED.swap(false, Ordering::Relaxed) {
             return;
         }
         let lines = runs.iter().map(|run| format!("running {}\n", describe(plan, run)));
-        self.bar.suspend(|| self.console.complain(&lines.collect::<String>()));
+        self.bar.suspend(|| self.console.print_stderr(&lines.collect::<String>()));
     }
 
-    fn stuck(&self, plan: &Plan, run: &Running) {
+    fn stuck(&self, plan: &SweepPlan, run: &ActiveRun) {
         let text = format!(
-            "error: {}: this run may never end. Does a handler loop? With --out, finished runs are \
-             saved, and --resume continues without this seed\n",
+            "error: {}: this run seems stuck; check the handlers for an infinite loop. With \
+             --out, finished runs are saved, and --resume continues without this seed\n",
             describe(plan, run)
         );
-        self.bar.suspend(|| self.console.complain(&text));
+        self.bar.suspend(|| self.console.print_stderr(&text));
         std::process::exit(Exit::Internal as i32);
     }
 }
 
-fn describe(plan: &Plan, run: &Running) -> String {
+fn describe(plan: &SweepPlan, run: &ActiveRun) -> String {
     let unit = &plan.units[run.job.unit];
     format!("{} seed {} for {:.1} s", unit.scenario.name, run.job.seed, run.seconds)
 }
 
-impl Lines {
+impl LastReport {
     /// The line to write now, if one is due: every ten seconds or every 5 %, and at most once a
     /// second.
     fn next(&mut self, progress: &Progress) -> Option<String> {
@@ -96,7 +96,7 @@ impl Lines {
         if since < 1.0 || (since < 10.0 && !is_step) {
             return None;
         }
-        *self = Lines(Instant::now(), Some(progress.done));
+        *self = LastReport(Instant::now(), Some(progress.done));
         Some(line_text(progress, grown as f64 / since))
     }
 }

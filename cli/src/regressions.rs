@@ -1,9 +1,9 @@
 //! Failures that a project keeps beside its code, in a folder `seedbed-regressions`. Every sweep
 //! replays them first.
 //!
-//! The folder holds failure files, and shrunk scenarios, whose `expect` names the property that
-//! they violated. If the folder exists, a sweep adds the shortest run for each property that it
-//! finds violated and that no file there violates already.
+//! The folder holds failure files and shrunk scenarios. The `expect` of a shrunk scenario names the
+//! violated property. If the folder exists, a sweep adds the shortest failing run for each property
+//! that no file there already violates.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,11 +12,11 @@ use std::path::Path;
 
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
-use seedbed_scenarios::sweep::{Plan, Runs, Standard, Unit, Written};
+use seedbed_scenarios::sweep::{Criteria, Runner, SweepPlan, Unit, WrittenFailure};
 
 use crate::commands::replay::{is_scenario, read_failure};
 use crate::files::json_files;
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 const FOLDER: &str = "seedbed-regressions";
 
@@ -25,25 +25,25 @@ const FOLDER: &str = "seedbed-regressions";
 pub fn replay_all(
     laboratory: &Laboratory,
     console: &Console,
-) -> Result<(BTreeSet<String>, Exit), Halt> {
+) -> Result<(BTreeSet<String>, Exit), CommandError> {
     let folder = Path::new(FOLDER);
-    let (mut violated, mut exit) = (BTreeSet::new(), Exit::Fine);
+    let (mut violated, mut exit) = (BTreeSet::new(), Exit::Success);
     if !folder.is_dir() {
         return Ok((violated, exit));
     }
-    let files = json_files(folder).map_err(Halt::disk(folder))?;
+    let files = json_files(folder).map_err(CommandError::disk(folder))?;
     for path in &files {
         let replayed =
-            replay(path, laboratory).map_err(|halt| exit = exit.or(halt.report(console)));
+            replay(path, laboratory).map_err(|error| exit = exit.or(error.report(console)));
         if let Ok(Some(record)) = replayed {
             exit = exit.or(Exit::Violated);
             let message = record.message.unwrap_or_default();
-            console.complain(&format!("{} fails again: {message}\n", path.display()));
+            console.print_stderr(&format!("{} fails again: {message}\n", path.display()));
             violated.extend(record.property.into_iter().chain(record.also));
         }
     }
-    if exit == Exit::Fine && !files.is_empty() {
-        console.complain(&format!("regressions: {} replayed, none fails again\n", files.len()));
+    if exit == Exit::Success && !files.is_empty() {
+        console.print_stderr(&format!("regressions: {} replayed, none fails again\n", files.len()));
     }
     Ok((violated, exit))
 }
@@ -52,35 +52,35 @@ pub fn replay_all(
 /// expected violations: planted bugs are never fixed.
 pub fn keep_new(
     known: &BTreeSet<String>,
-    plan: &Plan,
-    written: &[Written],
+    plan: &SweepPlan,
+    written: &[WrittenFailure],
     console: &Console,
-) -> Result<(), Halt> {
+) -> Result<(), CommandError> {
     let folder = Path::new(FOLDER);
     if !folder.is_dir() {
         return Ok(());
     }
     let mut known = known.clone();
-    let mut written: Vec<&Written> = written.iter().collect();
-    written.sort_by_key(|written| written.study.failure.event);
-    for Written { path, job, study } in written {
+    let mut written: Vec<&WrittenFailure> = written.iter().collect();
+    written.sort_by_key(|written| written.report.failure.event);
+    for WrittenFailure { path, job, report } in written {
         // `--set` and `--vary` may plant a bug, so this looks at the scenario of the unit.
-        let standard = Standard::of(&plan.units[job.unit].scenario);
+        let standard = Criteria::of(&plan.units[job.unit].scenario);
         let is_expected = standard.planted || standard.expects_violation();
-        if is_expected || !known.insert(study.failure.property.clone()) {
+        if is_expected || !known.insert(report.failure.property.clone()) {
             continue;
         }
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-        let signature = study.failure.signature.replace('/', "-");
+        let signature = report.failure.signature.replace('/', "-");
         let target = folder.join(format!("{stem}-{signature}.json"));
-        fs::copy(path, &target).map_err(Halt::disk(&target))?;
-        console.complain(&format!("kept {}\n", target.display()));
+        fs::copy(path, &target).map_err(CommandError::disk(&target))?;
+        console.print_stderr(&format!("saved {}\n", target.display()));
     }
     Ok(())
 }
 
-/// The first run that violates again what a file is kept for.
-fn replay(path: &Path, laboratory: &Laboratory) -> Result<Option<RunRecord>, Halt> {
+/// Replays a regression file. Returns the first run that violates its property again.
+fn replay(path: &Path, laboratory: &Laboratory) -> Result<Option<RunRecord>, CommandError> {
     let search = |unit: &Unit, seeds: RangeInclusive<u64>, property: Option<&String>| {
         let runs = seeds.map(|seed| laboratory.run(unit, seed, &RunOptions::default()));
         let is_violated = |record: &RunRecord| {

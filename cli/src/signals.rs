@@ -1,4 +1,4 @@
-//! Signals: Ctrl-C and SIGTERM end a sweep in good order, SIGUSR1 lists the current runs.
+//! Signal handling. Ctrl-C and SIGTERM stop a sweep gracefully. SIGUSR1 lists the current runs.
 
 use std::io;
 use std::sync::atomic::AtomicBool;

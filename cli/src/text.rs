@@ -1,39 +1,40 @@
-//! Texts that several commands show.
+//! Output formatting shared by several commands.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
-use seedbed_scenarios::failure::{Failure, Study};
+use seedbed_scenarios::failure::{Failure, FailureReport};
+use seedbed_scenarios::format::GLOSSARY;
 use serde_json::Value;
 
 use crate::Console;
 
 /// Describes a failing run: the message, the active faults, the signature, and the command that
-/// replays it. `company` is the number of runs with the same signature, and the number of all runs.
+/// replays it. `frequency` is the number of runs with the same signature, and the total.
 pub fn failure_block(
     console: &Console,
-    study: &Study,
+    report: &FailureReport,
     scenario: &str,
-    company: Option<(u64, u64)>,
+    frequency: Option<(u64, u64)>,
     path: &Path,
 ) -> String {
-    let failure = &study.failure;
+    let failure = &report.failure;
     let (seed, time) = (failure.seed, seconds(failure.virtual_time_ns));
     let mut text = format!(
         "{} {scenario} seed {seed}   {}   t={time}  event {}/{}",
         console.red("FAIL"),
         failure.property,
         failure.event,
-        study.events
+        report.events
     );
-    if let Some(host) = &study.host {
+    if let Some(host) = &report.host {
         let _ = write!(text, "   node {host}");
     }
     text = text + "\n" + &indented(&failure.message, 5);
-    let faults = study.faults_active.join("; ");
+    let faults = report.faults_active.join("; ");
     let faults = if faults.is_empty() { "none" } else { &faults };
     let _ = write!(text, "     faults active: {faults}\n  signature  {}", failure.signature);
-    if let Some((seeds, of)) = company {
+    if let Some((seeds, of)) = frequency {
         let _ = write!(text, "  ({seeds} of {of} seeds fail this way; shortest: seed {seed})");
     }
     let _ = writeln!(text, "\n  replay     {}", replay_command(console, path));
@@ -53,6 +54,16 @@ pub fn allow_inputs(scenario: &Value) -> String {
     paths.map(|path| format!(" --allow-read {}", shell_word(path))).collect()
 }
 
+/// A line that explains the verdict `vacuous`, or nothing if the output does not use it.
+pub fn glossary_hint(is_vacuous: bool) -> String {
+    match is_vacuous {
+        true => {
+            format!("  help       vacuous means that the test proved nothing; see {GLOSSARY}\n")
+        }
+        false => String::new(),
+    }
+}
+
 /// Indents every line of a text.
 pub fn indented(text: &str, columns: usize) -> String {
     text.lines().map(|line| format!("{:columns$}{line}\n", "")).collect()
@@ -69,16 +80,16 @@ pub fn push_field(text: &mut String, name: &str, content: &str) {
 pub fn seconds(time_ns: u64) -> String {
     let text = format!("{}.{:09}", time_ns / 1_000_000_000, time_ns % 1_000_000_000);
     // Less than a millisecond is shown to the nanosecond.
-    let kept = if time_ns < 1_000_000 { text.len() } else { text.len() - 6 };
+    let kept = if (1..1_000_000).contains(&time_ns) { text.len() } else { text.len() - 6 };
     format!("{}s", &text[..kept])
 }
 
-/// A path as a word for a POSIX shell.
+/// Quotes a path for a POSIX shell, if necessary.
 pub fn shell_path(path: &Path) -> String {
     shell_word(&path.display().to_string())
 }
 
-/// A word for a POSIX shell, in quotes if it needs them.
+/// Quotes a word for a POSIX shell, if necessary.
 pub fn shell_word(text: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./=:,%+@".contains(&byte);
     if !text.is_empty() && text.bytes().all(plain) {
@@ -95,7 +106,7 @@ mod tests {
     #[test]
     fn short_times_are_shown_to_the_nanosecond() {
         assert_eq!(seconds(3_412_345_678), "3.412s");
-        assert_eq!(seconds(0), "0.000000000s");
+        assert_eq!(seconds(0), "0.000s");
         assert_eq!(seconds(999), "0.000000999s");
         assert_eq!(seconds(60_000_000_000), "60.000s");
     }

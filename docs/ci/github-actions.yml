@@ -15,7 +15,7 @@ jobs:
       - uses: actions/upload-artifact@v4
         if: always()
         with: { name: sweep, path: sweep }
-  # All parts are made by one program: merge refuses others.
+  # Build once: `merge` refuses shards from different builds.
   build:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
@@ -44,6 +44,6 @@ jobs:
     needs: [build, night]
     runs-on: ubuntu-latest
     steps:
-      # Each into a folder of its name.
+      # Each shard is downloaded into its own folder.
       - uses: actions/download-artifact@v4
       - run: chmod +x program/seedbed && ./program/seedbed merge part-1 part-2 part-3 part-4 --out all

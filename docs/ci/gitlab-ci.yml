@@ -1,5 +1,5 @@
-# .gitlab-ci.yml: a sweep on four runners, made one at the end. One program makes all parts: merge refuses
-# others.
+# .gitlab-ci.yml: a sweep on four runners, merged at the end. All runners use the same binary, because
+# `merge` refuses shards from different builds.
 image: rust:latest
 
 build:

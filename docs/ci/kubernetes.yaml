@@ -1,4 +1,4 @@
-# An Indexed Job: sixteen pods, of which each runs a part. Results go to a volume that they share.
+# An Indexed Job: each of 16 pods runs one shard. Results go to a shared volume.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -7,7 +7,7 @@ spec:
   completions: 16
   parallelism: 16
   completionMode: Indexed
-  # A property that is violated is a result, and no reason to run the same seeds again.
+  # Do not retry after a violation: the same seeds would fail again.
   podFailurePolicy:
     rules:
       - action: FailIndex
@@ -20,7 +20,7 @@ spec:
         - name: sweep
           image: registry.example/your-laboratory
           env:
-            # Kubernetes tells a pod which one it is, and not of how many.
+            # Kubernetes provides the index of a pod, but not the number of pods.
             - { name: SEEDBED_SHARD_TOTAL, value: "16" }
           command:
             - sh

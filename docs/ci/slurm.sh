@@ -2,9 +2,9 @@
 #SBATCH --array=0-63
 #SBATCH --cpus-per-task=2
 #SBATCH --time=01:00:00
-# sbatch slurm.sh, on a folder that all nodes share. A task that was killed goes on where it was:
+# Run `sbatch slurm.sh` in a folder that all nodes share. To resume a killed task:
 #   sbatch --array=17 slurm.sh
-# which is why the part is said here: of such an array, Slurm says that it has one task.
+# Slurm then reports an array of size 1, so this script passes the shard explicitly.
 part=$((SLURM_ARRAY_TASK_ID + 1))
 ./target/release/seedbed sweep scenarios/library/*/quickstart.json --seeds 1000000 --jobs 2 --shard $part/64 --out part-$part --resume
 # When all are done: ./target/release/seedbed merge part-* --out all

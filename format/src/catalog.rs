@@ -1,4 +1,5 @@
-//! What there is to name: protocols and services as plain data, filled by whoever knows them.
+//! The names that scenarios can use: protocols and services as plain data. The registry fills it
+//! in.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,55 +14,54 @@ use super::error::Error;
 use super::path::Path;
 use super::units::Nanos;
 
-/// Checks raw options (of a workload, a check, a verb, or `params`) and says what is wrong, with
-/// places.
-pub type OptionsCheck = Answer<dyn Fn(&Document, &Path, &Value) -> Vec<Error> + Send + Sync>;
+/// Validates the raw options of a workload, check, verb or `params`, and returns located errors.
+pub type OptionsCheck = Callback<dyn Fn(&Document, &Path, &Value) -> Vec<Error> + Send + Sync>;
 
 impl OptionsCheck {
-    /// A check by any means.
+    /// Wraps a validation function.
     pub fn new(
         find: impl Fn(&Document, &Path, &Value) -> Vec<Error> + Send + Sync + 'static,
     ) -> OptionsCheck {
-        Answer(Arc::new(find))
+        Callback(Arc::new(find))
     }
 }
 
-/// The check that options can be read as a type.
+/// A check that the options deserialize as `T`.
 #[must_use]
 pub fn options_of<T: DeserializeOwned>() -> OptionsCheck {
     let read = |value: &Value| seedbed_terms::decode::<T>(value).err();
-    OptionsCheck::new(move |document, path, value| document.mistakes_at(path, value, &read))
+    OptionsCheck::new(move |document, path, value| document.errors_at(path, value, &read))
 }
 
-/// The liveness bound that some `params` give that many hosts.
+/// Computes the liveness bound from `params` and the number of hosts.
 pub type BoundOf = dyn Fn(&Value, u64) -> Option<Nanos> + Send + Sync;
 
 /// The hosts that an operation names.
 pub type HostsOf = dyn Fn(&Value) -> Vec<u32> + Send + Sync;
 
-/// Something that only the protocol or the service knows: a shared function.
-pub struct Answer<F: ?Sized>(pub Arc<F>);
+/// A shared function that a protocol or service supplies.
+pub struct Callback<F: ?Sized>(pub Arc<F>);
 
-impl<F: ?Sized> Clone for Answer<F> {
+impl<F: ?Sized> Clone for Callback<F> {
     fn clone(&self) -> Self {
-        Answer(self.0.clone())
+        Callback(self.0.clone())
     }
 }
 
-impl<F: ?Sized> fmt::Debug for Answer<F> {
+impl<F: ?Sized> fmt::Debug for Callback<F> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Answer")
+        formatter.write_str("Callback")
     }
 }
 
-/// Something with a name.
+/// A named item in the catalog.
 #[derive(Clone, Debug, Default)]
 pub struct Entry {
     /// Its name in scenarios.
     pub name: String,
-    /// A line about it.
+    /// A one-line description.
     pub about: String,
-    /// What checks its options; any are taken if absent.
+    /// Validates its options. If `None`, any options are accepted.
     pub options: Option<OptionsCheck>,
     /// The JSON schema of its options, with their ranges; `null` if it has none.
     pub schema: Value,
@@ -74,7 +74,7 @@ impl Entry {
         Entry { name: name.into(), about: about.into(), ..Entry::default() }
     }
 
-    /// The same with options of a type.
+    /// Requires the options to deserialize as `T`.
     #[must_use]
     pub fn with_options<T: DeserializeOwned>(mut self) -> Entry {
         self.options = Some(options_of::<T>());
@@ -82,7 +82,7 @@ impl Entry {
     }
 }
 
-/// What a scenario may name.
+/// All names that a scenario can use.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     /// The protocols by name.
@@ -99,42 +99,44 @@ pub struct Catalog {
     pub properties: Vec<Entry>,
 }
 
-/// What a protocol brings.
+/// The catalog entry of a protocol.
 #[derive(Clone, Debug, Default)]
 pub struct ProtocolEntry {
-    /// A line about it.
+    /// A one-line description.
     pub about: String,
-    /// The host roles it knows; none if all hosts are alike.
+    /// Its host roles. Empty if all hosts are alike.
     pub roles: Vec<Entry>,
     /// Its own selectors (`leader`).
     pub selectors: Vec<Entry>,
     /// Its milestones.
     pub milestones: Vec<Entry>,
-    /// Its message kinds, nested ones included (`raft/vote`). Those of clients are everybody's.
+    /// Its message kinds, including nested ones (`raft/vote`). Client message kinds are common to
+    /// all protocols.
     pub kinds: Vec<String>,
     /// Its planted bugs, the values of `params.bug`.
     pub bugs: Vec<Entry>,
-    /// Its invariants, lifted ones included.
+    /// Its invariants, including those of embedded protocols.
     pub invariants: Vec<Entry>,
     /// Its own measures.
     pub measures: Vec<Entry>,
-    /// What checks `params`.
+    /// Validates `params`.
     pub params: Option<OptionsCheck>,
     /// The JSON schema of `params`, with their ranges; `null` if it has none.
     pub schema: Value,
-    /// Whether it finds files that a scenario gives as `inputs`.
+    /// Whether it reads a scenario's `inputs`.
     pub takes_inputs: bool,
     /// The service that it offers.
     pub service: Option<String>,
-    /// What it tolerates, of so many hosts; anything if absent.
-    pub tolerance: Option<Answer<dyn Fn(u64) -> Tolerance + Send + Sync>>,
-    /// Whether it names cores, for `core_only`.
+    /// The faults that it tolerates for a given number of hosts. If `None`, it tolerates all
+    /// faults.
+    pub tolerance: Option<Callback<dyn Fn(u64) -> Tolerance + Send + Sync>>,
+    /// Whether it defines cores, which `core_only` requires.
     pub names_cores: bool,
     /// Its liveness bound, from its `params` and the number of hosts.
-    pub liveness_bound: Option<Answer<BoundOf>>,
+    pub liveness_bound: Option<Callback<BoundOf>>,
 }
 
-/// What a service brings to every protocol that offers it.
+/// The catalog entry of a service, shared by all protocols that offer it.
 #[derive(Clone, Debug, Default)]
 pub struct ServiceEntry {
     /// Its workloads.
@@ -143,10 +145,10 @@ pub struct ServiceEntry {
     pub checks: Vec<Entry>,
     /// Its script verbs.
     pub verbs: Vec<Entry>,
-    /// What checks an operation (`op` of `submit` and `agree`).
+    /// Validates an operation (`op` of `submit` and `agree`).
     pub operation: Option<OptionsCheck>,
-    /// What checks what an operation returns (`ret` of `ask` and `submit`).
+    /// Validates an operation's result (`ret` of `ask` and `submit`).
     pub ret: Option<OptionsCheck>,
-    /// The hosts that an operation names, by number from 1; an operation that is wrong names none.
-    pub hosts_named: Option<Answer<HostsOf>>,
+    /// Returns the hosts that an operation names, numbered from 1. Empty for an invalid operation.
+    pub hosts_named: Option<Callback<HostsOf>>,
 }

@@ -1,5 +1,5 @@
-//! A scenario file as JSON: with what it extends, what the command line sets, and where each part
-//! is from.
+//! A scenario file as JSON, merged with its base files and `--set` options. Tracks the origin of
+//! each part.
 
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use std::sync::Arc;
 use seedbed_sim::VecMap;
 use serde_json::{Map, Value};
 
-use seedbed_terms::DecodeError;
+use seedbed_terms::{DecodeError, DecodeErrorKind, OptionsError};
 
 use super::decode::{Problem, decode, explain, find_problems};
-use super::error::{Error, ErrorKind, Errors, Place, SourceText};
+use super::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
 use super::extends::{Files, read_with_bases};
 use super::files::may_be_quoted;
 use super::json::JsonType;
@@ -23,13 +23,13 @@ use super::study::Study;
 /// One file that was read.
 #[derive(Clone, Debug)]
 pub(super) struct Source {
-    /// The file, as it was named (or found, for a base).
+    /// The path as given, or as resolved for a base file.
     pub(super) path: PathBuf,
     text: Arc<SourceText>,
     spans: Spans,
 }
 
-/// A scenario file as JSON: `extends` merged, comments taken out, `--set` applied.
+/// A scenario file as JSON, with `extends` merged, comments removed and `--set` applied.
 #[derive(Clone, Debug)]
 pub struct Document {
     /// The file itself first, then the bases.
@@ -40,9 +40,9 @@ pub struct Document {
     pub(super) settings: Vec<Setting>,
 }
 
-/// A file's JSON object together with where it stands; what `extends` merges.
+/// A file's JSON object and its source, before `extends` is merged.
 #[derive(Debug)]
-pub(super) struct Parsed {
+pub(super) struct ParsedFile {
     pub(super) source: Source,
     pub(super) fields: Map<String, Value>,
 }
@@ -52,16 +52,16 @@ impl Source {
         self.text.may_be_quoted
     }
 
-    /// The place of a path, or of the nearest thing around it.
-    pub(super) fn place(&self, path: &Path, in_key: bool) -> Place {
-        Place { source: Arc::clone(&self.text), span: self.spans.find(path, in_key) }
+    /// The location of a path, or of its nearest existing ancestor.
+    pub(super) fn place(&self, path: &Path, in_key: bool) -> SourceSpan {
+        SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(path, in_key) }
     }
 }
 
-/// Reads a text as JSON and as nothing more: an object without a key twice, comments taken out.
-pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<Parsed, Errors> {
+/// Parses a JSON object, rejects duplicate keys, and removes comments.
+pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors> {
     let name = path.display().to_string();
-    // Editors on some systems put a byte order mark in front, which JSON forbids and nobody sees.
+    // Some editors add an invisible byte order mark, which JSON forbids.
     let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let text = String::from_utf8_lossy(bytes).into_owned();
     let source = Arc::new(SourceText { name, may_be_quoted: may_be_quoted(&text), text });
@@ -69,12 +69,12 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<Parsed, Errors> {
     let syntax_error = |offset: usize, message: &str, help: Option<&str>| -> Errors {
         let letter = text.get(offset..).and_then(|rest| rest.chars().next());
         let span = offset..offset + letter.map_or(0, char::len_utf8);
-        let place = Place { source: Arc::clone(&source), span };
+        let place = SourceSpan { source: Arc::clone(&source), span };
         let error = Error::new(ErrorKind::Syntax, Path::root(), message);
         error.at(place).help(help.map(str::to_owned)).into()
     };
     if let Err(error) = std::str::from_utf8(bytes) {
-        return Err(syntax_error(error.valid_up_to(), "this is not UTF-8", None));
+        return Err(syntax_error(error.valid_up_to(), "invalid UTF-8", None));
     }
     let value: Value = serde_json::from_str(text).map_err(|error| {
         let offset = offset_of(text, error.line(), error.column());
@@ -83,25 +83,25 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<Parsed, Errors> {
         let message = message.strip_suffix(&position).unwrap_or(&message);
         let is_empty = text.trim().is_empty();
         let help = if is_empty { Some("the file is empty") } else { syntax_help(message) };
-        syntax_error(offset, &format!("this is not JSON: {message}"), help)
+        syntax_error(offset, &format!("invalid JSON: {message}"), help)
     })?;
     let spans = Spans::scan(text)
-        .ok_or_else(|| syntax_error(0, "the places in this file cannot be read", None))?;
+        .ok_or_else(|| syntax_error(0, "cannot determine source positions in this file", None))?;
     let source = Source { path: path.to_owned(), text: Arc::clone(&source), spans };
     let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
         let (line, column) = line_and_column(text, duplicate.first.start);
-        let place = Place { source: Arc::clone(&source.text), span: duplicate.second };
+        let place = SourceSpan { source: Arc::clone(&source.text), span: duplicate.second };
         let path = if source.may_be_quoted() { duplicate.path } else { Path::root() };
-        Error::new(ErrorKind::Syntax, path, "this key stands twice in one object")
+        Error::new(ErrorKind::Syntax, path, "duplicate key")
             .at(place)
             .help(Some(format!("the first is at line {line}, column {column}: keep one")))
     });
     Errors::check(duplicates.collect())?;
     match strip_comments(value) {
-        Value::Object(fields) => Ok(Parsed { source, fields }),
+        Value::Object(fields) => Ok(ParsedFile { source, fields }),
         _ => {
             let place = source.place(&Path::root(), false);
-            let message = "a scenario is a JSON object";
+            let message = "a scenario must be a JSON object";
             Err(Error::new(ErrorKind::Shape, Path::root(), message).at(place).into())
         }
     }
@@ -109,13 +109,13 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<Parsed, Errors> {
 
 fn syntax_help(message: &str) -> Option<&'static str> {
     match message {
-        "trailing comma" => Some("JSON has no comma after the last entry"),
+        "trailing comma" => Some("remove the comma after the last entry"),
         "expected `,` or `}`" | "expected `,` or `]`" => Some("a comma may be missing before this"),
         "key must be a string" => {
-            Some("keys stand in double quotes; comments are `\"$comment\"` keys")
+            Some("put keys in double quotes; for a comment, use a `\"$comment\"` key")
         }
         _ if message.starts_with("EOF while parsing ") => {
-            Some("the text ends too early: a quote or bracket is not closed")
+            Some("the file ends too early: a quote or bracket is not closed")
         }
         _ => None,
     }
@@ -135,10 +135,10 @@ fn strip_comments(value: Value) -> Value {
 }
 
 impl Document {
-    /// Reads a file, what it extends, and applies `path=value` settings.
+    /// Reads a file and its base files, and applies `path=value` settings.
     ///
     /// # Errors
-    /// What keeps it from being one JSON object.
+    /// Fails if a file is unreadable or not a JSON object, or if a setting is invalid.
     pub fn read(
         files: &dyn Files,
         path: &FilePath,
@@ -151,10 +151,10 @@ impl Document {
         Document::from_bytes(files, path, &bytes, settings)
     }
 
-    /// The same for a text that is at hand; `path` names it, and `extends` is relative to it.
+    /// Like [`Document::read`], for bytes in memory. `extends` is relative to `path`.
     ///
     /// # Errors
-    /// What keeps it from being one JSON object.
+    /// See [`Document::read`].
     pub fn from_bytes(
         files: &dyn Files,
         path: &FilePath,
@@ -175,7 +175,7 @@ impl Document {
         Ok(document)
     }
 
-    /// The JSON as merged and set.
+    /// The JSON after merging and applying settings.
     #[must_use]
     pub fn value(&self) -> &Value {
         &self.value
@@ -191,10 +191,10 @@ impl Document {
         self.source_of(field).path.parent().unwrap_or(FilePath::new(""))
     }
 
-    /// Reads the JSON as a scenario. Names in it are not resolved: that is for validation.
+    /// Decodes the JSON as a scenario. Validation resolves the names later.
     ///
     /// # Errors
-    /// Unknown and missing keys and values of a wrong sort, several at once.
+    /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode(&self) -> Result<Scenario, Errors> {
         self.read_as()
     }
@@ -202,7 +202,7 @@ impl Document {
     /// Reads the JSON as a study.
     ///
     /// # Errors
-    /// Unknown and missing keys and values of a wrong sort.
+    /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode_study(&self) -> Result<Study, Errors> {
         self.read_as()
     }
@@ -210,14 +210,14 @@ impl Document {
     fn read_as<T: JsonType>(&self) -> Result<T, Errors> {
         decode(&self.value).map_err(|problems| {
             let errors = problems.into_iter().map(|it| self.locate(ErrorKind::Shape, it));
-            Errors::check(errors.collect()).expect_err("it has a mistake at least")
+            Errors::check(errors.collect()).expect_err("a failed decode has at least one error")
         })
     }
 
-    /// The mistakes in raw options of this document; none if `read` accepts them.
-    /// `null` (nothing given) is read as an empty object.
+    /// Returns the errors that `read` finds in raw options of this document. `null` counts as an
+    /// empty object.
     #[must_use]
-    pub fn mistakes_at(
+    pub fn errors_at(
         &self,
         path: &Path,
         value: &Value,
@@ -231,11 +231,10 @@ impl Document {
         problems.map(|problem| self.locate(ErrorKind::Shape, outward(problem))).collect()
     }
 
-    /// An error at a path of this document: in the file that the path is from, or on the command
-    /// line.
+    /// Locates a problem in the file or `--set` option that its path comes from.
     #[must_use]
     pub fn locate(&self, kind: ErrorKind, problem: Problem) -> Error {
-        // The path may lead past what is written: a single name stands for a list of one.
+        // The path may be deeper than the JSON, because a single name is short for a one-item list.
         let path = problem.path.existing(&self.value);
         let setting = self.settings.iter().rev().find(|setting| setting.path.holds(&path));
         if let Some(setting) = setting {
@@ -250,23 +249,17 @@ impl Document {
         Error::new(kind, path, problem.message).at(place).help(problem.help)
     }
 
-    /// An error in raw options that stand at a path, from who has read them: with what they say is
-    /// wrong, and where inside (empty for the whole).
+    /// Locates an error that a protocol or service found in the raw options at `path`.
     #[must_use]
-    pub fn error_in_options(
-        &self,
-        path: &Path,
-        options: &Value,
-        inside: &str,
-        message: &str,
-    ) -> Error {
-        let inside = Path::parse(inside).unwrap_or_default();
-        let problem = explain(message, &inside, options);
+    pub fn error_in_options(&self, path: &Path, options: &Value, error: OptionsError) -> Error {
+        let inside = Path::parse(&error.path).unwrap_or_default();
+        let kind = error.cause.map_or(DecodeErrorKind::Custom(error.message), |cause| *cause);
+        let problem = explain(&kind, &inside, options);
         let path = path.join(&problem.path);
         self.locate(ErrorKind::Meaning, Problem { path, ..problem })
     }
 
-    /// An error at a path, in the words of who checks raw options.
+    /// An error with this message at a path.
     #[must_use]
     pub fn error(&self, path: &Path, message: impl Into<String>, help: Option<String>) -> Error {
         self.locate(ErrorKind::Meaning, Problem::value(path, message).help(help))

@@ -1,4 +1,4 @@
-//! How a run ends, and what stops one that does not.
+//! The end of a run, and the limits that stop a runaway run.
 
 use super::json::record;
 use super::units::{Nanos, Size};
@@ -7,42 +7,43 @@ record! {
     /// How a run ends: `heal_at` and `settle`, or `when` and `at_most`.
     #[derive(Default, Eq)]
     pub struct End {
-        /// When every hold ends and no fault fires any more.
+        /// The time at which all faults end. No fault fires after it.
         heal_at: Option<Nanos>,
-        /// How long the run goes on after `heal_at`: at least the protocol's liveness bound.
+        /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
+        /// bound.
         settle: Option<Nanos>,
-        /// Heals a drawn core only, hosts that suffice for the protocol to make progress (of Raft:
-        /// a majority), together with all clients. Links and hosts outside the core that faults
-        /// hold at `heal_at` do not recover; the other hosts outside continue.
+        /// Heals only the clients and a random core: a set of hosts that is enough for progress
+        /// (for Raft, a majority). Faults on links and hosts outside the core stay active after
+        /// `heal_at`.
         core_only: bool = false => omitted,
         /// The milestone at which the run ends.
         when: Option<String>,
-        /// The latest time at which `when` must have been reached.
+        /// The deadline for reaching `when`.
         at_most: Option<Nanos>,
     }
 }
 
-/// How a run ends, once validation has seen that the fields go together.
+/// The validated form of [`End`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EndShape<'a> {
-    /// Heals, settles, and is over.
+    /// The run heals all faults, settles, and ends.
     Heal {
-        /// When every hold ends.
+        /// The time at which all faults end.
         at: Nanos,
-        /// How long the run goes on.
+        /// How long the run continues afterwards.
         settle: Nanos,
     },
-    /// Is over when a milestone is reached.
+    /// The run ends at a milestone.
     Milestone {
-        /// Which one.
+        /// The name of the milestone.
         name: &'a str,
-        /// The latest time for it.
+        /// The deadline.
         at_most: Nanos,
     },
 }
 
 impl End {
-    /// How the run ends. Fields that validation would refuse count as zero.
+    /// How the run ends. Missing times, which validation rejects, count as zero.
     #[must_use]
     pub fn shape(&self) -> EndShape<'_> {
         match &self.when {
@@ -65,16 +66,16 @@ impl End {
 }
 
 record! {
-    /// Limits that end a run as unknown.
+    /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
     #[derive(Copy, Eq)]
     pub struct Limits {
-        /// The greatest number of events in a run, and of steps in its script.
+        /// The maximum number of events in a run. Also limits script steps.
         #[range("1..100000000000", usual = "1..10000000000")]
         events: u64 = 50_000_000,
-        /// The greatest number of events, and of script steps, at one moment of virtual time.
+        /// The maximum number of events at one instant of virtual time. Also limits script steps.
         #[range("1..100000000000", usual = "1..100000000")]
         events_per_instant: u64 = 1_000_000,
-        /// The greatest estimated memory of a run. The estimate is the same on every machine.
+        /// The maximum estimated memory of a run. The estimate is the same on every machine.
         #[range("1KiB..1048576GiB", usual = "1MiB..1024GiB")]
         memory: Size = Size(4 << 30),
     }

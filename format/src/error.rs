@@ -1,4 +1,4 @@
-//! Errors in scenario files: as a drawing of the lines that they concern, and as plain data.
+//! Errors in scenario files, rendered with a source excerpt or as plain data.
 
 use std::fmt::{self, Write as _};
 use std::ops::Range;
@@ -9,17 +9,17 @@ use serde::Serialize;
 use super::path::Path;
 use super::position::line_and_column;
 
-/// Lines of a drawing are wrapped at this width, except those of the file.
+/// Messages and help wrap at this width. Source lines do not wrap.
 const COLUMNS: usize = 98;
 
-/// How many characters of a line of the file are shown.
+/// The maximum number of characters shown from one source line.
 const EXCERPT_MAX: usize = 200;
 
 /// One error in a scenario.
 #[derive(Clone, Debug)]
 pub struct Error {
     kind: ErrorKind,
-    place: Option<Place>,
+    place: Option<SourceSpan>,
     path: Path,
     message: String,
     help: Option<String>,
@@ -31,27 +31,27 @@ pub struct Error {
 #[derive(Clone, Debug)]
 pub struct Errors(Vec<Error>);
 
-/// At which stage something is wrong.
+/// The stage of loading that found an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ErrorKind {
     /// A file cannot be read.
     Io,
-    /// A text is not JSON.
+    /// The text is not valid JSON.
     Syntax,
-    /// A key is unknown or missing, or a value is of the wrong sort.
+    /// A key is unknown or missing, or a value has the wrong type.
     Shape,
-    /// Everything is of the right sort, and does not fit together.
+    /// The types are correct, but the values are inconsistent.
     Meaning,
-    /// A path or a value given on the command line (`--set`) is wrong.
+    /// A path or value in `--set` is invalid.
     CommandLine,
 }
 
-/// A part of a file.
+/// A location in a source file.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct SourceSpan {
     pub(super) source: Arc<SourceText>,
-    /// Its bytes, all on one line.
+    /// The byte range, within one line.
     pub(super) span: Range<usize>,
 }
 
@@ -66,19 +66,19 @@ pub(super) struct SourceText {
 /// An error as plain data, for `--format json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ErrorReport {
-    /// At which stage something is wrong.
+    /// The stage that found the error.
     pub kind: ErrorKind,
-    /// The file, as it was named; none for the command line.
+    /// The file name as given. `None` for the command line.
     pub file: Option<String>,
-    /// The path inside it: `faults[0].partition.groups`; empty for the whole.
+    /// The JSON path, such as `faults[0].partition.groups`. Empty for the root.
     pub path: String,
     /// The line, from 1.
     pub line: Option<usize>,
     /// The column, from 1, in characters.
     pub column: Option<usize>,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// What to do about it.
+    /// A suggested fix.
     pub help: Option<String>,
 }
 
@@ -87,7 +87,7 @@ impl Error {
         Error { kind, place: None, path, message: printable(&message.into()), help: None }
     }
 
-    pub(super) fn at(mut self, place: Place) -> Error {
+    pub(super) fn at(mut self, place: SourceSpan) -> Error {
         self.place = Some(place);
         self
     }
@@ -97,7 +97,7 @@ impl Error {
         self
     }
 
-    /// At which stage something is wrong.
+    /// The stage that found the error.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         self.kind
@@ -115,7 +115,7 @@ impl Error {
         &self.path
     }
 
-    /// What is wrong, without the place.
+    /// The message, without the location.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
@@ -125,7 +125,7 @@ impl Error {
     #[must_use]
     pub fn report(&self) -> ErrorReport {
         let place = self.place.as_ref();
-        let position = place.map(Place::position);
+        let position = place.map(SourceSpan::position);
         ErrorReport {
             kind: self.kind,
             file: place.map(|place| place.source.name.clone()),
@@ -137,7 +137,7 @@ impl Error {
         }
     }
 
-    /// The error with the lines that it concerns, for a terminal.
+    /// Renders the error with a source excerpt, for a terminal.
     #[must_use]
     pub fn draw(&self, colour: bool) -> String {
         let paint = |code: &str, text: &str| match colour {
@@ -176,12 +176,12 @@ impl ErrorKind {
     }
 }
 
-impl Place {
+impl SourceSpan {
     fn position(&self) -> (usize, usize) {
         line_and_column(&self.source.text, self.span.start)
     }
 
-    /// Draws the line with the place underlined, between its neighbours.
+    /// Renders the source line with the span underlined, and one line of context on each side.
     fn draw(&self, text: &mut String, paint: &dyn Fn(&str, &str) -> String) {
         let (line, column) = self.position();
         let (name, file) = (printable(&self.source.name), &self.source.text);
@@ -190,7 +190,7 @@ impl Place {
             return;
         }
         let skipped = if column > EXCERPT_MAX { column - EXCERPT_MAX / 2 } else { 0 };
-        // An error may stand behind the last newline.
+        // An error can be located after the last newline.
         let lines =
             file.lines().chain([""]).enumerate().take(line + 1).skip(line.saturating_sub(2));
         let shown: Vec<(usize, &str)> =
@@ -232,7 +232,7 @@ fn wrap(text: &str, columns: usize) -> Vec<String> {
     lines
 }
 
-/// Replaces each control character by one `?`, so that columns stay as they are.
+/// Replaces each control character with one `?`, which preserves column numbers.
 fn printable(text: &str) -> String {
     text.replace('\t', " ").replace(|letter: char| letter.is_control() && letter != '\n', "?")
 }
@@ -241,7 +241,7 @@ impl Errors {
     /// Fails if there are any errors.
     ///
     /// # Errors
-    /// All of them, in the order of the file, each once.
+    /// Returns the errors in file order, without duplicates.
     pub fn check(mut errors: Vec<Error>) -> Result<(), Errors> {
         errors.sort_by(|one, other| one.order().cmp(&other.order()));
         errors.dedup_by(|one, other| one.report() == other.report());
@@ -254,16 +254,16 @@ impl Errors {
         &self.0
     }
 
-    /// Whether the command line is at fault, and no file is: exit code 2 rather than 3.
+    /// Whether all errors come from the command line (exit code 2 instead of 3).
     #[must_use]
     pub fn is_command_line(&self) -> bool {
         self.0.iter().all(Error::is_command_line)
     }
 
-    /// The same errors of a file that is right without these settings.
+    /// Attributes the errors to these settings, because the file is valid without them.
     pub(super) fn of_settings(mut self, settings: &[String]) -> Errors {
         let named: Vec<String> = settings.iter().map(|text| format!("`--set {text}`")).collect();
-        let help = printable(&format!("without {} this file is right", named.join(", ")));
+        let help = printable(&format!("this file is valid without {}", named.join(", ")));
         for error in self.0.iter_mut().filter(|error| !error.is_command_line()) {
             error.kind = ErrorKind::CommandLine;
             error.help.get_or_insert_with(|| help.clone());
@@ -334,7 +334,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_terminal_is_shown_no_control_characters_and_places_stay() {
+    fn control_characters_are_replaced() {
         let text = "\u{1b}[31m\u{9b}1m\n\t\u{7}b";
         assert_eq!(printable(text), "?[31m?1m\n ?b");
         let source = Arc::new(SourceText {
@@ -343,7 +343,7 @@ mod tests {
             text: text.to_owned(),
         });
         let error = Error::new(ErrorKind::Syntax, Path::root(), "no \u{1b}[2J")
-            .at(Place { source, span: 0..1 });
+            .at(SourceSpan { source, span: 0..1 });
         assert_eq!(error.message(), "no ?[2J");
         assert!(!error.draw(false).contains('\u{1b}'));
     }

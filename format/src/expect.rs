@@ -1,5 +1,5 @@
-//! What must hold: the checks of each run beside the invariants, which are always on, and what a
-//! scenario must show over the seeds of a sweep.
+//! Checks on each run, and expectations over all seeds of a sweep. Invariants are on by default and
+//! need no check.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ pub enum Check {
     Checker(Named),
     /// A milestone must be reached in time.
     Milestone(MilestoneCheck),
-    /// Takes invariants out.
+    /// Disables the named invariants.
     Without(Vec<String>),
 }
 
@@ -27,19 +27,19 @@ record! {
     pub struct MilestoneCheck {
         /// The milestone.
         name: String,
-        /// How soon.
+        /// The time limit.
         within: Nanos,
-        /// Counted from here.
+        /// The point from which `within` is counted.
         after: Since = Since::default(),
     }
 }
 
 words! {
-    /// From when a time is counted.
+    /// The starting point of a time limit.
     pub enum Since default Start {
         /// The start of the run.
         Start = "start",
-        /// The heal.
+        /// The time `end.heal_at`.
         Heal = "heal",
     }
 }
@@ -70,10 +70,10 @@ impl JsonType for Check {
     }
 }
 
-/// What a sweep of the scenario must find.
+/// The expected result of a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Expect {
-    /// `"pass"`: nothing wrong in any seed.
+    /// `"pass"`: every seed passes.
     #[default]
     Pass,
     /// `{"violation": {..}}`: the property is violated in some seed.
@@ -86,53 +86,53 @@ record! {
     pub struct ExpectedViolation {
         /// The property.
         property: String,
-        /// Among how many seeds at most.
+        /// The number of seeds within which the violation must occur.
         within_seeds: u64,
     }
 }
 
 words! {
-    /// What a scenario demands of a protocol's stated tolerance.
+    /// Whether a scenario stays within the faults that the protocol claims to tolerate.
     pub enum Contract default Within {
-        /// Faults stay within what the protocol says that it tolerates: every property holds.
+        /// The scenario uses only faults that the protocol tolerates. Every property must hold.
         Within = "within",
-        /// Faults go beyond it: only those properties are judged that the protocol promises even
-        /// then, the one that `expect` names, and what `checks` lists.
+        /// The scenario may use other faults too. Only these properties are checked: those that the
+        /// protocol guarantees under any fault, the one in `expect`, and those in `checks`.
         Beyond = "beyond",
     }
 }
 
 record! {
-    /// A number of every run. Each of `mean`, `p50`, `p99` and `max` that is given is judged over a
-    /// sweep; without any, the number is only measured.
+    /// A number measured in every run. A sweep checks the bounds given in `mean`, `p50`, `p99` and
+    /// `max`. Without bounds, the number is only reported.
     pub struct Measure {
-        /// Which number: a measure, or `milestones.NAME` or `milestones_after_heal.NAME` for the
-        /// time of a milestone (in nanoseconds).
+        /// The name of a measure. Use `milestones.NAME` or `milestones_after_heal.NAME` for the
+        /// time of a milestone, in nanoseconds.
         name: String,
-        /// Judges the mean.
+        /// The allowed range of the mean.
         mean: Option<Band>,
-        /// Judges the median.
+        /// The allowed range of the median.
         p50: Option<Band>,
-        /// Judges the 99th percentile.
+        /// The allowed range of the 99th percentile.
         p99: Option<Band>,
-        /// Judges the greatest.
+        /// The allowed range of the maximum.
         max: Option<Band>,
     }
 }
 
-/// Where a number must lie.
+/// The allowed range of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Band {
-    /// Between the two, both included.
+    /// An inclusive range.
     Between((Quantity, Quantity)),
-    /// At most this.
+    /// An inclusive upper bound.
     AtMost(Quantity),
-    /// At least this.
+    /// An inclusive lower bound.
     AtLeast(Quantity),
 }
 
-/// Which statistic of a measure is judged.
+/// A statistic of a measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
     /// The mean.
@@ -141,12 +141,12 @@ pub enum Statistic {
     P50,
     /// The 99th percentile.
     P99,
-    /// The greatest.
+    /// The maximum.
     Max,
 }
 
 impl Measure {
-    /// Every statistic that is judged, with its bound.
+    /// The statistics that have bounds, with those bounds.
     pub fn bounds(&self) -> impl Iterator<Item = (Statistic, Band)> {
         let pairs = [
             (Statistic::Mean, self.mean),
@@ -159,7 +159,7 @@ impl Measure {
 }
 
 impl Band {
-    /// Whether a number lies there.
+    /// Whether a number is in the range.
     #[must_use]
     pub fn contains(self, number: f64) -> bool {
         match self {
@@ -177,7 +177,8 @@ impl JsonType for Expect {
         match value.as_str() {
             Some("pass") => Ok(Expect::Pass),
             Some("violation") => Err(wrong(
-                "a violation says which: {\"violation\": {\"property\": .., \"within_seeds\": ..}}",
+                "`violation` needs a property and a seed count: {\"violation\": {\"property\": \
+                 .., \"within_seeds\": ..}}",
             )),
             Some(other) => Err(unknown_name(other, &["pass", "violation"])),
             None => match only_entry(value, "an expectation")? {

@@ -1,4 +1,4 @@
-//! `"extends": "base.json"`: another file's fields, where this one has none of its own.
+//! `"extends": "base.json"`: a file inherits the top-level fields that it does not define.
 
 use std::io;
 use std::path::{Path as FilePath, PathBuf};
@@ -6,7 +6,7 @@ use std::path::{Path as FilePath, PathBuf};
 use seedbed_sim::VecMap;
 use serde_json::{Map, Value};
 
-use super::document::{Document, Parsed, Source, parse};
+use super::document::{Document, ParsedFile, Source, parse};
 use super::error::{Error, ErrorKind, Errors};
 use super::files::{may_be_quoted, read_regular};
 use super::inputs::list_disk;
@@ -14,21 +14,21 @@ use super::json::JsonType;
 use super::path::Path;
 use super::spec::Scenario;
 
-/// Where files come from: the disk, or memory in tests.
+/// A file system: the disk, or memory in tests.
 pub trait Files {
     /// Reads a file.
     ///
     /// # Errors
-    /// Why it cannot be read.
+    /// Fails if the file cannot be read.
     fn read(&self, path: &FilePath) -> io::Result<Vec<u8>>;
 
-    /// A name that two paths to one file share, so that a cycle is seen.
+    /// The canonical path of a file, used to detect cycles.
     fn identity(&self, path: &FilePath) -> PathBuf;
 
-    /// The files in a folder, in order; of a file, itself.
+    /// Lists the files in a folder, sorted. For a file, returns only that file.
     ///
     /// # Errors
-    /// If there is neither.
+    /// Fails if the path is neither a file nor a folder.
     fn list(&self, path: &FilePath) -> io::Result<Vec<PathBuf>>;
 
     /// Whether a scenario in `folder` may read `path` as an input.
@@ -37,10 +37,10 @@ pub trait Files {
     }
 }
 
-/// The files of this machine.
+/// The real file system.
 #[derive(Clone, Debug, Default)]
 pub struct DiskFiles {
-    /// Folders below which inputs may lie, beside the folder of the scenario.
+    /// Folders from which inputs may be read, in addition to the scenario's folder.
     pub allowed: Vec<PathBuf>,
 }
 
@@ -84,7 +84,7 @@ impl Files for MemoryFiles {
         Ok(found)
     }
 
-    /// Takes `.` and `..` out.
+    /// Resolves `.` and `..`.
     fn identity(&self, path: &FilePath) -> PathBuf {
         let mut plain = PathBuf::new();
         for part in path.components() {
@@ -102,10 +102,10 @@ impl Files for MemoryFiles {
     }
 }
 
-/// A chain of bases longer than this is a mistake.
+/// The maximum length of an `extends` chain.
 const BASES_MAX: usize = 32;
 
-/// Reads a text and its bases. A field of the file replaces the base's as a whole.
+/// Parses a file and merges its bases. A top-level field replaces the base's field entirely.
 pub(super) fn read_with_bases(
     files: &dyn Files,
     path: &FilePath,
@@ -116,8 +116,8 @@ pub(super) fn read_with_bases(
         let message = "this file is not a scenario";
         let help = "a scenario has `format_version`, `name`, `protocol` and `nodes`, or `extends`";
         let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
-        let mistakes = Scenario::read(&Value::Object(first.fields)).err().into_iter().flatten();
-        let path = mistakes.map(|it| it.path).find(|path| !path.0.is_empty()).unwrap_or_default();
+        let errors = Scenario::read(&Value::Object(first.fields)).err().into_iter().flatten();
+        let path = errors.map(|it| it.path).find(|path| !path.0.is_empty()).unwrap_or_default();
         return Err(error.at(first.source.place(&path, true)).into());
     }
     let (mut sources, mut fields, mut origins) = (Vec::new(), Map::new(), VecMap::new());
@@ -134,12 +134,12 @@ pub(super) fn read_with_bases(
     Ok(Document { sources, value: Value::Object(fields), origins, settings: Vec::new() })
 }
 
-/// Takes `extends` out of a file's fields, and reads the file that it names.
+/// Removes `extends` from a file's fields, and reads the base file.
 fn read_base(
     files: &dyn Files,
-    parsed: &mut Parsed,
+    parsed: &mut ParsedFile,
     chain: &mut Vec<PathBuf>,
-) -> Result<Option<Parsed>, Errors> {
+) -> Result<Option<ParsedFile>, Errors> {
     let source = &parsed.source;
     let base = match parsed.fields.remove("extends") {
         None => return Ok(None),
@@ -161,7 +161,7 @@ fn read_base(
     }
     let bytes = files.read(&path).map_err(|error| {
         let message = format!("cannot read `{}`: {error}", path.display());
-        let help = "`extends` is relative to the file in which it stands".to_owned();
+        let help = "`extends` is relative to the file that contains it".to_owned();
         error_at_extends(source, ErrorKind::Io, &message, Some(help))
     })?;
     chain.push(identity);
@@ -171,17 +171,17 @@ fn read_base(
         Ok(_) | Err(_) => {
             let message = format!("`{}` is not a scenario", path.display());
             let help =
-                "its content is not shown; `check` it alone to see where it is wrong".to_owned();
+                "its content is not shown; run `check` on that file to locate the error".to_owned();
             Err(error_at_extends(source, ErrorKind::Shape, &message, Some(help)))
         }
     }
 }
 
 /// Whether a file holds valid fields of a scenario, and nothing else.
-fn is_fragment(base: &Parsed) -> bool {
-    let mistakes = Scenario::read(&Value::Object(base.fields.clone())).err();
-    // Mistakes at the root are missing fields.
-    mistakes.iter().flatten().all(|mistake| mistake.path.0.is_empty())
+fn is_fragment(base: &ParsedFile) -> bool {
+    let errors = Scenario::read(&Value::Object(base.fields.clone())).err();
+    // Errors at the root are missing fields, which a fragment may have.
+    errors.iter().flatten().all(|error| error.path.0.is_empty())
 }
 
 fn error_at_extends(

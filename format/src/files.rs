@@ -1,4 +1,4 @@
-//! Reading files that may come from anywhere, and telling what they are.
+//! Reads untrusted files safely, and detects their kind.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Take};
@@ -13,10 +13,11 @@ use super::study::Study;
 /// The longest file that is read into memory, in bytes.
 const FILE_MAX: u64 = 1 << 30;
 
-/// Opens a regular file, up to its stated length. Files in `/proc` state 0, so they read as empty.
+/// Opens a regular file, limited to its reported length. Files in `/proc` report 0, so they read as
+/// empty.
 ///
 /// # Errors
-/// If it is a folder, a device or a pipe. If it is missing, the error names the nearest file.
+/// Fails for a folder, device or pipe. For a missing file, the error suggests a similar name.
 pub fn open_regular(path: &Path) -> io::Result<Take<File>> {
     let metadata = fs::metadata(path).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => {
@@ -36,17 +37,17 @@ pub fn open_regular(path: &Path) -> io::Result<Take<File>> {
 /// Reads a regular file.
 ///
 /// # Errors
-/// As [`open_regular`], and if the file is longer than 1 GiB.
+/// Fails like [`open_regular`], or if the file is larger than 1 GiB.
 pub fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
     let (mut file, mut bytes) = (open_regular(path)?, Vec::new());
     if file.limit() > FILE_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is longer than 1GiB"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is larger than 1GiB"));
     }
     file.read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
-/// The existing path that a misspelt one most likely means.
+/// The existing path closest to a misspelt one.
 fn nearest_path(path: &Path) -> Option<String> {
     let mut found = std::path::PathBuf::new();
     for part in path {
@@ -121,8 +122,8 @@ impl FileKind {
     }
 }
 
-/// Whether a text is clearly a scenario or a study, even a broken one. Errors may quote only such
-/// a text: any other may hold secrets.
+/// Whether a text is clearly a scenario or study, even an invalid one. Errors quote only such
+/// texts, because other files may contain secrets.
 pub(super) fn may_be_quoted(text: &str) -> bool {
     let Ok(Value::Object(fields)) = serde_json::from_str(text) else {
         let compact: String = text.split_whitespace().collect();

@@ -1,4 +1,4 @@
-//! Which hosts there are, and what each is like.
+//! The hosts of a scenario, and their settings.
 
 use std::collections::BTreeSet;
 
@@ -12,47 +12,45 @@ use super::selector::{Selector, Targets};
 use super::speed::Speed;
 use super::units::{Bandwidth, Drift, Nanos, SignedNanos, Size, Throughput};
 
-/// The hosts: how many, or which, perhaps by role.
+/// The hosts, as a count or a list of names, optionally per role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Nodes {
     /// `5`, or `["n1", "n3"]`: hosts without roles.
     Plain(HostSet),
-    /// `{"coordinator": 1, "worker": 4}`: hosts by role. Counted roles are numbered one role after
-    /// the other, in the alphabetical order of their names, whatever order the file has.
+    /// `{"coordinator": 1, "worker": 4}`: hosts by role. Hosts are numbered role by role, in
+    /// alphabetical order of the roles.
     Roles(VecMap<String, HostSet>),
 }
 
-/// Some hosts, by count or by name. A list of names keeps every host's random streams when
-/// shrinking drops some of them.
+/// Hosts, by count or by name. With names, each host keeps its random streams when shrinking
+/// removes other hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostSet {
-    /// So many, numbered on from the last one before.
+    /// A number of hosts, numbered after the preceding ones.
     Count(u32),
     /// Exactly these numbers.
     Names(Vec<u32>),
 }
 
 record! {
-    /// What is different about some hosts.
+    /// Settings for specific hosts.
     pub struct HostSettings {
-        /// Which hosts: names, host roles or zones.
+        /// The hosts, by name, role or zone.
         select: Targets,
-        /// Their clocks.
+        /// Clock settings.
         clock: Option<ClockSettings>,
-        /// Their disks.
+        /// Disk settings.
         disk: Option<DiskSettings>,
-        /// How many bits each sends, and receives, in a second over all of its links; as
-        /// `network.port` says if absent.
+        /// The total bandwidth of each host over all its links, per direction. Defaults to
+        /// `network.port`.
         port: Option<Bandwidth>,
-        /// How fast their processors are: 0.5 takes twice as long over what handlers say that they
-        /// take, and over `step`. Disks and the network keep their times. The handlers of most
-        /// protocols, Raft's among them, say that they take no time: for those, write `step` as
-        /// well.
+        /// The relative CPU speed: 0.5 doubles `step` and the CPU time that handlers report. Disk
+        /// and network latencies do not change. Most protocols, including Raft, report no CPU time,
+        /// so also set `step` for them.
         cpu: Option<Speed>,
-        /// Time that each handler call takes at full speed, beside its own `ctx.busy`; none if
-        /// absent.
+        /// The time per handler call at full speed, in addition to `ctx.busy`. Defaults to 0.
         step: Option<Nanos>,
-        /// Fields of `params` that are different for them.
+        /// Overrides fields of `params` on these hosts.
         params: Option<Value>,
     }
 }
@@ -65,36 +63,37 @@ record! {
         offset: SignedNanos = SignedNanos::default(),
         /// How much faster both clocks run.
         drift: Drift = Drift::default(),
-        /// How well the wall clock knows the time, if a time server sets it now and then. Without
-        /// it the wall clock is never corrected, and reports no uncertainty.
+        /// Enables periodic correction by a time server. By default the wall clock is never
+        /// corrected and reports no uncertainty.
         uncertainty: Option<UncertaintySettings>,
     }
 }
 
 record! {
-    /// A wall clock that is set by a time server, and knows how far off it may be: a sawtooth. The
-    /// defaults are those of Spanner's TrueTime (Corbett et al. 2012, section 3).
+    /// A wall clock that a time server corrects periodically. Its error bound grows between polls.
+    /// The defaults are those of Spanner's TrueTime (Corbett et al. 2012, section 3).
     #[derive(Copy, Eq)]
     pub struct UncertaintySettings {
-        /// How often it is set.
+        /// The interval between corrections.
         poll: Nanos = Nanos::from_secs(30),
-        /// How much it is believed to drift at most between polls.
+        /// The assumed maximum drift between polls.
         drift_bound: Drift = Drift { ppm: 200 },
-        /// How far off it is at most just after a poll.
+        /// The maximum error right after a poll.
         error: Nanos = Nanos::from_millis(1),
     }
 }
 
 record! {
-    /// How a host's disk behaves while nothing is wrong with it.
+    /// The behaviour of a host's disk without faults.
     #[derive(Default)]
     pub struct DiskSettings {
-        /// How long a sync takes, and a read; a sync 0.1 to 1 ms and a read nothing if absent.
+        /// The latency of syncs and reads. By default a sync takes 0.1 to 1 ms and a read takes no
+        /// time.
         latency: Option<Latency>,
-        /// How many bytes it moves in a second: a sync takes what it writes longer, and a read what
-        /// it reads. No bound if absent.
+        /// Bytes per second. The transfer time is added to each sync and read. Unlimited by
+        /// default.
         throughput: Option<Throughput>,
-        /// How many bytes all files together may have; no bound if absent.
+        /// The maximum total size of all files. Unlimited by default.
         capacity: Option<Size>,
     }
 }
@@ -108,15 +107,15 @@ pub struct Host {
     pub role: Option<String>,
 }
 
-/// More hosts than anybody can simulate: a count above this is taken for a slip.
+/// The maximum number of hosts. A larger count is almost certainly a typo.
 pub const HOSTS_MAX: u32 = 10_000_000;
 
-/// The most hosts for `network.priorities` and `majorities_ring`, which list every pair of hosts.
+/// The host limit for `network.priorities` and `majorities_ring`, which list every pair of hosts.
 pub const PAIRWISE_HOSTS_MAX: u64 = 2_000;
 
 impl Nodes {
-    /// Every host, in the order of their numbers. Spare hosts are not among them; neither is what
-    /// is above [`HOSTS_MAX`], which validation refuses.
+    /// All hosts except spares, sorted by number. Truncated to [`HOSTS_MAX`]; validation rejects
+    /// larger counts.
     #[must_use]
     pub fn hosts(&self) -> Vec<Host> {
         let mut hosts = Vec::new();
@@ -162,7 +161,7 @@ impl HostSet {
         }
     }
 
-    /// How many hosts these are.
+    /// The number of hosts.
     #[must_use]
     pub fn count(&self) -> u64 {
         match self {
@@ -181,7 +180,7 @@ impl JsonType for HostSet {
                 let number = number.as_u64().unwrap_or(u64::MAX);
                 let count = u32::try_from(number).ok().filter(|count| *count <= HOSTS_MAX);
                 let too_many =
-                    || wrong(format!("{number} hosts are too many: at most {HOSTS_MAX}"));
+                    || wrong(format!("too many hosts: {number}; the maximum is {HOSTS_MAX}"));
                 count.map(HostSet::Count).ok_or_else(too_many)
             }
             Value::Array(names) => {
@@ -230,7 +229,7 @@ impl JsonType for Nodes {
             Value::Object(_) => VecMap::read(value).map(Nodes::Roles),
             Value::Number(_) | Value::Array(_) => HostSet::read(value).map(Nodes::Plain),
             _ => {
-                let expected = format!("{EXPECTED}, or an object from role to either");
+                let expected = format!("{EXPECTED}, or an object that maps roles to hosts");
                 Err(wrong_type(value, &expected))
             }
         }

@@ -1,9 +1,8 @@
-//! Files that a run is given: read from this machine, or made up.
+//! The input files of a run, read from disk or generated.
 //!
-//! They are read once, when the scenario is loaded, and are a part of it from then on: a run
-//! touches no file. Where a file is looked for: beside the scenario (or the base that names it),
-//! and if it is not there, from where the command runs. So a scenario that has moved into a failure
-//! file finds its inputs again.
+//! Inputs are read once, when the scenario is loaded, so a run does no file I/O. A path is resolved
+//! relative to the file that names it, and then relative to the working directory. The fallback
+//! lets a scenario embedded in a failure file find its inputs.
 
 mod text;
 
@@ -26,24 +25,25 @@ use super::spec::Scenario;
 use super::units::Size;
 
 one_key! {
-    /// Files that a run is given.
+    /// Input files for a run.
     #[derive(Eq)]
     pub enum Input: "an input" {
-        /// A file, or every file of a folder (not of folders in it): its path from this scenario,
-        /// else from where the command runs.
+        /// A file, or all files directly in a folder. The path is relative to this scenario, or
+        /// else to the working directory.
         Files(String) = "files",
-        /// Files of random words, the same ones for the same settings whatever the seed of the run.
+        /// Files of random words. The text depends only on these settings, not on the seed of the
+        /// run.
         RandomText(RandomText) = "random_text",
-        /// Files with whole numbers, one a line.
+        /// Files with one integer per line.
         Numbers(Numbers) = "numbers",
-        /// Files of which only the size is known. To read and to write them takes as long as others
-        /// of that size, and no memory.
+        /// Files with a size but no content. Reading and writing them takes the usual time but no
+        /// memory.
         Blank(Blank) = "blank",
     }
 }
 
 impl Input {
-    /// About how many bytes of memory it takes to make it up.
+    /// The approximate memory needed to generate it, in bytes.
     fn memory(&self) -> u64 {
         let each = |count: u32, bytes: u64| u64::from(count).saturating_mul(bytes);
         match self {
@@ -58,11 +58,12 @@ impl Input {
             }
             // Ten digits and the end of the line.
             Input::Numbers(numbers) => each(numbers.files, ENTRY_BYTES) + each(numbers.below, 11),
-            Input::Blank(blank) => each(blank.files, ENTRY_BYTES),
+            // A file system keeps an entry per chunk. This assumes the 64 MiB chunks of GFS.
+            Input::Blank(blank) => each(blank.files, ENTRY_BYTES * (1 + (blank.size.0 >> 26))),
         }
     }
 
-    /// What is 0 of it so that nothing is left.
+    /// The field that is 0 and so makes the input empty, if any.
     fn empty_by(&self) -> Option<&'static str> {
         let counts: &[(&str, u32)] = match self {
             Input::Files(_) => &[],
@@ -78,16 +79,15 @@ record! {
     /// Files of random words.
     #[derive(Eq)]
     pub struct RandomText {
-        /// How many files.
+        /// The number of files.
         files: u32 = 1,
-        /// How many bytes each has, up to the end of its last line.
+        /// The size of each file, rounded up to a whole line.
         size: Size,
-        /// How many different words there are. As in a real text, some are frequent and most are
-        /// rare.
+        /// The vocabulary size. As in real text, a few words are frequent and most are rare.
         words: u32 = 1_000,
-        /// Another seed is another text.
+        /// The seed for the text.
         seed: u64 = 0,
-        /// Words that are put in so often, at random places.
+        /// Words to insert at random positions, each with its number of occurrences.
         hidden: VecMap<String, u32> = VecMap::new() => omitted,
     }
 }
@@ -96,51 +96,51 @@ record! {
     /// Files with whole numbers.
     #[derive(Eq)]
     pub struct Numbers {
-        /// How many files.
+        /// The number of files.
         files: u32 = 1,
-        /// The numbers from 0 up to this one, which is not among them, spread over the files in
-        /// turn.
+        /// The exclusive upper bound. The numbers from 0 up to it are distributed round-robin over
+        /// the files.
         below: u32,
     }
 }
 
 record! {
-    /// Files of which only the size is known.
+    /// Files with a size but no content.
     #[derive(Eq)]
     pub struct Blank {
-        /// How many files.
+        /// The number of files.
         files: u32 = 1,
-        /// How many bytes each has.
+        /// The size of each file.
         size: Size,
     }
 }
 
-/// What the inputs of a loaded scenario came to.
+/// The loaded inputs of a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Given {
+pub struct LoadedInputs {
     /// The files, in order.
     pub files: Arc<[InputFile]>,
-    /// Where those that were read lie, by the place of their entry and then by name.
-    pub found: Arc<VecMap<usize, Found>>,
+    /// The paths of the files read from disk, by index in `inputs`.
+    pub found: Arc<VecMap<usize, InputPaths>>,
 }
 
-/// Where an entry's files were found.
+/// The resolved paths of one `files` input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
-    /// What the entry names, from where the command runs.
+pub struct InputPaths {
+    /// The named file or folder, relative to the working directory.
     pub at: PathBuf,
-    /// The files, from where the command runs.
+    /// Its files, relative to the working directory.
     pub files: Vec<PathBuf>,
 }
 
-/// Bytes of memory for each byte of input. A run keeps replicas, and what it computes from them.
+/// Bytes of memory per byte of input. A run also stores replicas and derived data.
 const EXPANSION: u64 = 8;
-/// What a file, a word or its place takes besides its letters.
+/// The memory overhead per file, word or word position.
 const ENTRY_BYTES: u64 = 50;
 
-impl Given {
-    /// The scenario as JSON, with something else in the place of each path in `inputs`.
-    fn replace_paths(&self, scenario: &Value, by: &dyn Fn(&Found) -> Value) -> Value {
+impl LoadedInputs {
+    /// Copies the scenario JSON and replaces each path in `inputs`.
+    fn replace_paths(&self, scenario: &Value, by: &dyn Fn(&InputPaths) -> Value) -> Value {
         let mut scenario = scenario.clone();
         for (entry, found) in self.found.iter() {
             if let Some(path) = scenario.pointer_mut(&format!("/inputs/{entry}/files")) {
@@ -150,13 +150,13 @@ impl Given {
         scenario
     }
 
-    /// The scenario as JSON, with paths that lead from where the command runs.
+    /// The scenario JSON, with input paths relative to the working directory.
     #[must_use]
     pub fn locate(&self, scenario: &Value) -> Value {
         self.replace_paths(scenario, &|found| Value::from(found.at.display().to_string()))
     }
 
-    /// The files that were read, with their paths from where the command runs.
+    /// The files read from disk, with paths relative to the working directory.
     pub fn read_files(&self) -> impl Iterator<Item = (&FilePath, &[u8])> {
         let paths = self.found.values().flat_map(|found| &found.files);
         // Both lists are in the same order.
@@ -170,8 +170,8 @@ impl Given {
         })
     }
 
-    /// The scenario as JSON, with what was read in the place of where it lay: the same wherever the
-    /// command runs, and another one if a file has changed.
+    /// The scenario JSON, with input paths replaced by a digest of the contents. The result is
+    /// independent of the working directory, and changes if a file changes.
     #[must_use]
     pub fn identify(&self, scenario: &Value) -> Value {
         self.replace_paths(scenario, &|_| {
@@ -187,15 +187,15 @@ impl Given {
     }
 }
 
-/// Reads and makes up what a scenario gives to its runs.
+/// Reads or generates the inputs of a scenario.
 ///
 /// # Errors
-/// What cannot be read or made, with its place.
+/// Returns an error for each input that cannot be read or generated.
 pub(super) fn read_inputs(
     files: &dyn Files,
     document: &Document,
     scenario: &Scenario,
-) -> Result<Given, Errors> {
+) -> Result<LoadedInputs, Errors> {
     let folder = document.folder_of("inputs");
     let mut free = scenario.limits.memory.0;
     let (mut given, mut found, mut errors) = (Vec::new(), VecMap::new(), Vec::new());
@@ -203,7 +203,7 @@ pub(super) fn read_inputs(
         let place = Path::root().key("inputs").index(index);
         if let Some(key) = input.empty_by() {
             let place = place.key(input.key()).key(key);
-            errors.push(document.error(&place, "that is no input: write 1 at least", None));
+            errors.push(document.error(&place, "must be at least 1", None));
             continue;
         }
         let made = match input {
@@ -228,7 +228,7 @@ pub(super) fn read_inputs(
         errors.push(document.error(&Path::root().key("inputs"), message, None));
     }
     Errors::check(errors)?;
-    Ok(Given { files: given.into(), found: Arc::new(found) })
+    Ok(LoadedInputs { files: given.into(), found: Arc::new(found) })
 }
 
 fn read_files(
@@ -236,12 +236,12 @@ fn read_files(
     folder: &FilePath,
     path: &str,
     free: &mut u64,
-) -> Result<(Found, Vec<InputFile>), String> {
+) -> Result<(InputPaths, Vec<InputFile>), String> {
     let here = PathBuf::from(path);
     let beside = folder.join(path);
     let found = [&beside, &here].into_iter().find_map(|at| Some((at, files.list(at).ok()?)));
     let Some((at, paths)) = found else {
-        let nor = if here == beside { String::new() } else { format!(" nor `{}`", here.display()) };
+        let nor = if here == beside { String::new() } else { format!(" or `{}`", here.display()) };
         return Err(format!("there is no regular file or folder `{}`{nor}", beside.display()));
     };
     if let Some(outside) = [at].into_iter().chain(&paths).find(|path| !files.allows(folder, path)) {
@@ -263,11 +263,11 @@ fn read_files(
         Ok(InputFile { name, content: Content::Bytes(bytes.into()) })
     });
     let read = read.collect::<Result<_, String>>()?;
-    Ok((Found { at: at.clone(), files: paths }, read))
+    Ok((InputPaths { at: at.clone(), files: paths }, read))
 }
 
-/// Every plain file of a folder, in the order of names; a file alone is itself. Hidden ones are
-/// none.
+/// Lists the regular, non-hidden files in a folder, sorted by name. For a file, returns only that
+/// file.
 pub(super) fn list_disk(path: &FilePath) -> io::Result<Vec<PathBuf>> {
     if path.is_file() {
         return Ok(vec![path.to_owned()]);
@@ -285,7 +285,7 @@ pub(super) fn list_disk(path: &FilePath) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Takes the memory for some bytes of input from what `limits.memory` has left.
+/// Charges the memory for `bytes` of input against the rest of `limits.memory`.
 fn reserve(bytes: u64, free: &mut u64) -> Result<(), String> {
     let needed = bytes.saturating_mul(EXPANSION);
     *free = free.checked_sub(needed).ok_or_else(|| {
@@ -312,7 +312,7 @@ impl Blank {
     }
 }
 
-/// Numbered so that the order of names is the order of files.
+/// Pads the number with zeros, so that names sort in file order.
 fn file_of(stem: &str, number: u32, content: Content) -> InputFile {
     InputFile { name: format!("{stem}-{number:05}"), content }
 }
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_fill_the_memory_is_refused() {
+    fn oversized_inputs_are_rejected() {
         let many = u32::MAX;
         let text = |files, words, hidden: &[(&str, u32)]| {
             let hidden = hidden.iter().map(|(word, times)| ((*word).to_owned(), *times)).collect();
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_as_long_as_it_says_and_holds_what_is_hidden() {
+    fn text_has_the_requested_size_and_hidden_words() {
         let hidden = VecMap::from([("needle".to_owned(), 7)]);
         let settings = RandomText { files: 3, size: Size(20_000), words: 500, seed: 1, hidden };
         let files = settings.files();
@@ -380,5 +380,11 @@ mod tests {
         let most = counts.values().max().unwrap();
         assert!((100..=501).contains(&counts.len()), "{} words", counts.len());
         assert!(*most > 20 * 10_000 / counts.len() / 10, "the most frequent word: {most}");
+    }
+
+    #[test]
+    fn the_chunks_of_blank_files_need_memory() {
+        let input = Input::Blank(Blank { files: 1_000, size: Size(1 << 50) });
+        assert!(reserve(input.memory(), &mut (4 << 30)).is_err());
     }
 }

@@ -1,24 +1,24 @@
 //! How the types of the format are read from JSON, written, and described in the schema.
 //!
-//! Three macros declare a type together with all of that:
+//! Three macros declare a type together with its reader, writer and schema:
 //! - `record!`: an object with fields.
 //! - `one_key!`: an object with exactly one key, which names the variant: `{"crash": {..}}`.
-//! - `words!`: a string out of a list.
+//! - `words!`: one of a fixed set of strings.
 //!
 //! A type with several notations implements `JsonType` by hand, and its schema is in
 //! `data/notations.json`.
 //!
-//! Serde's derive macros would do the first half, but their `flatten`, `tag` and `untagged` lose
-//! the path of a mistake, and the generic visitors of 120 types took a minute to compile.
+//! We avoid serde's derive macros. `flatten`, `tag` and `untagged` lose the path of an error, and
+//! the generic visitors of 120 types took a minute to compile.
 
 mod macros;
 
 use seedbed_sim::VecMap;
-use seedbed_terms::{DecodeError, Segment};
+use seedbed_terms::{DecodeError, DecodeErrorKind, Segment};
 use serde_json::{Map, Value, json};
 
 pub(crate) use self::macros::{field, json_by_serde, one_key, record, serde_by_json, words};
-use crate::names::{list_names, nearest};
+use crate::names::nearest;
 use crate::path::Path;
 use crate::ranges::Ranges;
 use crate::selector::Selector;
@@ -26,11 +26,11 @@ use crate::units::{
     Amount, Bandwidth, Chance, Drift, Nanos, Quantity, SignedNanos, Size, Throughput,
 };
 
-/// The value that was read, or every mistake with its path, in serde's words.
-pub(crate) type Read<T> = Result<T, Mistakes>;
+/// A decoded value, or all of its errors.
+pub(crate) type Read<T> = Result<T, DecodeErrors>;
 
-/// The mistakes in a value; at least one.
-pub(crate) type Mistakes = Vec<DecodeError>;
+/// The errors in a value. Never empty.
+pub(crate) type DecodeErrors = Vec<DecodeError>;
 
 /// Called with each list of selectors. A single selector is a list of one.
 pub(crate) type SelectorVisitor<'v> = dyn FnMut(&Path, &mut [Selector]) + 'v;
@@ -43,11 +43,11 @@ pub(crate) trait JsonType: Sized + PartialEq {
     /// Reads a value.
     fn read(value: &Value) -> Read<Self>;
 
-    /// The value that is read as this again.
+    /// Writes JSON that `read` accepts.
     fn write(&self) -> Value;
 
-    /// The schema of its values: a reference to a named type, whose definition is added to
-    /// `schemas` unless it is in `data/notations.json`.
+    /// The schema of the type. For a named type, returns a reference and adds the definition to
+    /// `schemas`, unless `data/notations.json` defines it.
     fn schema(schemas: &mut Schemas) -> Value {
         let _ = schemas;
         reference(Self::NAME)
@@ -58,15 +58,15 @@ pub(crate) trait JsonType: Sized + PartialEq {
         None
     }
 
-    /// Shows every list of selectors in it, with its path.
+    /// Visits every list of selectors, with its path.
     fn visit_selectors(&mut self, path: &Path, visit: &mut SelectorVisitor<'_>) {
         let _ = (path, visit);
     }
 }
 
-/// A mistake in the words of the type.
-pub(crate) fn wrong(message: impl Into<String>) -> Mistakes {
-    vec![DecodeError { path: Path::root(), message: message.into() }]
+/// An error with a custom message.
+pub(crate) fn wrong(message: impl Into<String>) -> DecodeErrors {
+    vec![DecodeErrorKind::Custom(message.into()).into()]
 }
 
 /// Refuses a value outside its valid range.
@@ -74,60 +74,61 @@ pub(crate) fn check_range(ranges: Option<Ranges>, value: &Value) -> Read<()> {
     ranges.and_then(|ranges| ranges.refusal(value)).map(wrong).map_or(Ok(()), Err)
 }
 
-/// The mistake of a value of the wrong JSON type.
-pub(crate) fn wrong_type(found: &Value, expected: &str) -> Mistakes {
+/// The error for a value of the wrong JSON type.
+pub(crate) fn wrong_type(found: &Value, expected: &str) -> DecodeErrors {
     vec![*seedbed_terms::decode::wrong_type(found, &expected)]
 }
 
-/// The mistake of a name that is none of the valid ones.
-pub(crate) fn unknown_name(name: &str, valid: &[&str]) -> Mistakes {
-    wrong(format!("unknown variant `{name}`, expected {}", list_names(valid)))
+/// The error for an unknown name.
+pub(crate) fn unknown_name(name: &str, valid: &[&'static str]) -> DecodeErrors {
+    vec![DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec()).into()]
 }
 
-/// The same for the key of an object, and what is wrong with its value if the nearest valid key was
-/// meant.
-pub(crate) fn unknown_key<T: JsonType>(key: &str, value: &Value, valid: &[&str]) -> Mistakes {
-    let mut mistakes = unknown_name(key, valid);
+/// The error for an unknown key. If a valid key is similar, also reports the errors that the value
+/// would have under that key.
+pub(crate) fn unknown_key<T: JsonType>(
+    key: &str,
+    value: &Value,
+    valid: &[&'static str],
+) -> DecodeErrors {
+    let mut errors = unknown_name(key, valid);
     let meant = nearest(key, valid.iter().copied());
     let read = meant.map(|meant| T::read(&write_under(meant, value.clone())));
     for mut inner in read.and_then(Result::err).unwrap_or_default() {
         if let Some(first) = inner.path.0.first_mut() {
             *first = Segment::Key(key.to_owned());
-            mistakes.push(inner);
+            errors.push(inner);
         }
     }
-    mistakes
+    errors
 }
 
-/// Adds the segment that leads to the value in which the mistakes are.
-pub(crate) fn within(segment: &Segment, mut mistakes: Mistakes) -> Mistakes {
-    mistakes.iter_mut().for_each(|mistake| mistake.path.0.insert(0, segment.clone()));
-    mistakes
+/// Prepends a segment to the path of each error.
+pub(crate) fn within(segment: &Segment, mut errors: DecodeErrors) -> DecodeErrors {
+    errors.iter_mut().for_each(|error| error.path.0.insert(0, segment.clone()));
+    errors
 }
 
 /// The one key of an object, and its value. `what` names the object: "a fault".
-pub(crate) fn only_entry<'v>(value: &'v Value, what: &str) -> Read<(&'v str, &'v Value)> {
+pub(crate) fn only_entry<'v>(value: &'v Value, what: &'static str) -> Read<(&'v str, &'v Value)> {
     let Value::Object(fields) = value else {
         return Err(wrong_type(value, &format!("{what}, an object with one key")));
     };
     match (fields.len(), fields.iter().next()) {
         (1, Some((key, value))) => Ok((key, value)),
-        // `decode` knows this sentence.
-        (count, _) => Err(wrong(format!(
-            "{what} is an object with exactly one key, and this one has {count}"
-        ))),
+        _ => Err(vec![*seedbed_terms::decode::not_one_key(fields, what)]),
     }
 }
 
-/// Reads what stands under a key.
+/// Reads the value of a key, and adds the key to error paths.
 pub(crate) fn read_under<T: JsonType>(key: &str, value: &Value) -> Read<T> {
     match T::read(value) {
         Ok(read) => Ok(read),
-        Err(mistakes) => Err(within(&Segment::Key(key.to_owned()), mistakes)),
+        Err(errors) => Err(within(&Segment::Key(key.to_owned()), errors)),
     }
 }
 
-/// The same for a value with ranges of its own.
+/// Like [`read_under`], and checks the value's range.
 pub(crate) fn read_in_range<T: JsonType>(
     key: &str,
     value: &Value,
@@ -136,7 +137,7 @@ pub(crate) fn read_in_range<T: JsonType>(
     let read = read_under(key, value)?;
     match check_range(ranges, value) {
         Ok(()) => Ok(read),
-        Err(mistakes) => Err(within(&Segment::Key(key.to_owned()), mistakes)),
+        Err(errors) => Err(within(&Segment::Key(key.to_owned()), errors)),
     }
 }
 
@@ -151,11 +152,11 @@ pub(crate) fn read_one_or_many<T: JsonType>(value: &Value, expected: &str) -> Re
         Value::Array(_) => Vec::read(value),
         Value::String(_) => T::read(value).map(|one| vec![one]),
         Value::Number(number) if number.is_u64() => T::read(value).map(|one| vec![one]),
-        _ => Err(wrong_type(value, &format!("{expected}, or a list of such"))),
+        _ => Err(wrong_type(value, &format!("{expected}, or a list of them"))),
     }
 }
 
-/// Writes a list of one as the one, as a person would.
+/// Writes a single item without the surrounding list.
 pub(crate) fn write_one_or_many<T: JsonType>(items: &[T]) -> Value {
     match items {
         [one] => one.write(),
@@ -168,7 +169,8 @@ pub(crate) fn write_one_or_many<T: JsonType>(items: &[T]) -> Value {
 pub(crate) struct Schemas(pub(crate) VecMap<String, Value>);
 
 impl Schemas {
-    /// A reference to a type. Its definition is made once, so types may contain themselves.
+    /// Returns a reference to a type, and defines the type on first use. This allows recursive
+    /// types.
     pub(crate) fn define(&mut self, name: &str, make: &dyn Fn(&mut Schemas) -> Value) -> Value {
         if !self.0.contains_key(name) {
             self.0.insert(name.to_owned(), Value::Null);
@@ -183,7 +185,7 @@ fn reference(name: &str) -> Value {
     json!({ "$ref": format!("#/$defs/{name}") })
 }
 
-/// The same schema, or null.
+/// Extends a schema to allow null.
 fn or_null(mut schema: Value) -> Value {
     if schema.get("$ref").is_some() {
         return json!({ "anyOf": [schema, { "type": "null" }] });
@@ -224,7 +226,7 @@ pub(crate) struct Field<T> {
     pub(crate) about: &'static [&'static str],
     /// The value if the file omits it; `None` to use that of the type.
     pub(crate) default: Option<fn() -> T>,
-    /// Whether it is left out when it is written with its default.
+    /// Whether writing omits the field if it has its default value.
     pub(crate) is_omitted: bool,
     /// Its own ranges; `None` to use those of its unit.
     pub(crate) ranges: Option<Ranges>,
@@ -233,28 +235,28 @@ pub(crate) struct Field<T> {
 /// The fields of an object while they are read.
 pub(crate) struct Fields<'v> {
     fields: &'v Map<String, Value>,
-    /// Unknown keys, each with the known one that was probably meant.
+    /// Pairs of the probably intended key and the unknown key.
     typos: Vec<(&'static str, &'v String)>,
-    mistakes: Mistakes,
+    errors: DecodeErrors,
 }
 
 impl<'v> Fields<'v> {
-    /// The fields of an object that has no other keys than these.
+    /// Starts reading an object. Records an error for each key that is not in `keys`.
     pub(crate) fn of(value: &'v Value, keys: &[&'static str]) -> Read<Fields<'v>> {
         let fields = value.as_object().ok_or_else(|| wrong_type(value, "an object"))?;
-        let (mut typos, mut mistakes) = (Vec::new(), Vec::new());
+        let (mut typos, mut errors) = (Vec::new(), Vec::new());
         for key in fields.keys().filter(|key| !keys.contains(&key.as_str())) {
             let absent = keys.iter().copied().filter(|known| !fields.contains_key(*known));
             typos.extend(nearest(key, absent).map(|meant| (meant, key)));
-            let message = format!("unknown field `{key}`, expected {}", list_names(keys));
-            mistakes.extend(within(&Segment::Key(key.clone()), wrong(message)));
+            let kind = DecodeErrorKind::UnknownKey(key.clone(), keys.to_vec());
+            errors.push(DecodeError { path: Path::root().key(key), kind });
         }
-        Ok(Fields { fields, typos, mistakes })
+        Ok(Fields { fields, typos, errors })
     }
 
-    /// The record, or its mistakes.
+    /// Returns the record, or its errors.
     pub(crate) fn finish<T>(self, record: Option<T>) -> Read<T> {
-        record.filter(|_| self.mistakes.is_empty()).ok_or(self.mistakes)
+        record.filter(|_| self.errors.is_empty()).ok_or(self.errors)
     }
 }
 
@@ -263,15 +265,16 @@ impl<T: JsonType> Field<T> {
         self.default.map_or_else(T::absent, |default| Some(default()))
     }
 
-    /// Reads it; `None` if there is a mistake in it, or if it is missing.
+    /// Reads the field. Records an error and returns `None` if it is invalid, or required and
+    /// missing.
     pub(crate) fn read(&self, fields: &mut Fields<'_>) -> Option<T> {
         let typo = fields.typos.iter().find(|(meant, _)| *meant == self.key);
         let key = typo.map_or(self.key, |(_, key)| key);
         let read = match fields.fields.get(key) {
             Some(value) => read_in_range(key, value, self.ranges),
-            None => self.absent().ok_or_else(|| wrong(format!("missing field `{key}`"))),
+            None => self.absent().ok_or_else(|| vec![DecodeErrorKind::MissingKey(self.key).into()]),
         };
-        read.map_err(|mistakes| fields.mistakes.extend(mistakes)).ok()
+        read.map_err(|errors| fields.errors.extend(errors)).ok()
     }
 
     pub(crate) fn write(&self, value: &T, fields: &mut Map<String, Value>) {
@@ -291,8 +294,8 @@ impl<T: JsonType> Field<T> {
     }
 }
 
-/// Adds a property to the schema of a record. It is required if it has no default; not every
-/// default is stated.
+/// Adds a property to the schema of a record. `default` is `None` for a required property, and
+/// `Some(None)` if the schema does not show the default.
 fn add_property(record: &mut Value, key: &str, mut schema: Value, default: Option<Option<Value>>) {
     match (default, record.get_mut("required").and_then(Value::as_array_mut)) {
         (Some(Some(default)), _) => schema["default"] = default,
@@ -314,7 +317,8 @@ json_by_serde! {
     Throughput: named, Chance: named, Amount: named, Quantity: named
 }
 
-/// A name with raw options, `{"kv": {"clients": 4}}`: decoded later by who owns the name.
+/// A name with raw options, such as `{"kv": {"clients": 4}}`. The protocol or service decodes them
+/// later.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Named {
     /// The one key.
@@ -327,7 +331,7 @@ impl JsonType for Named {
     const NAME: &'static str = "Named";
 
     fn read(value: &Value) -> Read<Self> {
-        let (name, options) = only_entry(value, "an entry here")?;
+        let (name, options) = only_entry(value, "an entry")?;
         Ok(Named { name: name.to_owned(), options: options.clone() })
     }
 
@@ -378,15 +382,15 @@ impl<T: JsonType> JsonType for Box<T> {
 
 impl<T: JsonType> JsonType for Vec<T> {
     fn read(value: &Value) -> Read<Self> {
-        let items = value.as_array().ok_or_else(|| wrong_type(value, "a sequence"))?;
-        let (mut read, mut mistakes) = (Vec::with_capacity(items.len()), Vec::new());
+        let items = value.as_array().ok_or_else(|| wrong_type(value, "a list"))?;
+        let (mut read, mut errors) = (Vec::with_capacity(items.len()), Vec::new());
         for (index, item) in items.iter().enumerate() {
             match T::read(item) {
                 Ok(item) => read.push(item),
-                Err(inner) => mistakes.extend(within(&Segment::Index(index), inner)),
+                Err(inner) => errors.extend(within(&Segment::Index(index), inner)),
             }
         }
-        if mistakes.is_empty() { Ok(read) } else { Err(mistakes) }
+        if errors.is_empty() { Ok(read) } else { Err(errors) }
     }
 
     fn write(&self) -> Value {
@@ -405,16 +409,16 @@ impl<T: JsonType> JsonType for Vec<T> {
 
 impl<T: JsonType> JsonType for VecMap<String, T> {
     fn read(value: &Value) -> Read<Self> {
-        let fields = value.as_object().ok_or_else(|| wrong_type(value, "a map"))?;
-        let (mut read, mut mistakes) = (VecMap::new(), Vec::new());
+        let fields = value.as_object().ok_or_else(|| wrong_type(value, "an object"))?;
+        let (mut read, mut errors) = (VecMap::new(), Vec::new());
         // `collect` would compile a sort for each type.
         for (key, value) in fields {
             match read_under(key, value) {
                 Ok(value) => drop(read.insert(key.clone(), value)),
-                Err(inner) => mistakes.extend(inner),
+                Err(inner) => errors.extend(inner),
             }
         }
-        if mistakes.is_empty() { Ok(read) } else { Err(mistakes) }
+        if errors.is_empty() { Ok(read) } else { Err(errors) }
     }
 
     fn write(&self) -> Value {
@@ -430,18 +434,16 @@ impl<T: JsonType> JsonType for VecMap<String, T> {
     }
 }
 
-/// Two values of one type: a range, or a pair.
+/// A range or a pair.
 impl<A: JsonType, B: JsonType> JsonType for (A, B) {
     fn read(value: &Value) -> Read<Self> {
-        let items = value.as_array().ok_or_else(|| wrong_type(value, "a tuple of size 2"))?;
+        let items = value.as_array().ok_or_else(|| wrong_type(value, "a list of two"))?;
         let [one, other] = items.as_slice() else {
-            return Err(wrong(format!(
-                "invalid length {}, expected a tuple of size 2",
-                items.len()
-            )));
+            let (expected, found) = ("a list of two".to_owned(), format!("length {}", items.len()));
+            return Err(vec![DecodeErrorKind::Mismatch { expected, found }.into()]);
         };
-        let one = A::read(one).map_err(|mistakes| within(&Segment::Index(0), mistakes))?;
-        let other = B::read(other).map_err(|mistakes| within(&Segment::Index(1), mistakes))?;
+        let one = A::read(one).map_err(|errors| within(&Segment::Index(0), errors))?;
+        let other = B::read(other).map_err(|errors| within(&Segment::Index(1), errors))?;
         Ok((one, other))
     }
 

@@ -1,4 +1,4 @@
-//! How long something takes, as scenario files say it.
+//! Latency distributions in scenario files.
 
 use seedbed_sim::Distribution;
 use serde_json::{Value, json};
@@ -8,17 +8,17 @@ use super::json::{
 };
 use super::units::{Chance, Nanos};
 
-/// How long something takes: a constant or a distribution.
+/// A constant duration or a distribution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Latency {
     /// `"10ms"` or `{"constant": "10ms"}`.
     Constant(Nanos),
-    /// `{"uniform": ["1ms", "10ms"]}`: evenly between the two, both included.
+    /// `{"uniform": ["1ms", "10ms"]}`: uniform over an inclusive range.
     Uniform(Nanos, Nanos),
     /// `{"exponential": {"mean": "5ms", "min": "1ms"}}`.
     Exponential(Exponential),
-    /// `{"empirical": ["1ms", "2ms", "9ms"]}`: a table of evenly spaced quantiles, from the least
-    /// to the greatest, with straight lines between them.
+    /// `{"empirical": ["1ms", "2ms", "9ms"]}`: evenly spaced quantiles in ascending order,
+    /// interpolated linearly.
     Empirical(Vec<Nanos>),
     /// `{"normal": {"mean": "10ms", "deviation": "2ms", "min": "5ms"}}`.
     Normal(Normal),
@@ -28,8 +28,8 @@ pub enum Latency {
     Pareto(Pareto),
     /// `{"mixture": [{"weight": 999, "latency": "1ms"}, {"weight": 1, "latency": "100ms"}]}`.
     Mixture(Vec<Part>),
-    /// `{"quantiles": [[0, "1ms"], ["50%", "2ms"], [1, "9ms"]]}`: a table of quantiles, each with
-    /// its position, with straight lines between them.
+    /// `{"quantiles": [[0, "1ms"], ["50%", "2ms"], [1, "9ms"]]}`: pairs of quantile and value,
+    /// interpolated linearly.
     Quantiles(Vec<(Chance, Nanos)>),
 }
 
@@ -37,22 +37,22 @@ record! {
     /// An exponential distribution that starts at `min`.
     #[derive(Copy, Eq)]
     pub struct Exponential {
-        /// The mean of the whole, `min` included.
+        /// The overall mean, including `min`.
         mean: Nanos,
-        /// The least value.
+        /// The minimum.
         min: Nanos = Nanos::ZERO,
     }
 }
 
 record! {
-    /// A normal distribution (the bell curve) without what lies below `min`.
+    /// A normal distribution, truncated below `min`.
     #[derive(Copy, Eq)]
     pub struct Normal {
-        /// The mean of the whole bell.
+        /// The mean before truncation.
         mean: Nanos,
-        /// The standard deviation of the whole bell.
+        /// The standard deviation before truncation.
         deviation: Nanos,
-        /// The least value: what would be less is drawn again.
+        /// The minimum. Smaller values are resampled.
         min: Nanos = Nanos::ZERO,
     }
 }
@@ -69,44 +69,43 @@ record! {
 }
 
 record! {
-    /// A Pareto distribution: a power law, whose tail is the heavier the nearer `shape` is to 1.
+    /// A Pareto (power-law) distribution. The closer `shape` is to 1, the heavier the tail.
     #[derive(Copy, Eq)]
     pub struct Pareto {
-        /// The least value.
+        /// The minimum.
         scale: Nanos,
-        /// The share of times longer than `t` is `scale / t` to this power; above 1.
+        /// The exponent, greater than 1. The probability of exceeding `t` is `(scale / t)^shape`.
         shape: Shape,
     }
 }
 
 record! {
-    /// A part of a mixture.
+    /// A component of a mixture.
     #[derive(Eq)]
     pub struct Part {
-        /// How often it is drawn, compared with the other parts.
+        /// The relative weight of this component.
         #[range("0..1000000000", usual = "0..1000000")]
         weight: u32,
-        /// How long it takes then.
+        /// The latency of this component.
         latency: Latency,
     }
 }
 
-/// A number such as 2.5, in millionths.
+/// The shape parameter of a Pareto distribution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shape {
-    /// A million is 1.
+    /// The value in millionths.
     pub millionths: u64,
 }
 
 impl Shape {
     /// 1.
     pub const ONE: Shape = Shape { millionths: 1_000_000 };
-    /// The largest that is read.
     const MAX: f64 = 1_000_000.0;
 }
 
 impl Latency {
-    /// What the kernel makes of it.
+    /// Converts it to the kernel's distribution.
     pub fn distribution(&self) -> Distribution {
         match self {
             Latency::Constant(time) => Distribution::Constant(time.0),
@@ -117,16 +116,17 @@ impl Latency {
             Latency::Empirical(table) => {
                 Distribution::Empirical(table.iter().map(|time| time.0).collect())
             }
-            Latency::Normal(bell) => {
-                let (mean, deviation, min) = (bell.mean.0, bell.deviation.0, bell.min.0);
+            Latency::Normal(normal) => {
+                let (mean, deviation, min) = (normal.mean.0, normal.deviation.0, normal.min.0);
                 Distribution::Normal { mean, deviation, min }
             }
-            Latency::LogNormal(bell) => {
-                Distribution::LogNormal { mean: bell.mean.0, deviation: bell.deviation.0 }
+            Latency::LogNormal(normal) => {
+                Distribution::LogNormal { mean: normal.mean.0, deviation: normal.deviation.0 }
             }
-            Latency::Pareto(law) => {
-                Distribution::Pareto { scale: law.scale.0, shape_millionths: law.shape.millionths }
-            }
+            Latency::Pareto(pareto) => Distribution::Pareto {
+                scale: pareto.scale.0,
+                shape_millionths: pareto.shape.millionths,
+            },
             Latency::Mixture(parts) => {
                 let parts = parts.iter().map(|part| (part.weight, part.latency.distribution()));
                 Distribution::Mixture(parts.collect())
@@ -142,24 +142,26 @@ impl Latency {
         }
     }
 
-    /// Whether nothing but zero can be drawn from it.
+    /// Whether every sample is zero.
     #[must_use]
     pub fn is_always_zero(&self) -> bool {
         match self {
             Latency::Constant(time) | Latency::Uniform(_, time) => *time == Nanos::ZERO,
             Latency::Exponential(shape) => shape.mean == Nanos::ZERO,
             Latency::Empirical(table) => table.iter().all(|time| *time == Nanos::ZERO),
-            Latency::Normal(bell) => [bell.mean, bell.deviation, bell.min] == [Nanos::ZERO; 3],
+            Latency::Normal(normal) => {
+                [normal.mean, normal.deviation, normal.min] == [Nanos::ZERO; 3]
+            }
             Latency::Mixture(parts) => {
                 parts.iter().all(|part| part.weight == 0 || part.latency.is_always_zero())
             }
             Latency::Quantiles(table) => table.iter().all(|(_, time)| *time == Nanos::ZERO),
-            // Their mean and scale are above zero, or validation refuses them.
+            // Validation requires a positive mean or scale.
             Latency::LogNormal(_) | Latency::Pareto(_) => false,
         }
     }
 
-    /// The forms, as written.
+    /// The names of the distributions in files.
     pub const NAMES: &'static [&'static str] = &[
         "constant",
         "uniform",
@@ -208,9 +210,9 @@ impl JsonType for Latency {
             Latency::Uniform(low, high) => ("uniform", json!([low, high])),
             Latency::Exponential(shape) => ("exponential", shape.write()),
             Latency::Empirical(table) => ("empirical", table.write()),
-            Latency::Normal(bell) => ("normal", bell.write()),
-            Latency::LogNormal(bell) => ("lognormal", bell.write()),
-            Latency::Pareto(law) => ("pareto", law.write()),
+            Latency::Normal(normal) => ("normal", normal.write()),
+            Latency::LogNormal(normal) => ("lognormal", normal.write()),
+            Latency::Pareto(pareto) => ("pareto", pareto.write()),
             Latency::Mixture(parts) => ("mixture", parts.write()),
             Latency::Quantiles(table) => ("quantiles", table.write()),
         };

@@ -1,22 +1,24 @@
-//! Scenario files: what they can say, reading them, and saying where they are wrong.
+//! Scenario files: their types, reader, validation and schema.
 //!
-//! A file goes through stages, and each says all that it can find before the next one starts:
+//! Loading has four stages. Each reports all errors that it finds, and errors stop the later
+//! stages.
 //!
-//! 1. `document`, `extends`, `set`: text to one JSON object. Syntax, keys that stand twice, bases
-//!    merged (a field of the file replaces the base's as a whole), `$comment` taken out, `--set`
-//!    applied. [`Document`] remembers where everything is from.
-//! 2. `decode`: JSON to the types of [`Scenario`]. Unknown and missing keys, wrong sorts of value.
-//! 3. [`validate()`]: names against a [`Catalog`], times against the end; selectors get what they
-//!    mean.
-//! 4. [`inputs`]: files that runs are given are read.
+//! 1. `document`, `extends`, `set`: parse the text into one JSON object. This rejects duplicate
+//!    keys, merges base files, removes `$comment` and applies `--set`. [`Document`] records the
+//!    origin of each value.
+//! 2. `decode`: convert the JSON to a [`Scenario`]. This finds unknown keys, missing keys and wrong
+//!    types.
+//! 3. [`validate()`]: check names against a [`Catalog`] and times against the end of the run, and
+//!    resolve selectors.
+//! 4. [`inputs`]: read the input files.
 //!
-//! **Every mistake has a place.** `json` reads all types but raw options, without serde: its `tag`,
-//! `flatten` and `untagged` lose the place of a mistake. An object with one key names the kind of a
-//! thing. Where several fields exclude each other, the struct has them all as options, beside a
-//! method (`placement()`, `shape()`, `condition()`) that gives the one that counts.
+//! **Every error has a location.** `json` reads everything except raw options without serde,
+//! because `tag`, `flatten` and `untagged` lose the location. A variant is an object with one key.
+//! Mutually exclusive fields are all `Option`s, and a method (`placement()`, `shape()`,
+//! `condition()`) returns the one that is set.
 //!
-//! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. Who owns the name
-//! reads them, and [`Document::mistakes_at`] gives mistakes in them their places.
+//! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. The protocol or
+//! service decodes them, and [`Document::errors_at`] locates their errors.
 
 pub mod catalog;
 pub mod decode;
@@ -46,7 +48,9 @@ pub use seedbed_terms::{path, ranges, units};
 pub mod validate;
 pub mod wan;
 
-pub use catalog::{Answer, Catalog, Entry, OptionsCheck, ProtocolEntry, ServiceEntry, options_of};
+pub use catalog::{
+    Callback, Catalog, Entry, OptionsCheck, ProtocolEntry, ServiceEntry, options_of,
+};
 pub use decode::Problem;
 pub use document::Document;
 pub use end::*;
@@ -56,7 +60,7 @@ pub use extends::{DiskFiles, Files, MemoryFiles};
 pub use faults::*;
 pub use files::{FileKind, open_regular, read_regular};
 pub use hosts::*;
-pub use inputs::{Blank, Found, Given, Input, Numbers, RandomText};
+pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
 pub use json::Named;
 pub use latency::*;
 pub use network::*;
@@ -68,79 +72,88 @@ pub use selector::*;
 pub use set::Setting;
 pub use spec::*;
 pub use speed::Speed;
-pub use study::{Center, Drawn, Published, PublishedCurve, PublishedPoint, Study, Varied};
+pub use study::{
+    PlotSpec, PlotStatistic, Published, PublishedCurve, PublishedPoint, Study, VariedField,
+};
 pub use units::*;
 pub use validate::validate;
 pub use wan::Wan;
 
+/// The page that defines seedbed's own terms. Help texts that use those terms link to it.
+pub const GLOSSARY: &str = "docs/glossary.md";
+
 use std::path::Path as FilePath;
 
-/// A scenario that makes sense, and the document it is from.
+/// A valid scenario and its source document.
 #[derive(Clone, Debug)]
-pub struct Loaded {
-    /// The JSON, with the places of everything in it.
+pub struct LoadedScenario {
+    /// The JSON, with source locations.
     pub document: Document,
     /// The scenario; every selector in it is resolved as far as it can be before the run.
     pub scenario: Scenario,
 }
 
-/// Reads a scenario file from the disk: all of the stages.
+/// Loads a scenario file from disk, through all stages.
 ///
 /// # Errors
-/// What is wrong with it: first whether it is JSON, then its shape, then its meaning.
-pub fn load(path: &FilePath, settings: &[String], catalog: &Catalog) -> Result<Loaded, Errors> {
+/// Returns the errors of the first stage that fails.
+pub fn load(
+    path: &FilePath,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
     load_from(&DiskFiles::default(), path, settings, catalog)
 }
 
-/// The same with files from elsewhere.
+/// Like [`load`], from the given file system.
 ///
 /// # Errors
-/// As [`load`].
+/// See [`load`].
 pub fn load_from(
     files: &dyn Files,
     path: &FilePath,
     settings: &[String],
     catalog: &Catalog,
-) -> Result<Loaded, Errors> {
+) -> Result<LoadedScenario, Errors> {
     let loaded =
         Document::read(files, path, settings).and_then(|read| load_document(files, read, catalog));
     let Err(errors) = loaded else { return loaded };
-    // What a setting makes wrong need not stand where it sets.
+    // A setting can cause an error at a different path.
     let is_file_right = !settings.is_empty() && load_from(files, path, &[], catalog).is_ok();
     Err(if is_file_right { errors.of_settings(settings) } else { errors })
 }
 
-/// The same for a text at hand, such as a scenario inlined in a failure file. `path` names it in
-/// errors, and `extends` is relative to it.
+/// Like [`load`], for text in memory, such as a scenario embedded in a failure file. `path` appears
+/// in errors, and `extends` is relative to it.
 ///
 /// # Errors
-/// As [`load`].
+/// See [`load`].
 pub fn load_text(
     path: &FilePath,
     text: &str,
     settings: &[String],
     catalog: &Catalog,
-) -> Result<Loaded, Errors> {
+) -> Result<LoadedScenario, Errors> {
     let files = DiskFiles::default();
     load_document(&files, Document::from_bytes(&files, path, text.as_bytes(), settings)?, catalog)
 }
 
-/// The stages after the first, for a document at hand.
+/// Runs the remaining stages on a parsed document.
 ///
 /// # Errors
-/// As [`load`].
+/// See [`load`].
 pub fn load_document(
     files: &dyn Files,
     document: Document,
     catalog: &Catalog,
-) -> Result<Loaded, Errors> {
+) -> Result<LoadedScenario, Errors> {
     if document.value().get("scenario").is_some_and(serde_json::Value::is_string) {
-        let help = Some("`sweep` takes studies".to_owned());
+        let help = Some("use `sweep` to run a study".to_owned());
         let message = "this is a study, not a scenario";
         return Err(document.error(&Path::root(), message, help).into());
     }
     let mut scenario = document.decode()?;
     validate(&document, &mut scenario, catalog)?;
     scenario.given = inputs::read_inputs(files, &document, &scenario)?;
-    Ok(Loaded { document, scenario })
+    Ok(LoadedScenario { document, scenario })
 }

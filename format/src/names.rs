@@ -1,6 +1,6 @@
-//! The nearest valid name to one that is not.
+//! Suggestions for misspelt names.
 
-/// The valid name that a wrong one most likely means, if any is near.
+/// The valid name closest to `wrong`, if any is close enough.
 #[must_use]
 pub fn nearest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let wrong_folded = wrong.to_lowercase().replace('-', "_");
@@ -9,7 +9,7 @@ pub fn nearest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Opt
     for name in valid {
         let name_folded = name.to_lowercase().replace('-', "_");
         let distance = strsim::damerau_levenshtein(&wrong_folded, &name_folded);
-        // Two short words are always near each other; something must be left in common.
+        // Short words always have a small edit distance, so require a common character.
         let related = distance < name.chars().count() || wrong.chars().count() == 1;
         let better = best.is_none_or(|(shortest, _)| distance < shortest);
         if distance <= reach && related && better {
@@ -19,7 +19,7 @@ pub fn nearest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Opt
     best.map(|(_, name)| name)
 }
 
-/// Help for a wrong name: the nearest valid one, else the valid ones.
+/// Help for an unknown name: suggests the closest valid name, or lists all of them.
 #[must_use]
 pub fn suggest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let valid: Vec<&str> = valid.into_iter().collect();

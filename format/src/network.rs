@@ -1,7 +1,7 @@
-//! The network while nothing is wrong with it.
+//! Network settings that apply without any fault.
 
 use seedbed_sim::{VecMap, VecSet};
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 
 use super::json::{record, words};
 use super::latency::Latency;
@@ -9,32 +9,32 @@ use super::selector::Targets;
 use super::units::{Bandwidth, Chance, Nanos, Size};
 use super::wan::Wan;
 
-/// What a file says of some links; what it does not say is as elsewhere.
+/// The settings of some links. Unset fields are inherited.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct LinkFields<'a> {
-    /// How long a message travels.
+    /// The one-way latency.
     pub latency: Option<&'a Latency>,
-    /// A further delay of each message.
+    /// The maximum random extra delay.
     pub jitter: Option<Nanos>,
     /// The share of messages that are lost.
     pub loss: Option<Chance>,
-    /// How strongly losses come together.
+    /// How bursty the losses are.
     pub correlation: Option<Chance>,
     /// The chance that a message arrives twice.
     pub duplicate: Option<Chance>,
-    /// The chance that a message is held back.
+    /// The probability that a message is reordered.
     pub reorder: Option<Chance>,
-    /// How long it is then.
+    /// The extra delay of a reordered message.
     pub reorder_by: Option<&'a Latency>,
     /// The chance that bits of a message flip.
     pub corrupt: Option<Chance>,
-    /// The chance that a message comes to another host.
+    /// The probability that a message reaches the wrong host.
     pub misdirect: Option<Chance>,
-    /// How many bits it carries in a second.
+    /// The bandwidth.
     pub bandwidth: Option<Bandwidth>,
-    /// How many bytes may wait for it.
+    /// The queue size.
     pub queue: Option<Size>,
-    /// How long each message occupies it besides its bytes.
+    /// The fixed transmission time per message.
     pub cost: Option<Nanos>,
 }
 
@@ -51,45 +51,45 @@ macro_rules! link_struct {
             $(#[doc = $about])+
             $(#[derive($derive)])?
             pub struct $name {
-                /// How long a message travels.
+                /// The one-way latency of a message.
                 latency: Option<Latency>,
-                /// A further delay of each message, drawn evenly between zero and this.
+                /// An extra delay per message, uniform between 0 and this value.
                 jitter: Option<Nanos>,
-                /// The chance that a message is lost.
+                /// The probability that a message is lost.
                 loss: Option<Chance>,
-                /// How strongly losses come together: the correlation of the fates of two messages
-                /// that leave on a link one after the other. The share that is lost stays `loss`; a
-                /// burst of losses is 1 / ((1 - loss) (1 - correlation)) messages long in the mean.
+                /// How bursty the losses are: the correlation between losses of consecutive
+                /// messages on a link. The overall rate stays `loss`. The mean burst length is `1 /
+                /// ((1 - loss) * (1 - correlation))` messages.
                 correlation: Option<Chance>,
-                /// The chance that a message arrives twice.
+                /// The probability that a message arrives twice.
                 duplicate: Option<Chance>,
-                /// The chance that a message is held back so that later ones overtake it.
+                /// The probability that a message is delayed, so that later ones overtake it.
                 reorder: Option<Chance>,
-                /// How long it is held back; up to eight mean latencies if absent.
+                /// The extra delay of a reordered message. Defaults to a random time of up to eight
+                /// times the mean latency.
                 reorder_by: Option<Latency>,
-                /// The chance that one to eight bits of a message between hosts flip on the way.
-                /// The receiver drops it if it cannot be decoded, and always with `checksum`; the
-                /// rest is delivered as it is. Client mail is never corrupted.
+                /// The probability that one to eight bits flip in a message between hosts. The
+                /// receiver drops the message if it cannot be decoded or if `checksum` is on.
+                /// Otherwise the corrupted message is delivered. Client messages are never
+                /// corrupted.
                 corrupt: Option<Chance>,
-                /// The chance that a message between hosts comes to another host than it was sent
-                /// to, from which `addressee` protects. Client mail never does.
+                /// The probability that a message between hosts reaches the wrong host. `addressee`
+                /// protects against this. Client messages are never misdirected.
                 misdirect: Option<Chance>,
-                /// How many bits each directed link carries in a second. Messages wait for each
-                /// other in a queue of `queue` bytes, whose tail is dropped where it is full; a
-                /// stream waits for room.
+                /// The bandwidth of each directed link. Messages wait in a queue of `queue` bytes.
+                /// If the queue is full, datagrams are dropped and streams wait.
                 bandwidth: Option<Bandwidth>,
-                /// How many bytes may wait for a link that has a `bandwidth` or a `cost`: 64KiB if
-                /// absent.
+                /// The queue size of a link that has a `bandwidth` or a `cost`. Defaults to 64KiB.
                 queue: Option<Size>,
-                /// How long each message occupies its link besides its bytes: headers, system
-                /// calls.
+                /// A fixed time for which each message occupies its link, such as for headers and
+                /// system calls.
                 cost: Option<Nanos>,
                 $($(#[doc = $doc])+ $field: $type $(= $default => omitted)?,)*
             }
         }
 
         impl $name {
-            /// What it says of its links.
+            /// The link settings.
             #[must_use]
             pub fn link(&self) -> LinkFields<'_> {
                 LinkFields {
@@ -112,46 +112,47 @@ macro_rules! link_struct {
 }
 
 link_struct! {
-    /// The network between all hosts, and the links that differ.
+    /// The network settings, with overrides for specific links.
     #[derive(Default)]
     pub struct NetworkSettings {
-        /// Gives each directed link between hosts a drawn priority until the heal: messages on a
-        /// later one take longer, by up to between 10 ms and 1.28 s. All are drawn anew so many
-        /// times. It finds what depends on a rare order of messages.
+        /// Gives each directed link between hosts a random priority until the heal, to find bugs
+        /// that need a rare message order. Links with lower priority are slower; the maximum delay
+        /// is between 10 ms and 1.28 s. The value is the number of times that the priorities are
+        /// reshuffled.
         priorities: Option<u32>,
-        /// Whether every message between hosts carries a checksum, so that one whose bits flipped
-        /// is dropped. It is taken as perfect.
+        /// Whether messages between hosts carry a checksum, so that receivers drop every corrupted
+        /// message.
         checksum: bool = false => omitted,
-        /// Whether every message between hosts names its addressee, so that another host to which
-        /// it comes drops it.
+        /// Whether messages between hosts name their recipient, so that hosts drop misdirected
+        /// messages.
         addressee: bool = false => omitted,
-        /// How many bits each host sends, and receives, in a second over all of its links. Messages
-        /// that are under way at once share it. `hosts` may give some hosts another one.
+        /// The total bandwidth of each host over all its links, per direction. Concurrent messages
+        /// share it. `hosts` can override it.
         port: Option<Bandwidth>,
-        /// The same for each zone: what its hosts say to others, and what they hear from them.
+        /// The total bandwidth between each zone and all other zones, per direction.
         uplink: Option<Bandwidth>,
-        /// How hosts talk to each other. Clients have a connection of their own an attempt either
-        /// way.
+        /// The transport between hosts. Clients always use one connection per attempt.
         transport: Option<Transport>,
-        /// How long a link may be cut, or lose one message again and again, before the stream over
-        /// it breaks: 10s if absent. Streams only.
+        /// How long a link can be cut, or keep losing the same message, before its stream breaks.
+        /// Defaults to 10s. Streams only.
         dead_link: Option<Nanos>,
-        /// How long after it was lost a message is sent again: 200ms if absent, twice as long each
-        /// further time. Streams only.
+        /// The retransmission timeout, which doubles with each retry. Defaults to 200ms. Streams
+        /// only.
         retransmit: Option<Nanos>,
-        /// A measured wide-area network: the zones of the scenario are its regions.
+        /// Uses measured wide-area latencies. The scenario's zones must be regions of that data
+        /// set.
         wan: Option<Wan>,
-        /// How long a message travels from a zone (the key) to others (the keys inside); both ways,
-        /// unless the other way is given as well. What is not given is as everywhere.
+        /// Latencies from one zone (outer key) to others (inner keys). Each applies in both
+        /// directions unless the reverse is also given. Other pairs use the general latency.
         zones: VecMap<String, VecMap<String, Latency>> = VecMap::new() => omitted,
-        /// Links that are different, each field replacing that of the zones, and the general one; a
-        /// later entry wins.
+        /// Overrides for specific links. They take precedence over zone and general settings. Later
+        /// entries win.
         links: Vec<LinkSettings> = Vec::new() => omitted,
     }
 }
 
 link_struct! {
-    /// The links from some hosts to others: one direction.
+    /// Settings for the links from some hosts to others, in one direction.
     pub struct LinkSettings {
         /// The senders: names, host roles, zones, or `clients`.
         from: Targets,
@@ -161,17 +162,17 @@ link_struct! {
 }
 
 words! {
-    /// How hosts talk to each other.
+    /// The transport between hosts.
     pub enum Transport {
-        /// Each message travels alone: it may be lost, reordered or duplicated without notice.
+        /// Messages are independent. Each can be silently lost, reordered or duplicated.
         Datagram = "datagram",
-        /// One ordered stream for each pair of hosts. What is lost is sent again; a crash or a long
-        /// cut breaks the stream, what is on its way is gone then, and both ends are told.
+        /// One ordered stream per pair of hosts, with retransmission. A crash or long partition
+        /// breaks the stream: messages in flight are lost, and both ends are notified.
         Stream = "stream",
     }
 }
 
-/// How many bytes may wait for a link that is limited, if the file does not say.
+/// The default queue size of a bandwidth-limited link.
 pub const QUEUE_DEFAULT: Size = Size(64 * 1024);
 
 impl NetworkSettings {
@@ -181,25 +182,27 @@ impl NetworkSettings {
         self.transport == Some(Transport::Stream)
     }
 
-    /// The ways in which the settings ask a protocol to tolerate something, faults apart.
-    pub(super) fn strains(&self) -> VecSet<Strain> {
+    /// The tolerance that these settings require of a protocol, excluding faults.
+    pub(super) fn fault_classes(&self) -> VecSet<FaultClass> {
         let is_on = |chance: Option<Chance>| chance.is_some_and(|chance| chance != Chance::NEVER);
-        let mut strains = VecSet::new();
+        let mut fault_classes = VecSet::new();
         for link in std::iter::once(self.link()).chain(self.links.iter().map(LinkSettings::link)) {
-            strains.extend(is_on(link.corrupt).then_some(Strain::Corruption));
-            strains.extend(is_on(link.misdirect).then_some(Strain::Misdirection));
+            fault_classes.extend(is_on(link.corrupt).then_some(FaultClass::Corruption));
+            fault_classes.extend(is_on(link.misdirect).then_some(FaultClass::Misdirection));
         }
-        strains
+        fault_classes
     }
 
-    /// Whether hosts notice such a fault before their protocol can.
-    pub(super) fn shields_from(&self, strain: Strain) -> bool {
-        match strain {
-            Strain::Corruption => self.checksum,
-            Strain::Misdirection => self.addressee,
-            Strain::Crashes | Strain::Amnesia | Strain::Disks | Strain::Rot | Strain::Clocks => {
-                false
-            }
+    /// Whether the network layer hides this class of fault from the protocol.
+    pub(super) fn shields_from(&self, fault_class: FaultClass) -> bool {
+        match fault_class {
+            FaultClass::Corruption => self.checksum,
+            FaultClass::Misdirection => self.addressee,
+            FaultClass::Crashes
+            | FaultClass::Amnesia
+            | FaultClass::Disks
+            | FaultClass::Rot
+            | FaultClass::Clocks => false,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! When a fault happens: at a time, on a condition, or again and again.
+//! When a fault fires: at a time, on a trigger, or periodically.
 
 use serde_json::Value;
 
@@ -6,12 +6,12 @@ use super::json::{JsonType, Read, one_key, record, wrong_type};
 use super::units::Nanos;
 
 one_key! {
-    /// What a fault may wait for.
+    /// A condition that triggers a fault.
     #[derive(Eq)]
     pub enum Condition: "a condition" {
         /// The milestone of this name is reached for the first time.
         Milestone(String) = "milestone",
-        /// This number of client operations has ended.
+        /// This number of client operations has completed.
         #[range("1..1000000000000", usual = "1..1000000")]
         Operations(u64) = "operations",
         /// A number of messages of one kind has been sent.
@@ -25,56 +25,56 @@ record! {
     pub struct SentCondition {
         /// The message kind.
         kind: String,
-        /// How many of them.
+        /// The number of messages.
         #[range("1..1000000000000", usual = "1..1000000")]
         count: u64 = 1,
     }
 }
 
-/// Again and again: `"5s"`, or an object with `from`, `until` and `times`.
+/// A repeating schedule: `"5s"`, or an object with `period`, `from`, `until` and `times`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Every {
     /// The time between two firings.
     pub period: Nanos,
-    /// The first firing; one period after the start if absent.
+    /// The time of the first firing. Defaults to one period after the start.
     pub from: Option<Nanos>,
-    /// No firing at or after this; the heal, or the end, if absent.
+    /// The exclusive end time. Defaults to the heal, or the end of the run.
     pub until: Option<Nanos>,
-    /// How many firings at most.
+    /// The maximum number of firings.
     pub times: Option<u64>,
 }
 
 record! {
-    /// Again and again, with bounds.
+    /// A repeating schedule with limits.
     pub(crate) struct EveryObject {
         /// The time between two firings.
         period: Nanos,
-        /// The first firing; one period after the start if absent.
+        /// The time of the first firing. Defaults to one period after the start.
         from: Option<Nanos>,
-        /// No firing at or after this; the heal, or the end, if absent.
+        /// The exclusive end time. Defaults to the heal, or the end of the run.
         until: Option<Nanos>,
-        /// How many firings at most.
+        /// The maximum number of firings.
         #[range("1..1000000000000", usual = "1..10000")]
         times: Option<u64>,
     }
 }
 
-/// When a fault happens, once validation has seen that exactly one way is given.
+/// The validated timing of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Placement {
-    /// At once: a fault inside a script or a sequence, or a `message` fault, which waits for its
+    /// Immediately. Used in scripts and sequences, and by `message` faults, which wait for their
     /// message.
     Inline,
     /// At a time.
     At(Nanos),
-    /// So long after a condition first holds.
+    /// After a condition first becomes true.
     When {
-        /// What is waited for.
+        /// The trigger.
         condition: Condition,
-        /// How long after it.
+        /// The delay after the trigger.
         after: Nanos,
     },
-    /// Again and again.
+    /// Periodically.
     Every(Every),
 }
 

@@ -1,7 +1,7 @@
-//! Where every value of a JSON text is: a second reading that keeps places instead of values.
+//! A second pass over a JSON text that records the position of each value.
 //!
-//! It runs only over text that `serde_json` has accepted, so it checks nothing; over any other text
-//! it yields some tree or none, and never panics.
+//! It does not validate, because `serde_json` has already accepted the text. On invalid text the
+//! result is unspecified, but it never panics.
 
 use std::ops::Range;
 
@@ -9,16 +9,16 @@ use seedbed_sim::VecMap;
 
 use super::path::{Path, Segment};
 
-/// A value's place, and those of what is in it.
+/// The spans of a value and its children.
 #[derive(Clone, Debug)]
 pub struct Spans {
     /// The bytes of the value.
     value: Range<usize>,
-    inside: Inside,
+    inside: Children,
 }
 
 #[derive(Clone, Debug)]
-enum Inside {
+enum Children {
     Nothing,
     Object(Vec<Member>),
     List(Vec<Spans>),
@@ -31,68 +31,68 @@ struct Member {
     spans: Spans,
 }
 
-/// A key that one object has twice.
+/// A key that occurs twice in one object.
 #[derive(Clone, Debug)]
 pub struct DuplicateKey {
     /// The path of the key.
     pub path: Path,
-    /// The bytes of the first.
+    /// The span of the first occurrence.
     pub first: Range<usize>,
-    /// The bytes of the second.
+    /// The span of the second occurrence.
     pub second: Range<usize>,
 }
 
 impl Spans {
-    /// Reads the places of a JSON text.
+    /// Finds the spans in a JSON text.
     #[must_use]
     pub fn scan(text: &str) -> Option<Spans> {
         Scanner { text, at: 0 }.value()
     }
 
-    /// The bytes of the longest beginning of a path that is here: of its key if that is meant, or
-    /// if the value may run over many lines.
+    /// The span of the longest existing prefix of a path. Returns the key's span if `in_key` is set
+    /// or the value is an object or list.
     #[must_use]
     pub fn find(&self, path: &Path, in_key: bool) -> Range<usize> {
         let (mut key, mut spans) = (None, self);
         for segment in &path.0 {
             (key, spans) = match (segment, &spans.inside) {
-                (Segment::Key(name), Inside::Object(members)) => {
-                    // The last of two members of one name is the one that counts.
+                (Segment::Key(name), Children::Object(members)) => {
+                    // With duplicate keys, the last one wins.
                     let named = members.iter().rev().find(|member| member.name == *name);
                     let Some(member) = named else { break };
                     (Some(&member.key), &member.spans)
                 }
-                (Segment::Index(index), Inside::List(items)) if *index < items.len() => {
+                (Segment::Index(index), Children::List(items)) if *index < items.len() => {
                     (None, &items[*index])
                 }
                 (Segment::Key(_) | Segment::Index(_), _) => break,
             }
         }
-        let is_container = !matches!(spans.inside, Inside::Nothing);
+        let is_container = !matches!(spans.inside, Children::Nothing);
         match key {
             Some(key) if in_key || is_container => key.clone(),
-            // Of a long value, only its bracket.
+            // Mark only the opening bracket of a container.
             Some(_) | None if is_container => spans.value.start..spans.value.start + 1,
             Some(_) | None => spans.value.clone(),
         }
     }
 
-    /// Every key that an object has twice. `path` leads to this value.
+    /// Finds all duplicate keys. `path` is the path of this value.
     #[must_use]
     pub fn duplicate_keys(&self, path: &Path) -> Vec<DuplicateKey> {
         let mut found = Vec::new();
         match &self.inside {
-            Inside::Nothing => {}
-            Inside::List(items) => {
+            Children::Nothing => {}
+            Children::List(items) => {
                 for (index, item) in items.iter().enumerate() {
                     found.extend(item.duplicate_keys(&path.index(index)));
                 }
             }
-            Inside::Object(members) => {
+            Children::Object(members) => {
                 let mut seen = VecMap::new();
                 for member in members {
                     let path = path.key(&member.name);
-                    // Comments say nothing, so two of them do not contradict each other.
+                    // An object may have several comments.
                     let first = seen.insert(&member.name, &member.key);
                     if let Some(first) = first.filter(|_| member.name != "$comment") {
                         let (first, second) = (first.clone(), member.key.clone());
@@ -126,15 +126,15 @@ impl Scanner<'_> {
         self.skip_blanks();
         let start = self.at;
         let inside = match self.peek()? {
-            b'{' => Inside::Object(self.object()?),
-            b'[' => Inside::List(self.list()?),
-            b'"' => self.string().map(|_| Inside::Nothing)?,
+            b'{' => Children::Object(self.object()?),
+            b'[' => Children::List(self.list()?),
+            b'"' => self.string().map(|_| Children::Nothing)?,
             _ => {
                 let ends = |byte: u8| byte.is_ascii_whitespace() || b",]}:".contains(&byte);
                 while self.peek().is_some_and(|byte| !ends(byte)) {
                     self.at += 1;
                 }
-                Inside::Nothing
+                Children::Nothing
             }
         };
         Some(Spans { value: start..self.at, inside })
@@ -181,7 +181,7 @@ impl Scanner<'_> {
         Some(items)
     }
 
-    /// Passes a string, quotes included.
+    /// Skips a string and returns its span, including the quotes.
     fn string(&mut self) -> Option<Range<usize>> {
         let start = self.at;
         self.at += 1;
@@ -202,7 +202,7 @@ impl Scanner<'_> {
     }
 }
 
-/// The nearest offset, not after this one, at which a character begins.
+/// Rounds an offset down to a character boundary.
 fn start_of_character(text: &str, offset: usize) -> usize {
     (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
@@ -215,7 +215,7 @@ pub fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
     (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)
 }
 
-/// The byte of a line and a column that counts bytes, both from 1, as `serde_json` reports them.
+/// Converts a `serde_json` position (1-based line and byte column) to a byte offset.
 #[must_use]
 pub fn offset_of(text: &str, line: usize, column: usize) -> usize {
     let lines_before = text.split_inclusive('\n').take(line.saturating_sub(1));

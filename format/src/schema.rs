@@ -1,4 +1,4 @@
-//! The JSON schema of scenario files, for editors: from the types and their doc comments.
+//! Generates the JSON schema of scenario files from the types and their doc comments.
 
 use std::sync::LazyLock;
 
@@ -12,7 +12,7 @@ use super::placement::EveryObject;
 use super::ranges::{Ranges, unusual};
 use super::spec::Scenario;
 use super::study::Study;
-use super::{Catalog, ErrorReport, Errors, Loaded, Path};
+use super::{Catalog, ErrorReport, Errors, LoadedScenario, Path};
 
 /// Bounds that the schema states beyond those of the types.
 const BOUNDS: &[(&str, &str, &str, u64)] = &[
@@ -30,7 +30,7 @@ const BOUNDS: &[(&str, &str, &str, u64)] = &[
 /// The ranges of a unit, by its name in the schema. A field may declare narrower ones.
 pub(crate) fn unit_ranges(name: &str) -> Option<Ranges> {
     let (valid, usual) = match name {
-        // Ten years: dozens of them add up without overflow.
+        // Ten years, so that dozens of durations can be added without overflow.
         "Nanos" => ("0s..87600h", "0s..24h"),
         "SignedNanos" => ("-876000h..876000h", "-24h..24h"),
         "Drift" => ("-999999ppm..999999ppm", "-500000ppm..500000ppm"),
@@ -46,9 +46,9 @@ pub(crate) fn unit_ranges(name: &str) -> Option<Ranges> {
 
 /// A warning for each value of a scenario that is outside its usual range.
 #[must_use]
-pub fn unusual_values(loaded: &Loaded, catalog: &Catalog) -> Vec<ErrorReport> {
+pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorReport> {
     static SCHEMA: LazyLock<Value> = LazyLock::new(schema);
-    let Loaded { document, scenario } = loaded;
+    let LoadedScenario { document, scenario } = loaded;
     let root = Path::root();
     let mut parts = vec![(root.clone(), &*SCHEMA)];
     let of_hosts = (0..scenario.hosts.len()).map(|index| root.key("hosts").index(index));
@@ -91,8 +91,7 @@ const IN_NOTATIONS: &[fn(&mut Schemas) -> Value] = &[
 
 /// The JSON schema of scenario files.
 ///
-/// Beyond what the types say it allows `$comment` in every object, and lets a file that `extends`
-/// another leave out what the other gives.
+/// It also allows `$comment` in every object, and lets a file with `extends` omit required fields.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = schema_of::<Scenario>();
@@ -107,7 +106,7 @@ pub fn schema() -> Value {
 /// The schema as it is committed: indented, with a newline at its end.
 #[must_use]
 pub fn schema_text() -> String {
-    // `Value` prints without fail, and its keys are sorted.
+    // Formatting a `Value` cannot fail, and sorts its keys.
     format!("{:#}\n", schema())
 }
 
@@ -146,7 +145,7 @@ fn schema_of<T: JsonType>() -> Value {
     schema
 }
 
-/// Moves the definitions that a schema refers to.
+/// Moves the definitions that a schema references from `known` to `used`.
 fn move_used(schema: &Value, known: &mut VecMap<String, Value>, used: &mut VecMap<String, Value>) {
     let name = schema.get("$ref").and_then(Value::as_str);
     let name = name.map(|name| name.trim_start_matches("#/$defs/"));
@@ -163,7 +162,7 @@ fn move_used(schema: &Value, known: &mut VecMap<String, Value>, used: &mut VecMa
     }
 }
 
-/// Every object that forbids other properties than its own also takes a comment.
+/// Allows `$comment` in every object that forbids additional properties.
 fn allow_comments(schema: &mut Value) {
     match schema {
         Value::Object(fields) => {

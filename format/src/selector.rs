@@ -1,4 +1,4 @@
-//! Selectors: the names by which faults and scripts mean hosts, resolved when they fire.
+//! Selectors choose the hosts of a fault or script step. They are resolved when it fires.
 
 use std::fmt;
 
@@ -9,46 +9,45 @@ use super::json::{
 };
 use super::path::Path;
 
-/// One name of hosts or clients.
+/// An expression that matches hosts or clients.
 ///
-/// Reading the text decides all but the last three against one another: a plain word is
-/// [`Selector::Named`] until validation knows the host roles, zones and the protocol's own
-/// selectors, and puts [`Selector::Role`], [`Selector::Zone`] or [`Selector::Protocol`] in its
-/// place. No `Named` is left in a scenario that was loaded.
+/// The parser reads a plain word as [`Selector::Named`]. Validation replaces it with
+/// [`Selector::Role`], [`Selector::Zone`] or [`Selector::Protocol`], so a loaded scenario contains
+/// no `Named`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Selector {
     /// `n1`: the host of that number, from 1.
     Host(u32),
-    /// `n2..n40`: the hosts from one number to another, both included.
+    /// `n2..n40`: an inclusive range of hosts.
     Hosts(u32, u32),
     /// `c1`: the client of that number, from 1. Clients are cut only when named.
     Client(u32),
-    /// `random`: one host, drawn; each mention draws on its own.
+    /// `random`: one random host. Each occurrence is chosen independently.
     Random,
-    /// `random:12`, `random:30%`: so many, drawn.
-    Several(HowMany),
-    /// `majority`: a drawn majority of the hosts.
+    /// `random:12`, `random:30%`: several random hosts.
+    Several(SampleSize),
+    /// `majority`: a random majority of the hosts.
     Majority,
-    /// `minority`: a drawn minority of the hosts, as large as it can be.
+    /// `minority`: a random minority of the largest possible size.
     Minority,
     /// `all`: every host.
     All,
-    /// `rest`: the hosts that no other group of the same fault took.
+    /// `rest`: the hosts that are in no other group of the same fault.
     Rest,
     /// `clients`: every client.
     Clients,
-    /// `$L1` or `$L1+1`: what a script bound, and the host so many further on (cyclically).
+    /// `$L1` or `$L1+1`: a script variable, with an optional offset.
     Bound {
         /// The bound name, without the `$`.
         name: String,
-        /// How many hosts further on.
+        /// The offset in the host list, which wraps around.
         offset: u32,
     },
     /// A plain word that validation has not resolved yet.
     Named {
         /// The word.
         name: String,
-        /// How many hosts further on.
+        /// The offset in the host list.
         offset: u32,
     },
     /// Every host of a host role (`worker`).
@@ -59,39 +58,39 @@ pub enum Selector {
     Protocol {
         /// The protocol's name for it.
         name: String,
-        /// How many hosts further on (cyclically).
+        /// The offset in the host list, which wraps around.
         offset: u32,
     },
 }
 
-/// How many hosts to draw.
+/// The number of random hosts to choose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum HowMany {
-    /// So many, or all if there are fewer.
+pub enum SampleSize {
+    /// This number, or all hosts if there are fewer.
     Count(u32),
-    /// So many of a hundred, rounded down, and one at least.
+    /// This percentage, rounded down, but at least one host.
     Percent(u32),
 }
 
-impl HowMany {
-    fn parse(text: &str) -> Option<HowMany> {
+impl SampleSize {
+    fn parse(text: &str) -> Option<SampleSize> {
         match text.strip_suffix('%') {
-            Some(digits) => parse_plain(digits).filter(|it| *it <= 100).map(HowMany::Percent),
-            None => parse_plain(text).map(HowMany::Count),
+            Some(digits) => parse_plain(digits).filter(|it| *it <= 100).map(SampleSize::Percent),
+            None => parse_plain(text).map(SampleSize::Count),
         }
     }
 
-    /// How many of so many hosts that is.
+    /// The resulting count, out of `hosts`.
     #[must_use]
     pub fn of(self, hosts: usize) -> usize {
         match self {
-            HowMany::Count(count) => hosts.min(count as usize),
-            HowMany::Percent(percent) => (hosts * percent as usize / 100).max(1),
+            SampleSize::Count(count) => hosts.min(count as usize),
+            SampleSize::Percent(percent) => (hosts * percent as usize / 100).max(1),
         }
     }
 }
 
-/// One selector or a list of them: all that any of them names.
+/// A list of selectors, which matches the union of their hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Targets(pub Vec<Selector>);
 
@@ -114,11 +113,11 @@ impl Selector {
     /// Reads `n1`, `n2..n40`, `leader+1`, `$L1`.
     ///
     /// # Errors
-    /// A sentence that says why the text names nothing.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Selector, String> {
         if let Some(count) = text.strip_prefix("random:") {
-            return HowMany::parse(count).map(Selector::Several).ok_or_else(|| {
-                format!("`{text}` is no selector: write `random:12` or `random:30%`")
+            return SampleSize::parse(count).map(Selector::Several).ok_or_else(|| {
+                format!("invalid selector `{text}`: write `random:12` or `random:30%`")
             });
         }
         if let Some((first, last)) = text.split_once("..") {
@@ -126,7 +125,9 @@ impl Selector {
                 (Some(Selector::Host(first)), Some(Selector::Host(last))) if first <= last => {
                     Ok(Selector::Hosts(first, last))
                 }
-                _ => Err(format!("`{text}` is no selector: write hosts in order, as `n2..n40`")),
+                _ => Err(format!(
+                    "invalid selector `{text}`: write an ascending range, such as `n2..n40`"
+                )),
             };
         }
         let (name, offset) = match text.split_once('+') {
@@ -142,7 +143,8 @@ impl Selector {
         let fixed = fixed.or_else(|| parse_numbered(name));
         match fixed {
             Some(_) if text.contains('+') => Err(format!(
-                "`{text}` is no selector: only the protocol's own or a bound one takes `+{offset}`"
+                "invalid selector `{text}`: only protocol selectors and script variables allow \
+                 `+{offset}`"
             )),
             Some(selector) => Ok(selector),
             None => Ok(Selector::Named { name: name.to_owned(), offset }),
@@ -153,10 +155,11 @@ impl Selector {
 fn parse_offset(text: &str, offset: &str) -> Result<u32, String> {
     let is_plain = offset.bytes().all(|byte| byte.is_ascii_digit());
     let number = offset.parse().ok().filter(|_| is_plain);
-    number.ok_or_else(|| format!("`{text}` is no selector: a whole number follows the `+`"))
+    number
+        .ok_or_else(|| format!("invalid selector `{text}`: `+` must be followed by a whole number"))
 }
 
-/// A number without a sign and without zeros before it.
+/// Parses a number with no sign and no leading zeros.
 fn parse_plain(digits: &str) -> Option<u32> {
     let is_plain = !digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit());
     digits.parse().ok().filter(|_| is_plain)
@@ -180,7 +183,7 @@ fn check_word(text: &str, word: &str) -> Result<(), String> {
     if first && others {
         Ok(())
     } else {
-        Err(format!("`{text}` is no selector: write a name such as `n1`, `leader+1` or `$bound`"))
+        Err(format!("invalid selector `{text}`: write a name such as `n1`, `leader+1` or `$bound`"))
     }
 }
 
@@ -191,8 +194,8 @@ impl fmt::Display for Selector {
             Selector::Hosts(first, last) => write!(formatter, "n{first}..n{last}"),
             Selector::Client(number) => write!(formatter, "c{number}"),
             Selector::Random => formatter.write_str("random"),
-            Selector::Several(HowMany::Count(count)) => write!(formatter, "random:{count}"),
-            Selector::Several(HowMany::Percent(share)) => write!(formatter, "random:{share}%"),
+            Selector::Several(SampleSize::Count(count)) => write!(formatter, "random:{count}"),
+            Selector::Several(SampleSize::Percent(share)) => write!(formatter, "random:{share}%"),
             Selector::Majority => formatter.write_str("majority"),
             Selector::Minority => formatter.write_str("minority"),
             Selector::All => formatter.write_str("all"),

@@ -8,11 +8,11 @@ use super::path::{Path, Segment};
 /// One `path=value`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Setting {
-    /// What is set.
+    /// The field to set.
     pub path: Path,
-    /// To what.
+    /// The new value.
     pub value: Value,
-    /// As it was given.
+    /// The original argument.
     pub text: String,
 }
 
@@ -20,7 +20,7 @@ impl Setting {
     /// Reads `network.loss=2%`. The value is JSON if it parses as such, else a string.
     ///
     /// # Errors
-    /// Why the text is none, as an error of the command line.
+    /// Returns a command-line error if the text is invalid.
     pub fn parse(text: &str) -> Result<Setting, Error> {
         let Some((path, value)) = split_at_equals(text) else {
             let message = format!("`--set {text}` has no `=`");
@@ -35,14 +35,14 @@ impl Setting {
         Ok(Setting { path, value, text: text.to_owned() })
     }
 
-    /// Puts the value in. Objects on the way that are not there are made; lists are not.
+    /// Sets the value. Creates missing objects along the path, but not missing lists.
     ///
     /// # Errors
-    /// Why there is no such place, as an error of the command line.
+    /// Returns a command-line error if the path cannot be set.
     pub(super) fn apply(&self, whole: &mut Value) -> Result<(), Error> {
-        let (last, way) = self.path.0.split_last().ok_or_else(|| self.wrong(0, "is empty"))?;
+        let (last, way) = self.path.0.split_last().ok_or_else(|| self.error(0, "is empty"))?;
         if *last == Segment::Key("extends".to_owned()) && way.is_empty() {
-            return Err(self.wrong(1, "cannot be set: it is merged before"));
+            return Err(self.error(1, "cannot be set, because base files are merged first"));
         }
         let mut target = whole;
         for (depth, segment) in way.iter().enumerate() {
@@ -64,20 +64,21 @@ impl Setting {
                     *target = Value::Object(Map::new());
                 }
                 let object = target.as_object_mut();
-                let object = object.ok_or_else(|| self.wrong(depth, "is no object"))?;
+                let object = object.ok_or_else(|| self.error(depth, "is not an object"))?;
                 Ok(object.entry(key.clone()).or_insert(Value::Null))
             }
             Segment::Index(index) => {
                 let list = target.as_array_mut();
-                let list = list.ok_or_else(|| self.wrong(depth, "is no list"))?;
+                let list = list.ok_or_else(|| self.error(depth, "is not a list"))?;
                 let count = list.len();
-                list.get_mut(*index)
-                    .ok_or_else(|| self.wrong(depth, &format!("has {count} entries, from [0]")))
+                list.get_mut(*index).ok_or_else(|| {
+                    self.error(depth, &format!("has length {count}; indexes start at 0"))
+                })
             }
         }
     }
 
-    fn wrong(&self, depth: usize, why: &str) -> Error {
+    fn error(&self, depth: usize, why: &str) -> Error {
         let place = Path(self.path.0[..depth].to_vec());
         let name = if depth == 0 { "the scenario".to_owned() } else { format!("`{place}`") };
         let message = format!("in `--set {}`: {name} {why}", self.text);

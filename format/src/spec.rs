@@ -1,14 +1,14 @@
-//! A scenario: everything that a file can say, typed.
+//! The top-level type of a scenario file.
 
 use seedbed_sim::{VecMap, VecSet};
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 use serde_json::Value;
 
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
 use super::faults::Fault;
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
-use super::inputs::{Given, Input};
+use super::inputs::{Input, LoadedInputs};
 use super::json::{
     JsonType, Named, Read, read_one_or_many, record, serde_by_json, write_one_or_many, wrong_type,
 };
@@ -22,73 +22,74 @@ use super::units::{Chance, Nanos};
 pub const FORMAT_VERSION: u32 = 1;
 
 record! {
-    /// A scenario: what is built, what load it gets, what goes wrong, and what must hold.
+    /// A scenario: the system to simulate, its workload, its faults, and the checks.
     pub struct Scenario {
-        /// Where editors find this schema.
+        /// The location of the JSON schema, for editors.
         schema as "$schema": Option<String>,
         /// The version of the format: 1.
         format_version: u32,
-        /// Another file whose fields this one takes where it has none of its own: relative to this
-        /// file, or absolute. `None` in a scenario that was loaded, since they are merged by then.
+        /// A base file that supplies the top-level fields missing here. The path is absolute or
+        /// relative to this file. Loading merges the base and removes this field.
         extends: Option<String>,
         /// The scenario's name: `kv/cut-leader`.
         name: String,
-        /// What it is about, in a sentence or two.
+        /// A description in one or two sentences.
         about: String = String::new() => omitted,
-        /// The protocol, or a list of protocols that offer the same service: one run for each.
+        /// The protocol, or a list of protocols that offer the same service. Each protocol runs
+        /// separately.
         protocol: Protocols,
-        /// The protocol's settings, in its own words; keyed by protocol if there are several.
+        /// The protocol's options. With several protocols, an object keyed by protocol name.
         params: Value = Value::Null => omitted,
-        /// The hosts.
+        /// The hosts: a number, a list of names, or an object that maps roles to hosts.
         nodes: Nodes,
-        /// How many more hosts there are that do not run at first.
+        /// The number of extra hosts, which stay off until a `join` fault boots them.
         #[range("0..1000000", usual = "0..1000")]
         spare: u32 = 0 => omitted,
         /// Named sets of hosts (by host name or role): `{"east": ["n1", "n2"]}`.
         zones: VecMap<String, Targets> = VecMap::new() => omitted,
-        /// What is different about some hosts; a later entry wins.
+        /// Clock, disk, CPU and `params` settings for specific hosts. Later entries win.
         hosts: Vec<HostSettings> = Vec::new() => omitted,
-        /// The network.
+        /// The network's latency, loss, bandwidth and transport.
         network: NetworkSettings = NetworkSettings::default(),
-        /// Each host boots at a time drawn between zero and this; `"0"` boots all together, in
-        /// order.
+        /// Each host boots at a random time between 0 and this value. `"0"` boots all hosts at
+        /// once, in order.
         boot_spread: Nanos = Nanos::from_millis(10),
-        /// Files that hosts are delivered with, for protocols that keep some.
+        /// Files to place on the hosts before the first boot, for protocols that store files.
         inputs: Vec<Input> = Vec::new() => omitted,
-        /// What clients do: one key each, the workload's name, with its options.
+        /// The client workloads. Each entry maps a workload name to its options.
         workloads: Vec<Named> = Vec::new() => omitted,
-        /// What goes wrong.
+        /// The faults to inject.
         faults: Vec<Fault> = Vec::new() => omitted,
-        /// What an operator does, step by step.
+        /// A sequence of operator actions and assertions.
         script: Vec<Step> = Vec::new() => omitted,
-        /// How a run ends. Without it, a scripted scenario ends with its script; any other needs
-        /// it.
+        /// How a run ends. Required unless there is a script. By default, a run ends with its
+        /// script.
         end: Option<End>,
-        /// What ends a run as unknown.
+        /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
         limits: Limits = Limits::default(),
-        /// What is checked beside the invariants.
+        /// Checks on each run, in addition to the invariants.
         checks: Vec<Check> = Vec::new() => omitted,
-        /// Milestones that must be reached in at least a share of the seeds.
+        /// Maps milestones to the minimum share of seeds that must reach them.
         sometimes: VecMap<String, Chance> = VecMap::new() => omitted,
-        /// Numbers that are measured; those with a bound are judged over a sweep.
+        /// Numbers to measure in each run. A sweep checks their bounds, if any.
         measures: Vec<Measure> = Vec::new() => omitted,
         /// How many seeds `sweep` runs by default.
         seeds: u64 = 200,
-        /// What a sweep must find.
+        /// The expected result of a sweep: `"pass"`, or a specific violation.
         expect: Expect = Expect::default(),
-        /// Whether the faults stay within what the protocol tolerates.
+        /// Whether the faults stay `within` the protocol's stated tolerance, or go `beyond` it.
         contract: Contract = Contract::default(),
-        /// Whether each seed switches a random subset of the fault kinds off.
+        /// Enables swarm testing: each seed disables a random subset of the fault kinds.
         swarm: bool = false,
-        /// Whether the protocol misbehaves within its rights: sends late, gives up early. `true`
-        /// lets each of its places do so in a quarter of the seeds, a quarter of the time.
+        /// Enables unusual but legal protocol behaviour, such as sending late or giving up early.
+        /// `true` enables each buggify point in 25% of the seeds, where it fires 25% of the time.
         buggify: BuggifySettings = BuggifySettings::OFF => omitted,
-        /// From when on other seeds decide.
+        /// Times at which the run switches to another seed.
         reseeds: Vec<Reseed> = Vec::new() => omitted,
     }
     not_in_files {
-        /// What `inputs` came to when the scenario was loaded.
-        given: Given,
+        /// The loaded contents of `inputs`.
+        given: LoadedInputs,
     }
 }
 
@@ -120,7 +121,7 @@ impl Scenario {
         }
     }
 
-    /// Whether its runs are to have a measure that is not taken unless somebody wants it.
+    /// Whether `measures` or `checks` request this optional measure.
     #[must_use]
     pub fn wants_measure(&self, name: &str) -> bool {
         let is_bounded = |check: &Check| matches!(check, Check::Checker(it) if it.name == name);
@@ -128,15 +129,15 @@ impl Scenario {
             || self.checks.iter().any(is_bounded)
     }
 
-    /// Whether its `checks` take an invariant out.
+    /// Whether `checks` disables this invariant.
     #[must_use]
     pub fn is_without(&self, invariant: &str) -> bool {
         let is_it = |name: &String| name == invariant;
         self.checks.iter().any(|it| matches!(it, Check::Without(names) if names.iter().any(is_it)))
     }
 
-    /// Every fault in it, with the path of the object with its key: placed ones, those in the
-    /// script, and after each sequence those inside it.
+    /// All faults in `faults` and `script`, each with its path. A sequence is followed by its
+    /// nested faults.
     #[must_use]
     pub fn all_faults(&self) -> Vec<(Path, &Fault)> {
         let (faults, script) = (Path::root().key("faults"), Path::root().key("script"));
@@ -162,17 +163,19 @@ impl Scenario {
         with_inner.collect()
     }
 
-    /// The ways in which its faults and its network ask a protocol to tolerate something.
+    /// The tolerance that its faults and network require of a protocol.
     #[must_use]
-    pub fn strains(&self) -> VecSet<Strain> {
+    pub fn fault_classes(&self) -> VecSet<FaultClass> {
         let faults = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
-            Fault::Random(random) => random.kinds.iter().filter_map(|kind| kind.strain()).collect(),
-            other => other.strain().into_iter().collect::<Vec<_>>(),
+            Fault::Random(random) => {
+                random.kinds.iter().filter_map(|kind| kind.fault_class()).collect()
+            }
+            other => other.fault_class().into_iter().collect::<Vec<_>>(),
         });
-        let mut strains: VecSet<Strain> = faults.collect();
-        strains.extend(self.network.strains());
-        strains.retain(|strain| !self.network.shields_from(*strain));
-        strains
+        let mut fault_classes: VecSet<FaultClass> = faults.collect();
+        fault_classes.extend(self.network.fault_classes());
+        fault_classes.retain(|fault_class| !self.network.shields_from(*fault_class));
+        fault_classes
     }
 
     /// The kinds under which its faults are counted when they take effect.
@@ -194,8 +197,8 @@ impl Scenario {
         (1..=spare).filter_map(move |further| last.checked_add(further))
     }
 
-    /// The `params` of one of its protocols as the hosts of an entry of `hosts` get them: fields of
-    /// the entry replace those of the scenario, object by object.
+    /// A protocol's `params` for an entry of `hosts`. The entry's fields override the scenario's,
+    /// recursively.
     #[must_use]
     pub fn params_of_host(&self, protocol: &str, host: &HostSettings) -> Value {
         let mut params = self.params_of(protocol).clone();
@@ -205,8 +208,7 @@ impl Scenario {
         params
     }
 
-    /// What faults put over the `params` of hosts, each with its path: also those in sequences and
-    /// in the script.
+    /// The `params` overrides of all faults, with their paths. Includes sequences and the script.
     #[must_use]
     pub fn fault_params(&self) -> Vec<(String, &Value)> {
         let faults = self.all_faults().into_iter();
@@ -214,13 +216,12 @@ impl Scenario {
         faults.filter_map(|(place, fault)| Some((path(place, fault), fault.params()?))).collect()
     }
 
-    /// Puts what a file gives as `params` of some hosts, or of a fault, over those of one of its
-    /// protocols.
+    /// Applies the `params` override of a host or fault to a protocol's `params`.
     pub fn merge_params(&self, protocol: &str, params: &mut Value, over: &Value) {
         Scenario::merge_keyed_params(protocol, self.protocol.is_list(), params, over);
     }
 
-    /// The same, where it is known whether what is given is keyed by protocol.
+    /// Like [`Scenario::merge_params`]. `keyed` says whether `over` is keyed by protocol.
     pub fn merge_keyed_params(protocol: &str, keyed: bool, params: &mut Value, over: &Value) {
         let over = if keyed { over.get(protocol) } else { Some(over) };
         if let Some(over) = over {
@@ -229,7 +230,7 @@ impl Scenario {
     }
 }
 
-/// Puts the fields of one JSON value over those of another; whatever is not an object replaces.
+/// Merges objects recursively. Any other value replaces the base.
 fn merge(base: &mut Value, over: &Value) {
     match (base, over) {
         (Value::Object(base), Value::Object(over)) => {
@@ -254,38 +255,37 @@ impl JsonType for Protocols {
 }
 
 record! {
-    /// A moment from which another seed decides all that is still to be drawn: latencies and
-    /// losses, what hosts and clients draw, and faults of a `random` that have not struck yet.
-    /// Everything before it is as it was.
+    /// Switches to another seed during a run. The new seed determines all later random choices:
+    /// latencies, losses, choices of hosts and clients, and pending `random` faults. Earlier events
+    /// do not change.
     ///
-    /// So that one asks how likely a run was to end as it did, or looks further where it became
-    /// interesting.
+    /// Use it to estimate how likely an outcome was, or to explore from an interesting state.
     #[derive(Copy, Eq)]
     pub struct Reseed {
-        /// When.
+        /// The time of the switch.
         at: Nanos,
-        /// The other seed.
+        /// The new seed.
         seed: u32,
     }
 }
 
 serde_by_json!(Reseed, Scenario);
 
-/// A quarter, which is what FoundationDB uses for both.
+/// FoundationDB uses 25% for both probabilities.
 const QUARTER: Chance = Chance { parts: 1 << 30 };
 
-/// How often the places say yes that a protocol has marked with `buggify`. Written `true`, `false`
-/// (the default), or with both chances.
+/// How often a protocol's `buggify` points fire. Written `true`, `false` (the default), or as an
+/// object with both probabilities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BuggifySettings {
-    /// The chance that a place is on, drawn for each place and seed.
+    /// The probability that a point is enabled in a run.
     pub on: Chance,
-    /// The chance that a place that is on fires, each time that the protocol comes by.
+    /// The probability that an enabled point fires each time it is reached.
     pub fires: Chance,
 }
 
 impl BuggifySettings {
-    /// No place is on.
+    /// All points are disabled.
     pub const OFF: BuggifySettings = BuggifySettings { on: Chance::NEVER, fires: Chance::NEVER };
 
     /// Whether nothing ever fires.
@@ -296,11 +296,11 @@ impl BuggifySettings {
 }
 
 record! {
-    /// Both chances.
+    /// The object form of `buggify`.
     struct Chances {
-        /// The chance that a place is on.
+        /// The probability that a point is enabled.
         on: Chance = QUARTER,
-        /// The chance that a place that is on fires.
+        /// The probability that an enabled point fires.
         fires: Chance = QUARTER,
     }
 }

@@ -1,4 +1,4 @@
-//! How fast a processor is, beside what its protocol reckons with.
+//! Relative CPU speed.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::json::{JsonType, Read, wrong, wrong_type};
 
 const FULL_PPM: f64 = 1e6;
-/// A thousand times as fast as the protocol reckons.
+/// 1000 times the nominal speed.
 const PPM_MAX: f64 = 1e9;
 
 /// A speed: 1 is full speed, 0.5 takes twice as long. Written `0.5` or `"50%"`.
@@ -38,7 +38,7 @@ impl JsonType for Speed {
                     Some(number) => (number, 100.0),
                     None => (text.as_str(), 1.0),
                 };
-                let wrong = |_| wrong(format!("`{text}` is no speed: write 0.5 or \"50%\""));
+                let wrong = |_| wrong(format!("invalid speed `{text}`: write 0.5 or \"50%\""));
                 number.trim().parse::<f64>().map_err(wrong)? / scale
             }
             Value::Number(number) => number.as_f64().unwrap_or(f64::NAN),
@@ -46,7 +46,7 @@ impl JsonType for Speed {
         };
         let ppm = (ratio * FULL_PPM).round();
         if !(1.0..=PPM_MAX).contains(&ppm) {
-            return Err(wrong(format!("{ratio} is no speed: it lies above 0 and up to 1000")));
+            return Err(wrong(format!("invalid speed {ratio}: must be from 0.000001 to 1000")));
         }
         Ok(Speed { ppm: ppm as u32 })
     }

@@ -1,4 +1,4 @@
-//! Studies: a scenario over a grid, what is drawn of it, and what was published about it.
+//! Studies: a scenario swept over a parameter grid, with plots and published reference values.
 
 use seedbed_sim::VecMap;
 use serde_json::Value;
@@ -7,86 +7,85 @@ use super::json::{record, serde_by_json, words};
 use super::units::Quantity;
 
 record! {
-    /// A study file. The header of its results holds it whole, so that results can be drawn without
-    /// reading anything else.
+    /// A study file. The header of its results embeds it, so plotting needs no other file.
     pub struct Study {
-        /// Where the schema of study files is, for editors.
+        /// The location of the JSON schema, for editors.
         schema as "$schema": Option<String>,
         /// The version of the format: 1.
         format_version: u32,
         /// Its name: `raft/election-time`.
         name: String,
-        /// What is asked, in a sentence or two.
+        /// The question that the study answers, in one or two sentences.
         about: String,
-        /// The scenario file, relative to the study's own.
+        /// The scenario file, relative to the study file.
         scenario: String,
-        /// Fields of the scenario that are set at every point, by path, as `--set` does.
+        /// Scenario fields to set at every point, by path, like `--set`.
         set: VecMap<String, Value> = VecMap::new() => omitted,
-        /// The fields that are varied, as `--vary` does; every combination is a point.
-        vary: Vec<Varied> = Vec::new() => omitted,
-        /// How many seeds a point gets, unless `--seeds` says; without, the scenario does.
+        /// The fields to vary, like `--vary`. Each combination is a point.
+        vary: Vec<VariedField> = Vec::new() => omitted,
+        /// The number of seeds per point. Defaults to the scenario's. `--seeds` overrides it.
         seeds: Option<u64>,
-        /// What is drawn, one picture each.
-        measures: Vec<Drawn>,
-        /// What was published about these measures.
+        /// The measures to plot, one plot each.
+        measures: Vec<PlotSpec>,
+        /// Published reference values for these measures.
         published: Vec<Published> = Vec::new() => omitted,
     }
 }
 
 record! {
     /// A field that is varied.
-    pub struct Varied {
+    pub struct VariedField {
         /// Its path in the scenario: `params.election_timeout`.
         path: String,
         /// Its values, in the order in which curves and legends show them.
         values: Vec<Value>,
-        /// What legends call each of them; without, the values themselves are shown.
+        /// The legend label of each value. Defaults to the value itself.
         labels: Vec<String> = Vec::new() => omitted,
     }
 }
 
 record! {
-    /// A picture of one measure.
-    pub struct Drawn {
+    /// A plot of one measure.
+    pub struct PlotSpec {
         /// A measure of the runs, or `milestones.NAME` or `milestones_after_heal.NAME` for the time
         /// of a milestone (in nanoseconds).
         name: String,
-        /// The picture's title.
+        /// The title of the plot.
         title: String,
-        /// The varied field along the horizontal axis, one curve for each value of the others.
-        /// Without, the picture is the cumulative distribution over the seeds, one curve a point.
+        /// The varied field on the x axis. Each combination of the other fields gets a curve. By
+        /// default the plot shows the cumulative distribution over seeds, with one curve per point.
         against: Option<String>,
-        /// Whether the axis of the measure is logarithmic, also where its values do not span two
-        /// powers of ten: there it is anyway, but for means.
+        /// Forces a logarithmic axis for the measure. Except for means, the axis is already
+        /// logarithmic if the values span two orders of magnitude.
         log: bool = false,
-        /// What of the runs is drawn against a field.
-        statistic: Center = Center::default(),
+        /// The statistic to plot when `against` is set.
+        statistic: PlotStatistic = PlotStatistic::default(),
     }
 }
 
 words! {
-    /// What stands for many runs.
-    pub enum Center default Median {
-        /// The median, in the band that holds eight runs of ten.
+    /// The statistic that summarizes the runs of a point.
+    pub enum PlotStatistic default Median {
+        /// The median, with a band that contains 80% of the runs.
         Median = "median",
-        /// The mean, in a band of three standard errors to each side: for chances, and for whatever
-        /// is 0 or 1 in a run.
+        /// The mean, with a band of three standard errors on each side. Use it for probabilities
+        /// and for measures that are 0 or 1.
         Mean = "mean",
     }
 }
 
 record! {
-    /// Numbers that somebody published.
+    /// Published reference values.
     pub struct Published {
-        /// Of which measure, named as in `measures`.
+        /// The measure, named as in `measures`.
         measure: String,
-        /// What the legend calls them.
+        /// The legend label.
         label: String,
-        /// Where they were published.
+        /// The publication.
         source: String,
-        /// The numbers, point by point.
+        /// Values for individual points.
         points: Vec<PublishedPoint> = Vec::new() => omitted,
-        /// Whole curves, as they were printed.
+        /// Complete published curves.
         curves: Vec<PublishedCurve> = Vec::new() => omitted,
     }
 }
@@ -94,27 +93,27 @@ record! {
 record! {
     /// The published numbers of one point.
     pub struct PublishedPoint {
-        /// Which point: varied fields with their values. What is left out does not matter.
+        /// The point, as values of varied fields. Omitted fields match any value.
         at: VecMap<String, Value>,
-        /// The numbers in the unit of the measure (times also as durations: `"287ms"`): `mean`,
-        /// `min`, `max`, or a percentile (`p50`).
+        /// Values by statistic: `mean`, `min`, `max`, or a percentile (`p50`). They use the unit of
+        /// the measure. Times can be durations, such as `"287ms"`.
         numbers: VecMap<String, Quantity>,
     }
 }
 
 record! {
-    /// A published curve. It is drawn beneath what was measured at its point.
+    /// A published curve, plotted behind the measured curve of its point.
     pub struct PublishedCurve {
-        /// Which point: varied fields with their values. What is left out does not matter.
+        /// The point, as values of varied fields. Omitted fields match any value.
         at: VecMap<String, Value> = VecMap::new() => omitted,
-        /// The varied field along the horizontal axis, as in `measures`. Without, the curve is a
-        /// cumulative distribution.
+        /// The varied field on the x axis, as in `measures`. By default the curve is a cumulative
+        /// distribution.
         against: Option<String>,
-        /// Where its points are along the horizontal axis: numbers of the measure (times also as
-        /// durations) or, against a field, values as the field has them.
+        /// The x coordinates. With `against`, these are values of that field. Otherwise they are
+        /// values of the measure, and times can be durations.
         x: Vec<Value>,
-        /// Where they are along the vertical axis: shares of the runs, from 0 to 1, or, against a
-        /// field, numbers of the measure.
+        /// The y coordinates. With `against`, these are values of the measure. Otherwise they are
+        /// shares of the runs, from 0 to 1.
         y: Vec<Quantity>,
     }
 }

@@ -1,11 +1,12 @@
-//! Measured wide-area networks, so that nobody has to look up how far Sydney is.
+//! Latency presets from measured wide-area networks.
 //!
-//! Data and sources are in `format/data`. What was measured are round trips; half of one is
-//! taken as the latency of a message. Between two regions the distribution is that of the measured
-//! percentiles with straight lines between them. Its lower end was not published: it is set so that
-//! the mean of the whole is the measured mean. The longest is the highest percentile, of 99.999 %.
-//! Between two hosts of one region the four published means (within an availability zone, and
-//! between three pairs of zones) are the quantiles.
+//! The data and its sources are in `format/data`. One-way latency is half the measured round trip.
+//!
+//! - Between regions, the measured percentiles are interpolated linearly. The maximum is the
+//!   99.999th percentile. The minimum was not published, so it is chosen to reproduce the measured
+//!   mean.
+//! - Within a region, the quantiles are the four published means: one within an availability zone,
+//!   and three between zones.
 
 use std::sync::LazyLock;
 
@@ -26,7 +27,7 @@ words! {
     }
 }
 
-/// What is known of a network: from where to where it takes how long.
+/// Latency by source and destination region.
 type Matrix = VecMap<(String, String), Latency>;
 
 impl Wan {
@@ -38,8 +39,7 @@ impl Wan {
         regions
     }
 
-    /// How long a message travels from one region to another, or within one; none if it has no such
-    /// region.
+    /// The one-way latency between two regions, or within one. `None` for an unknown region.
     #[must_use]
     pub fn latency(self, from: &str, to: &str) -> Option<&'static Latency> {
         self.matrix().get(&(from.to_owned(), to.to_owned()))
@@ -83,7 +83,7 @@ fn read<'t, T: Deserialize<'t>>(text: &'t str) -> T {
     serde_json::from_str(text).expect("the data are part of the program")
 }
 
-/// Half of a round trip in milliseconds.
+/// Converts a round-trip time in milliseconds to a one-way latency.
 fn one_way(round_trip: &Number) -> Nanos {
     let both_ways = Nanos::parse(&format!("{round_trip}ms"));
     Nanos(both_ways.expect("a duration").0 / 2)
@@ -100,7 +100,7 @@ fn table(measured: &VecMap<String, Number>) -> Vec<(Chance, Nanos)> {
     let longest = table.last().expect("at least one quantile").1;
     table.push((Chance::ALWAYS, longest));
     let (first, low) = table[0];
-    // Twice the area under a line from 0 to the first is its width times the sum of its ends.
+    // Trapezoid rule: twice the area of a segment is its width times the sum of its ends.
     let doubled: i128 = table.windows(2).map(|pair| area_doubled(pair[0], pair[1])).sum();
     let mean = one_way(&measured["avg"]);
     let missing = 2 * i128::from(mean.0) * i128::from(Chance::ALWAYS.parts) - doubled;
@@ -127,7 +127,7 @@ mod tests {
         let text = |value: &Value| value.as_str().expect("a region").to_owned();
         let mean = |value: &Value| match value {
             Value::Number(number) => one_way(number),
-            other => panic!("{other} is no number"),
+            other => panic!("{other} is not a number"),
         };
         pairs.iter().map(|pair| (text(&pair[0]), text(&pair[1]), mean(&pair[2]))).collect()
     }

@@ -1,4 +1,4 @@
-//! The protocols that seedbed comes with, and all that they are made with.
+//! The built-in protocols, and the services that they share.
 //!
 //! Each family is a package of its own: [`raft`] with [`kv`], [`gossip`], files and jobs ([`gfs`],
 //! [`mapreduce`], [`directory`]), and [`baselines`].

@@ -2,12 +2,12 @@
 //! runs a simulation.
 //!
 //! ```text
-//! results/   the files, line by line, in bounded memory
-//! plots/     which pictures there are, and what each holds
-//! figure/    a picture as data; the same data as CSV
-//! draw/      a figure on a canvas
-//! canvas/    SVG and PNG
-//! compare/   two results, and whether they differ by more than chance
+//! results/   reads and aggregates result files in bounded memory
+//! plots/     chooses the plots and builds their figures
+//! figure/    the data model of a plot, and its CSV form
+//! draw/      renders a figure on a canvas
+//! canvas/    SVG and PNG output
+//! compare/   tests whether two results differ significantly
 //! ```
 
 pub mod canvas;
@@ -15,9 +15,9 @@ mod columns;
 pub mod compare;
 pub mod draw;
 pub mod figure;
+mod files;
 pub mod plots;
 pub mod results;
-mod shelf;
 
 pub use columns::align_columns;
-pub use shelf::{Plotted, plot};
+pub use files::{PlotFiles, plot};

@@ -1,4 +1,5 @@
-//! Pictures to the byte. `UPDATE_GOLDEN=1` rewrites them; look at them before they are committed.
+//! Compares plots with golden files. `UPDATE_GOLDEN=1` rewrites them; review them before you
+//! commit.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -45,7 +46,7 @@ fn pictures_are_the_same_bytes() {
 }
 
 #[test]
-fn nothing_to_draw_is_a_sentence() {
+fn empty_plots_show_a_message() {
     for mut figure in figures("data/results.jsonl") {
         figure.curves.clear();
         let svg = to_svg(&figure);
@@ -59,7 +60,6 @@ fn nothing_to_draw_is_a_sentence() {
     agrees("nothing.svg", &to_svg(&figure));
 }
 
-/// What is drawn is what is written: a row for every point, span and line across.
 #[test]
 fn every_value_of_a_picture_is_in_its_table() {
     for file in ["data/results.jsonl", "data/summary.json"] {

@@ -1,4 +1,4 @@
-//! Which pictures there are, and what they say, from results made up for one question each.
+//! Tests the choice and content of plots, using synthetic results.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,25 +9,25 @@ use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
 use seedbed_reports::{plots, results};
 use serde_json::{Value, json};
 
-/// A folder of results that goes away with the test.
-struct Made {
+/// A temporary result folder, removed on drop.
+struct TempResults {
     folder: PathBuf,
 }
 
-impl Drop for Made {
+impl Drop for TempResults {
     fn drop(&mut self) {
         fs::remove_dir_all(&self.folder).ok();
     }
 }
 
-impl Made {
+impl TempResults {
     /// Results with these values of `--vary` and these rows.
-    fn new(vary: Value, rows: &[Value]) -> Made {
-        Made::headed(json!({ "grid": { "set": [], "vary": vary } }), rows)
+    fn new(vary: Value, rows: &[Value]) -> TempResults {
+        TempResults::headed(json!({ "grid": { "set": [], "vary": vary } }), rows)
     }
 
     /// Results with these fields in the header.
-    fn headed(mut header: Value, rows: &[Value]) -> Made {
+    fn headed(mut header: Value, rows: &[Value]) -> TempResults {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("seedbed-pictures-{}-{number}", std::process::id());
@@ -36,7 +36,7 @@ impl Made {
         header["format_version"] = json!(1);
         let lines = [header].iter().chain(rows).map(|line| format!("{line}\n")).collect::<String>();
         fs::write(folder.join("results.jsonl"), lines).unwrap();
-        Made { folder }
+        TempResults { folder }
     }
 
     fn drawn(&self, wanted: &[&str]) -> (Vec<Figure>, Vec<String>) {
@@ -53,7 +53,7 @@ impl Made {
     }
 }
 
-/// A run that passed at a point, in which a leader was elected after so many milliseconds.
+/// A passing run that elected a leader after `elected_ms`.
 fn run(scenario: &str, point: Value, elected_ms: u64) -> Value {
     json!({
         "scenario": scenario, "protocol": "raft", "point": point, "verdict": "pass",
@@ -70,7 +70,7 @@ fn violating(mut run: Value, property: &str) -> Value {
     run
 }
 
-/// With what a run did in ten bins of a second.
+/// Adds a time series with one-second bins.
 fn timed(mut run: Value) -> Value {
     run["series"] = json!({
         "bin_ns": 1_000_000_000, "sent": { "vote": [3, 4, 5] }, "bytes": [30, 40, 50],
@@ -88,7 +88,6 @@ fn named<'a>(figures: &'a [Figure], name: &str) -> &'a Figure {
     found.unwrap_or_else(|| panic!("there is no {name} among {names:?}"))
 }
 
-/// Two paths that end alike are two axes, and their values are told apart.
 #[test]
 fn paths_with_one_ending_are_both_drawn() {
     let (crash, pause) = ("faults[0].crash.for", "faults[1].pause.for");
@@ -100,7 +99,7 @@ fn paths_with_one_ending_are_both_drawn() {
         }
     }
     let vary = json!([[crash, ["1s", "2s"]], [pause, ["1s", "2s"]]]);
-    let figures = Made::new(vary, &rows).figures();
+    let figures = TempResults::new(vary, &rows).figures();
     let by_crash = named(&figures, "time-to-leader-elected-by-crash-for");
     named(&figures, "time-to-leader-elected-by-pause-for");
     let names: Vec<&str> = by_crash.curves.iter().map(|curve| curve.name.as_str()).collect();
@@ -110,7 +109,6 @@ fn paths_with_one_ending_are_both_drawn() {
     assert_eq!(kinds.curves[1].name, "crash.for 1s, pause.for 2s");
 }
 
-/// Whoever names a scenario sees nothing of the others.
 #[test]
 fn violations_of_other_scenarios_are_not_drawn() {
     let rows = [
@@ -118,7 +116,7 @@ fn violations_of_other_scenarios_are_not_drawn() {
         run("b", json!({}), 100),
         violating(run("b", json!({}), 110), "live"),
     ];
-    let made = Made::new(json!([]), &rows);
+    let made = TempResults::new(json!([]), &rows);
     let rows_of = |figures: &[Figure]| match &named(figures, "seeds-to-violation").y.scale {
         Scale::Names(names) => names.clone(),
         other => panic!("{other:?}"),
@@ -129,13 +127,12 @@ fn violations_of_other_scenarios_are_not_drawn() {
     assert_eq!(named(&figures, "seeds-to-violation").source, "2 runs in all.");
 }
 
-/// A picture that leaves groups out says so.
 #[test]
 fn pictures_over_time_say_which_groups_they_leave_out() {
     let values: Vec<u64> = (1..=20).collect();
     let rows = values.iter().map(|value| timed(run("a", json!({ "params.k": value }), 100)));
     let rows: Vec<Value> = rows.collect();
-    let figures = Made::new(json!([["params.k", values]]), &rows).figures();
+    let figures = TempResults::new(json!([["params.k", values]]), &rows).figures();
     for name in ["messages-over-time", "bytes-over-time", "latency-over-time"] {
         let figure = named(&figures, name);
         assert!(figure.curves.len() < 20, "{name}");
@@ -144,7 +141,7 @@ fn pictures_over_time_say_which_groups_they_leave_out() {
     }
 }
 
-/// A host that comes late moves one step of the curve, and leaves the others where they are.
+/// A late host moves only the last step of the curve.
 #[test]
 fn one_late_host_does_not_hide_the_others() {
     let mut rows = Vec::new();
@@ -156,7 +153,7 @@ fn one_late_host_does_not_hide_the_others() {
         row["series"]["hosts"] = json!(4);
         rows.push(row);
     }
-    let figures = Made::new(json!([]), &rows).figures();
+    let figures = TempResults::new(json!([]), &rows).figures();
     let figure = named(&figures, "hosts-reached");
     let points: Vec<(f64, f64)> =
         figure.curves[0].points.iter().map(|point| (point.x, point.y)).collect();
@@ -167,7 +164,6 @@ fn one_late_host_does_not_hide_the_others() {
     }
 }
 
-/// A summary of a sweep with series draws what its results do, and asks for no other sweep.
 #[test]
 fn a_summary_with_series_is_not_told_to_sweep_with_series() {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data");
@@ -176,34 +172,35 @@ fn a_summary_with_series_is_not_told_to_sweep_with_series() {
         assert_eq!(hints, Vec::<String>::new(), "{file}");
         named(&figures, "bytes-over-time");
     }
-    let (_, hints) = Made::new(json!([]), &[run("a", json!({}), 100)]).drawn(&[]);
+    let (_, hints) = TempResults::new(json!([]), &[run("a", json!({}), 100)]).drawn(&[]);
     assert!(hints[0].contains("--series"), "{hints:?}");
 }
 
-/// One sweep has what its hosts move in one picture, several compare it purpose by purpose.
+/// A single group has all flows in one plot. Several groups get one plot per flow.
 #[test]
-fn what_hosts_move_is_drawn_by_purpose() {
+fn flows_are_plotted() {
     let moving = |nodes: u64, bytes: u64| {
         let mut row = timed(run("a", json!({ "nodes": nodes }), 100));
         row["series"]["flows"] = json!({ "input": [bytes, bytes], "output": [0, 0, 7] });
         row
     };
-    let one = Made::new(json!([]), &[moving(3, 50), moving(3, 70)]).figures();
+    let one = TempResults::new(json!([]), &[moving(3, 50), moving(3, 70)]).figures();
     let figure = named(&one, "flows-over-time");
     let names: Vec<&str> = figure.curves.iter().map(|curve| curve.name.as_str()).collect();
     assert_eq!(names, ["input", "output"]);
     assert_eq!(figure.curves[0].points[0].y, 60.0);
     assert_eq!(figure.curves[1].points[2].y, 7.0);
-    let two = Made::new(json!([["nodes", [3, 5]]]), &[moving(3, 50), moving(5, 80)]).figures();
+    let two =
+        TempResults::new(json!([["nodes", [3, 5]]]), &[moving(3, 50), moving(5, 80)]).figures();
     let input = named(&two, "flow-over-time-input");
     let rates: Vec<f64> = input.curves.iter().map(|curve| curve.points[1].y).collect();
     assert_eq!(rates, [50.0, 80.0]);
     named(&two, "flow-over-time-output");
 }
 
-/// What instants there are is seen: restarts as ticks, the heal of all runs as a line.
+/// Restarts appear as ticks, and the heal as a vertical line.
 #[test]
-fn what_takes_no_time_is_drawn() {
+fn instantaneous_events_are_plotted() {
     let mut rows = Vec::new();
     for seed in 0..4_u64 {
         let mut row = timed(run("a", json!({}), 100));
@@ -216,7 +213,7 @@ fn what_takes_no_time_is_drawn() {
         ]);
         rows.push(row);
     }
-    let figures = Made::new(json!([]), &rows).figures();
+    let figures = TempResults::new(json!([]), &rows).figures();
     let figure = named(&figures, "messages-over-time");
     let lanes: Vec<&str> = figure.lanes.iter().map(|lane| lane.name.as_str()).collect();
     assert_eq!(lanes, ["crash", "restart"]);
@@ -228,9 +225,9 @@ fn what_takes_no_time_is_drawn() {
     assert!(to_svg(figure).contains(">heal</text>"));
 }
 
-/// Where a tenth of the runs never get there, nobody knows where nine tenths are.
+/// The p90 is unknown if more than 10% of the runs miss the milestone.
 #[test]
-fn a_band_whose_upper_edge_nobody_knows_is_open() {
+fn a_band_with_an_unknown_upper_edge_is_open() {
     let mut rows = Vec::new();
     for nodes in [3, 5] {
         for seed in 0..10 {
@@ -241,7 +238,7 @@ fn a_band_whose_upper_edge_nobody_knows_is_open() {
             rows.push(row);
         }
     }
-    let figures = Made::new(json!([["nodes", [3, 5]]]), &rows).figures();
+    let figures = TempResults::new(json!([["nodes", [3, 5]]]), &rows).figures();
     let figure = named(&figures, "time-to-leader-elected-by-nodes");
     let bands: Vec<(f64, f64)> =
         figure.curves[0].points.iter().filter_map(|point| point.band).collect();
@@ -251,7 +248,6 @@ fn a_band_whose_upper_edge_nobody_knows_is_open() {
     assert!(figure.notes.iter().any(|note| note.contains("open above")), "{:?}", figure.notes);
 }
 
-/// Names and levels look the same whatever else a report shows.
 #[test]
 fn the_same_level_looks_the_same_in_every_picture() {
     let mut rows = Vec::new();
@@ -260,7 +256,7 @@ fn the_same_level_looks_the_same_in_every_picture() {
     }
     rows.push(run("b", json!({ "nodes": 5 }), 10));
     rows.push(run("b", json!({ "nodes": 3 }), 10));
-    let made = Made::new(json!([["nodes", [3, 5]], ["loss", [0, 1]]]), &rows);
+    let made = TempResults::new(json!([["nodes", [3, 5]], ["loss", [0, 1]]]), &rows);
     let figures = made.figures();
     let style = |figure: &str, curve: &str| {
         let curves = &named(&figures, figure).curves;
@@ -273,7 +269,7 @@ fn the_same_level_looks_the_same_in_every_picture() {
         let curves = &named(&alone, "messages-by-kind").curves;
         assert_eq!(curves.iter().find(|other| other.name == level).unwrap().style, one);
     }
-    // Levels of one path have the first looks, whatever else is varied.
+    // The values of one parameter get the first styles, even if others are varied too.
     for (path, levels) in [("loss", ["nodes 3", "nodes 5"]), ("nodes", ["loss 0", "loss 1"])] {
         let looks =
             levels.map(|level| style(&format!("a-time-to-leader-elected-by-{path}"), level));
@@ -283,24 +279,22 @@ fn the_same_level_looks_the_same_in_every_picture() {
     assert_eq!(two, style("a-time-to-leader-elected", "nodes 3, loss 1"));
 }
 
-/// A picture of one group speaks of that group's runs.
 #[test]
 fn sources_count_the_runs_that_are_drawn() {
     let rows: Vec<Value> = [3, 3, 5, 5, 5]
         .into_iter()
         .map(|nodes| timed(run("a", json!({ "nodes": nodes }), 100)))
         .collect();
-    let figures = Made::new(json!([["nodes", [3, 5]]]), &rows).figures();
+    let figures = TempResults::new(json!([["nodes", [3, 5]]]), &rows).figures();
     let one = &named(&figures, "messages-over-time-nodes-5").source;
     assert_eq!(one, "Scenario a (raft), nodes 5, 3 runs.");
     let all = &named(&figures, "messages-over-time").source;
     assert_eq!(all, "Scenario a (raft), 5 runs in 2 groups.");
 }
 
-/// Runs that are missing are missed.
 #[test]
 fn unfinished_results_are_said_to_be_unfinished() {
-    let made = Made::new(json!([]), &[run("a", json!({}), 100), run("a", json!({}), 110)]);
+    let made = TempResults::new(json!([]), &[run("a", json!({}), 100), run("a", json!({}), 110)]);
     let standard = json!({
         "seeds": 300, "expect": "pass", "sometimes": {}, "measures": [], "planted": false,
     });
@@ -320,17 +314,15 @@ fn unfinished_results_are_said_to_be_unfinished() {
     assert!(error.to_string().contains("results.part.jsonl"), "{error}");
 }
 
-/// The same results twice would be one curve beside itself.
 #[test]
 fn the_same_results_twice_are_refused() {
-    let made = Made::new(json!([]), &[run("a", json!({}), 100)]);
+    let made = TempResults::new(json!([]), &[run("a", json!({}), 100)]);
     let error = results::read(&[made.folder.clone(), made.path()]).unwrap_err();
     assert!(error.to_string().contains("name them once"), "{error}");
 }
 
-/// Pictures on which nothing would be seen are sentences.
 #[test]
-fn what_has_no_shape_is_a_sentence() {
+fn degenerate_plots_show_a_message() {
     let mut rows = Vec::new();
     for _ in 0..3 {
         let mut row = timed(run("a", json!({}), 100));
@@ -341,9 +333,9 @@ fn what_has_no_shape_is_a_sentence() {
         rows.push(row);
     }
     rows[0]["series"]["host_milestones"]["rare"] = json!({ "n1": 77 });
-    let figures = Made::new(json!([]), &rows).figures();
+    let figures = TempResults::new(json!([]), &rows).figures();
     let at_once = named(&figures, "convergence-after-heal");
-    assert!(at_once.is_empty() && at_once.if_empty.contains("At once"), "{at_once:?}");
+    assert!(at_once.is_empty() && at_once.if_empty.contains("immediately"), "{at_once:?}");
     let one_bin = named(&figures, "messages-over-time");
     assert!(one_bin.is_empty() && one_bin.if_empty.contains("one bin of 1h"), "{one_bin:?}");
     let reached = named(&figures, "hosts-reached");
@@ -351,21 +343,19 @@ fn what_has_no_shape_is_a_sentence() {
     assert!(reached.notes.iter().any(|note| note.contains("rare")), "{:?}", reached.notes);
 }
 
-/// Latencies say which operations they are of.
 #[test]
 fn latencies_say_what_is_left_out() {
     let rows: Vec<Value> = (0..3).map(|_| timed(run("a", json!({}), 100))).collect();
-    let figures = Made::new(json!([]), &rows).figures();
+    let figures = TempResults::new(json!([]), &rows).figures();
     for name in ["operation-latency", "latency-over-time"] {
         let notes = &named(&figures, name).notes;
         assert!(notes.iter().any(|note| note.contains("final ones")), "{name}: {notes:?}");
     }
-    // An average of the runs' percentiles is none of all operations.
+    // The mean of per-run percentiles differs from the pooled percentile, so the label says so.
     let names = named(&figures, "latency-over-time").curves.iter().map(|curve| &curve.name);
     assert!(names.clone().any(|name| name == "p99 of a run, averaged"), "{figures:?}");
 }
 
-/// Whole published curves lie beneath what was measured at their point, in its look.
 #[test]
 fn published_curves_are_drawn_beneath_ours() {
     let mut rows = Vec::new();
@@ -390,7 +380,7 @@ fn published_curves_are_drawn_beneath_ours() {
         ],
     });
     let grid = json!({ "set": [], "vary": [["nodes", [3, 5]]] });
-    let figures = Made::headed(json!({ "grid": grid, "study": study }), &rows).figures();
+    let figures = TempResults::headed(json!({ "grid": grid, "study": study }), &rows).figures();
     let points = |curve: &Curve| -> Vec<(f64, f64)> {
         curve.points.iter().map(|point| (point.x, point.y)).collect()
     };
@@ -403,10 +393,10 @@ fn published_curves_are_drawn_beneath_ours() {
     let chances = named(&figures, "split-by-nodes");
     assert_eq!(points(&chances.curves[0]), [(3.0, 0.15), (4.0, 0.2), (5.0, 0.25)]);
     assert_eq!(points(&chances.curves[1]), [(3.0, 0.15), (5.0, 0.25)]);
-    // A chance of 3 in 20, known to three standard errors, and surely no less than nothing.
+    // A probability of 3/20, with a band of three standard errors that is clamped at 0.
     let (low, high) = chances.curves[1].points[0].band.unwrap();
     assert!(low == 0.0 && (high - 0.15 - 3.0 * 0.0819).abs() < 1e-3, "{low} {high}");
-    // The broad line is painted first, so that ours is seen upon it.
+    // The broad line is drawn first, so that the measured curve is on top.
     let svg = to_svg(times);
     let [broad, thin] = ["stroke-width=\"7\"", "stroke-width=\"2\""].map(|width| svg.find(width));
     assert!(broad.unwrap() < thin.unwrap());

@@ -1,5 +1,4 @@
-//! Every number in every CSV, computed again from `results.jsonl` by other means: plain JSON values
-//! and the definitions that captions give.
+//! Recomputes every CSV value independently from `results.jsonl`, following the captions.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,7 +13,6 @@ fn file() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/results.jsonl")
 }
 
-/// A row of a CSV.
 #[derive(Debug)]
 struct Row {
     kind: String,
@@ -27,7 +25,7 @@ struct Row {
 }
 
 fn number(text: &str) -> f64 {
-    text.parse().unwrap_or_else(|_| panic!("`{text}` is no number"))
+    text.parse().unwrap_or_else(|_| panic!("`{text}` is not a number"))
 }
 
 fn close(one: f64, other: f64) -> bool {
@@ -51,7 +49,7 @@ fn rows(figure: &Figure) -> Vec<Row> {
     to_csv(figure).lines().skip(1).map(parse).collect()
 }
 
-/// The runs of each group, by the label that legends give it.
+/// The runs of each group, by legend label.
 fn runs() -> BTreeMap<String, Vec<Value>> {
     let mut runs: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for line in fs::read_to_string(file()).unwrap().lines().skip(1) {
@@ -62,13 +60,13 @@ fn runs() -> BTreeMap<String, Vec<Value>> {
     runs
 }
 
-/// How many nanoseconds the unit of an axis has.
+/// The unit of an axis, in nanoseconds.
 fn unit(axis: &Axis) -> f64 {
     let known = [("(s)", 1e9), ("(ms)", 1e6), ("(\u{3bc}s)", 1e3), ("(ns)", 1.0)];
     known.iter().find(|(word, _)| axis.label.ends_with(word)).map_or(1.0, |(_, size)| *size)
 }
 
-/// The smallest of sorted numbers that a share of `total` runs do not exceed.
+/// The nearest-rank quantile over `total` runs.
 fn quantile(sorted: &[f64], total: usize, thousandths: usize) -> Option<f64> {
     let rank = (total * thousandths).div_ceil(1000).max(1);
     sorted.get(rank - 1).copied()
@@ -92,7 +90,7 @@ fn sum<'a>(lists: impl Iterator<Item = &'a Value>) -> Vec<f64> {
     total
 }
 
-/// Where in a run the number of a picture stands, from the picture's name.
+/// The JSON pointer to the quantity that the named plot shows.
 fn pointer(name: &str) -> Option<String> {
     if let Some(milestone) = name.strip_prefix("time-to-") {
         return Some(match milestone.strip_suffix("-after-heal") {
@@ -129,7 +127,7 @@ fn check_distribution(figure: &Figure, numbers: impl Fn(&str) -> (Vec<f64>, usiz
                 let expected = quantile(&numbers, total, thousandths).unwrap();
                 assert!(close(expected, x), "{}: {row:?} {expected}", figure.name);
             }
-            other => panic!("{}: what is `{other}`?", figure.name),
+            other => panic!("{}: unknown row kind `{other}`", figure.name),
         }
     }
 }
@@ -150,14 +148,14 @@ fn check_against(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>, pointer
     }
 }
 
-/// The time of all runs that lies in a bin, in seconds.
+/// The seconds of simulated time within a bin, summed over all runs.
 fn covered(runs: &[Value], from: f64, until: f64) -> f64 {
     let end = |run: &Value| run["virtual_time_ns"].as_f64().unwrap() / 1e9;
     runs.iter().map(|run| (end(run).min(until) - from).max(0.0)).sum()
 }
 
-/// The time for which a kind of fault held in a bin, in seconds. In these runs no fault overlaps
-/// another one of its kind.
+/// The seconds for which a kind of fault was active in a bin. Assumes that faults of one kind do
+/// not overlap.
 fn held(runs: &[Value], kind: &str, from: f64, until: f64) -> f64 {
     let faults = runs.iter().flat_map(|run| run["series"]["faults"].as_array().unwrap());
     let spans = faults.filter(|fault| fault[2] == kind).map(|fault| {
@@ -167,7 +165,7 @@ fn held(runs: &[Value], kind: &str, from: f64, until: f64) -> f64 {
     spans.sum()
 }
 
-/// When all of these runs healed, in whole seconds, as wide as bins are.
+/// The start of the one-second bin in which all runs healed.
 fn healed(runs: &[Value]) -> f64 {
     let faults = runs.iter().flat_map(|run| run["series"]["faults"].as_array().unwrap());
     let heals = faults.filter(|fault| fault[2] == "heal");
@@ -176,7 +174,7 @@ fn healed(runs: &[Value]) -> f64 {
     times[0]
 }
 
-/// Rates, averages and faults over time, whose numbers `binned` gives by curve and bin.
+/// Checks a time plot. `binned` returns the expected value for a curve and a bin.
 fn check_over_time(figure: &Figure, lane_runs: &[Value], binned: impl Fn(&str, usize) -> f64) {
     let mut seen = 0;
     for row in rows(figure) {
@@ -234,7 +232,7 @@ fn check_series(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
         name => {
             let group = name.strip_prefix("messages-over-time-").unwrap_or_default();
             let runs = groups.get(&group.replace('-', " "));
-            let runs = runs.unwrap_or_else(|| panic!("nobody recomputes {name}"));
+            let runs = runs.unwrap_or_else(|| panic!("this test has no check for {name}"));
             check_over_time(figure, runs, |kind, bin| {
                 rate(runs, &|series| vec![series["sent"][kind].clone()], bin)
             });
@@ -258,7 +256,7 @@ fn check_hosts(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
     let milestone = figure.name.strip_prefix("hosts-reached-").unwrap();
     for row in rows(figure) {
         let runs = &groups[&row.name];
-        // Times are middles of buckets.
+        // Times are bucket midpoints, so allow some slack.
         let shares_at = |slack: f64| {
             let now = number(&row.x) * unit(&figure.x) * slack;
             let share = |run: &Value| {
@@ -272,7 +270,7 @@ fn check_hosts(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
             shares
         };
         let (before, after) = (shares_at(0.995), shares_at(1.005));
-        // What so many runs have reached, or more.
+        // The shares are sorted in descending order, so p90 is the lower edge.
         for (text, thousandths) in [(&row.y, 500), (&row.low, 900), (&row.high, 100)] {
             let [least, most] =
                 [&before, &after].map(|shares| quantile(shares, runs.len(), thousandths).unwrap());
@@ -283,7 +281,7 @@ fn check_hosts(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
     }
 }
 
-/// Numbers of histograms are middles of buckets, which know their numbers to 0.4 %.
+/// Histogram values are bucket midpoints, accurate to 0.4%.
 fn check_latency(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
     let size = unit(&figure.x);
     for row in rows(figure).iter().filter(|row| row.kind != "guide") {
@@ -333,7 +331,7 @@ fn every_table_can_be_computed_from_the_results() {
     }
 }
 
-/// A row of a CSV, for comparison: everything but numbers, and the numbers.
+/// Splits a row into its text fields and its numbers.
 fn parted(row: &Row) -> (String, Vec<f64>) {
     let fields = [&row.kind, &row.name, &row.x, &row.until, &row.y, &row.low, &row.high];
     let mut words = String::new();
@@ -374,7 +372,6 @@ fn summary() -> PathBuf {
     path
 }
 
-/// A summary holds the same, in buckets: of a million seeds nothing else is needed.
 #[test]
 fn a_summary_draws_the_same_pictures() {
     let of_rows = plots::figures(&results::read(&[file()]).unwrap(), &[]).0;
@@ -386,7 +383,7 @@ fn a_summary_draws_the_same_pictures() {
     let mut compared = 0;
     for (twin, figure) in of_rows.iter().zip(&of_summary) {
         assert_eq!(twin.x.label, figure.x.label);
-        // Buckets may take equal what rows tell apart: curves need not have as many points.
+        // Buckets may merge distinct values, so the curves can differ in their number of points.
         let is_distribution = matches!(figure.y.scale, Scale::Share);
         let marked = |figure: &Figure| -> Vec<(String, Vec<f64>)> {
             let rows = rows(figure);

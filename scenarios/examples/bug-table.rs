@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::{Fault, load, load_text, schema};
-use seedbed_scenarios::{Plan, Registry};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
 
 mod measuring;
@@ -100,7 +100,7 @@ enum Bearing {
 }
 
 /// The scenario of a cell, in the first way in which it is accepted.
-fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (Plan, Bearing) {
+fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (RunPlan, Bearing) {
     let catalog = registry.catalog();
     let mut settings = vec![r#"params.election_timeout=["150ms","250ms"]"#.to_owned()];
     settings.extend(bug.map(|bug| format!("params.bug={bug}")));
@@ -147,7 +147,7 @@ fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (Plan, Beari
 }
 
 /// The median over the ranges of how many seeds it took to fail; none if most ranges did not.
-fn seeds_to_find(plan: &Plan, budget: u64, ranges: u64) -> Option<u64> {
+fn seeds_to_find(plan: &RunPlan, budget: u64, ranges: u64) -> Option<u64> {
     let needed = (ranges / 2 + 1) as usize;
     let mut found = Vec::new();
     let mut missed = 0;
@@ -168,7 +168,7 @@ fn seeds_to_find(plan: &Plan, budget: u64, ranges: u64) -> Option<u64> {
 type Cells = BTreeMap<(usize, usize), Option<u64>>;
 
 /// Measures every cell, on all cores.
-fn measure(plans: &[Vec<Plan>], budget: u64, ranges: u64) -> Cells {
+fn measure(plans: &[Vec<RunPlan>], budget: u64, ranges: u64) -> Cells {
     let cells: Vec<(usize, usize)> = plans
         .iter()
         .enumerate()
@@ -268,10 +268,10 @@ fn main() {
     let mut plans = Vec::new();
     let mut bearings = Vec::new();
     for bug in rows {
-        let row: Vec<(Plan, Bearing)> =
+        let row: Vec<(RunPlan, Bearing)> =
             columns.iter().map(|column| plan(&registry, column, bug)).collect();
         bearings = row.iter().map(|(_, bearing)| *bearing).collect();
-        plans.push(row.into_iter().map(|(plan, _)| plan).collect::<Vec<Plan>>());
+        plans.push(row.into_iter().map(|(plan, _)| plan).collect::<Vec<RunPlan>>());
     }
     hush_nodes();
     let cells = measure(&plans, budget, ranges);

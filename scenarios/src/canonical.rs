@@ -1,7 +1,7 @@
-//! One text for one JSON value, and hashes of texts and files.
+//! Canonical JSON, and hashes of values and files.
 //!
-//! Keys are sorted here and not left to the map that `serde_json` was built with: a feature that
-//! some other crate turns on must not change a checksum.
+//! This module sorts keys itself. Another crate could enable `preserve_order` in `serde_json`, and
+//! that must not change a checksum.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -11,7 +11,6 @@ use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
 use serde_json::{Map, Value};
 
-/// How much of a file is hashed at a time.
 const BLOCK_BYTES: u64 = 1 << 20;
 
 /// The value with the keys of every object sorted.
@@ -34,7 +33,7 @@ pub fn line(value: &Value) -> String {
     sorted(value).to_string()
 }
 
-/// A 64-bit hash of a value, however its keys were ordered.
+/// A 64-bit hash of a value, independent of the order of its keys.
 #[must_use]
 pub fn hash_value(value: &Value) -> u64 {
     hash_bytes(line(value).as_bytes())
@@ -51,15 +50,15 @@ pub fn hash_bytes(bytes: &[u8]) -> u64 {
 /// A 64-bit hash of a file's content.
 ///
 /// # Errors
-/// Why the file cannot be read.
+/// Fails if the file cannot be read.
 pub fn hash_file(path: &Path) -> io::Result<u64> {
     hash_source(File::open(path)?)
 }
 
-/// The same for a file that has been read.
+/// Like [`hash_file`], for content that is already in memory.
 #[must_use]
 pub fn hash_content(bytes: &[u8]) -> u64 {
-    hash_source(bytes).expect("memory can be read")
+    hash_source(bytes).expect("reading a slice cannot fail")
 }
 
 fn hash_source(mut file: impl Read) -> io::Result<u64> {
@@ -77,13 +76,13 @@ fn hash_source(mut file: impl Read) -> io::Result<u64> {
     }
 }
 
-/// A hash or digest as it is written: 16 hex digits.
+/// Formats a hash or digest as 16 hex digits.
 #[must_use]
 pub fn hex(hash: u64) -> String {
     format!("{hash:016x}")
 }
 
-/// Reads what [`hex`] wrote; `None` for anything else.
+/// Parses exactly 16 hex digits.
 #[must_use]
 pub fn parse_hex(text: &str) -> Option<u64> {
     let plain = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -1,8 +1,8 @@
-//! When a failure was decided.
+//! Finds the point of no return of a failing run.
 //!
-//! A run is made again up to a moment, with all that was drawn until then, and goes on with another
-//! seed; that many times. How often it still fails tells how much was decided by that moment. Where
-//! the share jumps, something happened after which there was hardly a way back.
+//! The run is replayed up to some time, and then continued with many other seeds. The share of
+//! these continuations that still fail shows how likely the failure was at that time. A jump in the
+//! share marks a decisive event.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,54 +14,53 @@ use serde::Serialize;
 use crate::explain::past_of;
 use crate::format::{Nanos, Reseed, Scenario};
 use crate::run::{RunOptions, RunOutput, TraceLine, Verdict};
-use crate::sweep::{Runs, Unit};
-use crate::threads::share;
+use crate::sweep::{Runner, Unit};
+use crate::threads::parallel_for;
 
-/// So many moments are looked at before the search for the jump, evenly spread over the events that
-/// led to the failure.
+/// The events that led to the failure are first sampled in this many equal intervals. Bisection
+/// then locates the jump.
 const SPREAD: usize = 8;
-/// And at so many in all.
+/// The maximum number of sampled times.
 pub const MOMENTS_MAX: usize = 32;
 
-/// How a moment is looked at.
+/// Options of [`causality`].
 #[derive(Clone, Copy, Debug)]
 pub struct CausalityOptions {
-    /// With how many other seeds the run goes on from there.
+    /// The number of continuations from each sampled time.
     pub futures: u32,
-    /// On how many threads.
+    /// The number of threads.
     pub jobs: usize,
 }
 
-/// How much was decided when.
+/// The probability of a failure over the course of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Causality {
-    /// With how many seeds the run went on from each moment.
+    /// The number of continuations from each sampled time.
     pub futures: u32,
-    /// How many of these runs still failed in the same way, by the moment in virtual nanoseconds.
+    /// Each sampled time in nanoseconds, with the number of continuations that failed the same way.
     pub failed: Vec<(u64, u32)>,
-    /// The moment at which the share rose most, and what happened then; none if it rose little by
-    /// little.
+    /// The steepest rise in failures. `None` if the rise was gradual.
     pub jump: Option<Jump>,
-    /// The shortest time found in which it rose by half.
+    /// The shortest sampled interval in which the share rose by 50 percentage points.
     pub most: Option<(u64, u64)>,
 }
 
-/// Where a failure was decided, as far as it was in one moment.
+/// An instant at which the failure became significantly more likely.
 #[derive(Clone, Debug, Serialize)]
 pub struct Jump {
-    /// When.
+    /// The virtual time, in nanoseconds.
     pub at_ns: u64,
-    /// How many runs still failed that went on from just before it, and from just after.
+    /// The numbers of failing continuations just before and just after this instant.
     pub failed: (u32, u32),
-    /// What happened at this moment, of all that the failure depends on.
+    /// The trace lines of this instant that the failure depends on.
     pub lines: Vec<TraceLine>,
 }
 
-/// Finds out when a failing run was decided. It must have been traced in full; none if it violates
-/// nothing. `watch` hears of each moment, of [`MOMENTS_MAX`] at most.
+/// Finds the point of no return of a fully traced run. Returns `None` if the run has no violation.
+/// Calls `watch` for each sampled time, at most [`MOMENTS_MAX`] times.
 #[must_use]
 pub fn causality(
-    runs: &dyn Runs,
+    runs: &dyn Runner,
     unit: &Unit,
     output: &RunOutput,
     options: CausalityOptions,
@@ -92,7 +91,7 @@ pub fn causality(
     }
     let (before, after) = steepest(&known)?;
     let (at_ns, rise) = (times[before], (known[&before], known[&after]));
-    let jumps = after - before == 1 && is_no_chance(rise, options.futures);
+    let jumps = after - before == 1 && is_significant(rise, options.futures);
     let jump = jumps.then(|| Jump {
         at_ns,
         failed: rise,
@@ -100,19 +99,18 @@ pub fn causality(
     });
     let failed: BTreeMap<u64, u32> =
         known.iter().map(|(place, count)| (times[*place], *count)).collect();
-    let most = most_of_it(&failed, options.futures);
+    let most = shortest_half_rise(&failed, options.futures);
     Some(Causality { futures: options.futures, failed: failed.into_iter().collect(), jump, most })
 }
 
-/// Whether a rise is more than three standard deviations of what chance alone makes of two equal
-/// shares, at worst.
-fn is_no_chance((before, after): (u32, u32), futures: u32) -> bool {
+/// Whether a rise exceeds three standard deviations of the sampling noise, in the worst case.
+fn is_significant((before, after): (u32, u32), futures: u32) -> bool {
     let rise = u64::from(after.saturating_sub(before));
     2 * rise * rise > 9 * u64::from(futures)
 }
 
-/// The shortest time in which the share rose by half of all futures, if it ever did.
-fn most_of_it(failed: &BTreeMap<u64, u32>, futures: u32) -> Option<(u64, u64)> {
+/// The shortest interval in which the share rose by 50 percentage points.
+fn shortest_half_rise(failed: &BTreeMap<u64, u32>, futures: u32) -> Option<(u64, u64)> {
     let after = |(from, before): (&u64, &u32)| {
         let later = failed.range(from..);
         let half = later.into_iter().find(|(_, count)| **count >= before + futures.div_ceil(2))?;
@@ -121,8 +119,8 @@ fn most_of_it(failed: &BTreeMap<u64, u32>, futures: u32) -> Option<(u64, u64)> {
     failed.iter().filter_map(after).min_by_key(|(from, until)| until - from)
 }
 
-/// The neighbours between which the count rises most; of several the last, since what comes later
-/// is nearer to the failure.
+/// The adjacent samples with the greatest rise. In a tie the last pair wins, because it is closest
+/// to the failure.
 fn steepest(known: &BTreeMap<usize, u32>) -> Option<(usize, usize)> {
     let pairs = known.iter().zip(known.iter().skip(1));
     let rise = |(before, after): &((&usize, &u32), (&usize, &u32))| {
@@ -131,18 +129,18 @@ fn steepest(known: &BTreeMap<usize, u32>) -> Option<(usize, usize)> {
     pairs.max_by_key(rise).map(|((before, _), (after, _))| (*before, *after))
 }
 
-/// Of the runs that go on from a moment with other seeds, how many fail as the one run did.
+/// Counts the continuations from `at_ns` that violate the same property as the original run.
 fn still_failing(
-    runs: &dyn Runs,
+    runs: &dyn Runner,
     unit: &Unit,
     output: &RunOutput,
     at_ns: u64,
     options: CausalityOptions,
 ) -> u32 {
     let failed = AtomicU32::new(0);
-    share(options.jobs, options.futures as usize, &|number| {
+    parallel_for(options.jobs, options.futures as usize, &|number| {
         let mut scenario = Scenario::clone(&unit.scenario);
-        // What a search has changed later on would be the same in all futures.
+        // Later reseeds from a novelty search would give all continuations the same seed.
         scenario.reseeds.retain(|reseed| reseed.at.0 < at_ns);
         let other = mix(output.record.seed, number as u64 + 1) as u32;
         scenario.reseeds.push(Reseed { at: Nanos(at_ns), seed: other });
@@ -168,11 +166,11 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_is_no_chance_and_half_may_take_a_while() {
-        assert!(is_no_chance((10, 26), 50) && !is_no_chance((10, 25), 50));
-        assert!(!is_no_chance((25, 10), 50));
+    fn significant_and_gradual_rises_are_found() {
+        assert!(is_significant((10, 26), 50) && !is_significant((10, 25), 50));
+        assert!(!is_significant((25, 10), 50));
         let failed = BTreeMap::from([(0, 2), (50, 5), (70, 20), (80, 31), (100, 50)]);
-        assert_eq!(most_of_it(&failed, 50), Some((50, 80)));
-        assert_eq!(most_of_it(&BTreeMap::from([(0, 30), (9, 50)]), 50), None);
+        assert_eq!(shortest_half_rise(&failed, 50), Some((50, 80)));
+        assert_eq!(shortest_half_rise(&BTreeMap::from([(0, 30), (9, 50)]), 50), None);
     }
 }

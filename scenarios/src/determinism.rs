@@ -1,10 +1,10 @@
-//! `--check-determinism`: every run again in another process, in reverse order, on other threads.
+//! `--check-determinism`: repeats every run in another process, in reverse order, on other threads.
 //!
-//! What a protocol must not look at (addresses, clocks, the order of a hash map, what an earlier
-//! run left in a static or a thread-local) is the same in a second run right after the first more
-//! often than not. It is hardly ever the same in another process that comes from the other side.
+//! A protocol must not depend on addresses, real clocks, hash map order, statics or thread-locals.
+//! An immediate second run usually sees the same values, and so hides the dependency. Another
+//! process with another order of runs rarely does.
 //!
-//! The parent writes one line of JSON to the child ([`ChildTask`]) and reads one line a run
+//! The parent sends one line of JSON to the child ([`ChildTask`]), and reads one line per run
 //! ([`ChildLine`]).
 
 use std::collections::BTreeMap;
@@ -17,62 +17,61 @@ use serde_json::Value;
 
 use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{RunOptions, TraceLevel};
-use crate::shrink::Bench;
-use crate::sweep::{Broken, Job, Plan, Runs};
+use crate::shrink::ScenarioLoader;
+use crate::sweep::{DigestMismatch, Job, Runner, SweepPlan};
 use crate::threads::STACK_BYTES;
 
-/// What a child process is to run.
+/// The runs that a child process must repeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChildTask {
-    /// Scenario and protocol, by the place of the unit.
+    /// The scenario and the protocol, by unit index.
     pub units: BTreeMap<usize, (Value, String)>,
-    /// Unit and seed, in the order in which they run.
+    /// The unit index and seed of each run, in execution order.
     pub runs: Vec<(usize, u64)>,
-    /// How many threads; each run takes the next one in turn.
+    /// The number of threads. Runs are assigned round-robin.
     pub threads: usize,
-    /// The run whose digests are wanted after every event, by its place in `runs`.
+    /// The index in `runs` of the run that must report a digest for every event.
     pub every_event_of: Option<usize>,
 }
 
-/// What a child process says about one run.
+/// The result of one run in a child process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChildLine {
-    /// The place of the run in the task.
+    /// The index of the run in the task.
     pub run: usize,
-    /// Its digest.
+    /// The final digest.
     pub digest: String,
-    /// The digest after every event, if wanted.
+    /// The digest after every event, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<u64>>,
 }
 
-/// Why the check could not be made.
+/// An error that prevented the check.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckError {
-    /// The child process could not be started or spoken to.
+    /// Starting the child process or communicating with it failed.
     #[error("the second process: {0}")]
     Io(#[from] io::Error),
-    /// The child process said something else.
+    /// The child process failed, or its output was invalid.
     #[error("the second process {0}")]
     Child(String),
 }
 
-/// Compares every run of a sweep with one in another process; names the first that differs.
+/// Repeats every run of a sweep in another process, and returns the first that differs.
 ///
-/// `command` makes the command that becomes a child: the own executable, so that the same protocols
-/// are there.
+/// `command` must start the current executable, so that the child has the same protocols.
 ///
 /// # Errors
-/// Why the check could not be made.
+/// Fails if the child process cannot start or does not complete its task.
 pub fn check(
-    plan: &Plan,
+    plan: &SweepPlan,
     digests: &[(Job, String)],
-    runs: &dyn Runs,
+    runs: &dyn Runner,
     threads: usize,
     command: &dyn Fn() -> io::Result<Command>,
-) -> Result<Option<Broken>, CheckError> {
+) -> Result<Option<DigestMismatch>, CheckError> {
     let repeat = |jobs: &[Job], threads: usize, every_event_of: Option<usize>| {
         let units = jobs.iter().map(|job| {
             let unit = &plan.units[job.unit];
@@ -88,15 +87,14 @@ pub fn check(
     let lines = repeat(&reversed, threads + 1, None)?;
     if lines.len() != reversed.len() {
         let (made, wanted) = (lines.len(), reversed.len());
-        return Err(CheckError::Child(format!("made {made} of {wanted} runs")));
+        return Err(CheckError::Child(format!("completed only {made} of {wanted} runs")));
     }
     let others: BTreeMap<Job, &str> =
         lines.iter().map(|line| (reversed[line.run], line.digest.as_str())).collect();
     let differs = digests.iter().find(|(job, digest)| others.get(job) != Some(&digest.as_str()));
     let Some((job, digest)) = differs else { return Ok(None) };
-    // The run is made again here and in two other processes, this time with the digest of every
-    // event: once from the front and once from the back, because what differs may be what earlier
-    // runs left behind. Whichever two differ name the event.
+    // To find the first differing event, repeat the run with per-event digests, here and in two
+    // child processes. The children use opposite orders, because earlier runs may leak state.
     let here = run_with_digests(runs, &plan.units[job.unit], job.seed);
     let mut all = vec![digests_of(&here).to_vec()];
     for (order, threads) in [(&forward, 1), (&reversed, threads + 1)] {
@@ -105,7 +103,7 @@ pub fn check(
         all.push(lines.into_iter().find_map(|line| line.events).unwrap_or_default());
     }
     let mut pairs = [(1, 2), (0, 2), (0, 1)].into_iter();
-    Ok(Some(Broken {
+    Ok(Some(DigestMismatch {
         unit: job.unit,
         seed: job.seed,
         digests: (digest.clone(), others.get(job).copied().unwrap_or_default().to_owned()),
@@ -113,10 +111,10 @@ pub fn check(
     }))
 }
 
-/// Gives a child process its task and waits for all that it says.
+/// Sends a task to a child process and collects its output.
 fn ask(mut command: Command, task: &ChildTask) -> Result<Vec<ChildLine>, CheckError> {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-    // The child reads everything before it writes anything: no deadlock.
+    // This cannot deadlock: the child reads all its input before it writes.
     let written = child.stdin.take().map(|input| serde_json::to_writer(input, task));
     let output = child.wait_with_output()?;
     written.transpose().map_err(io::Error::from)?;
@@ -132,18 +130,18 @@ fn ask(mut command: Command, task: &ChildTask) -> Result<Vec<ChildLine>, CheckEr
     Ok(lines)
 }
 
-/// What the child process does with its task; `output` takes its lines.
+/// Executes a task in the child process, and writes one line per run to `output`.
 ///
 /// # Errors
-/// Why the task cannot be done.
+/// Fails if the task is invalid or the output cannot be written.
 pub fn serve(
     task: &ChildTask,
-    bench: &dyn Bench,
+    loader: &dyn ScenarioLoader,
     output: &mut (dyn Write + Send),
 ) -> Result<(), CheckError> {
     let mut units = BTreeMap::new();
     for (place, (scenario, protocol)) in &task.units {
-        let unit = bench.prepare(scenario, protocol).ok_or_else(|| {
+        let unit = loader.prepare(scenario, protocol).ok_or_else(|| {
             CheckError::Child(format!("cannot read a scenario of protocol {protocol}"))
         })?;
         units.insert(*place, unit);
@@ -156,7 +154,7 @@ pub fn serve(
             .ok_or_else(|| CheckError::Child(format!("was given no scenario for run {place}")))?;
         let detailed = task.every_event_of == Some(place);
         let trace = if detailed { TraceLevel::Digests } else { TraceLevel::Off };
-        let made = bench.run(unit, seed, &RunOptions { trace, ..RunOptions::default() });
+        let made = loader.run(unit, seed, &RunOptions { trace, ..RunOptions::default() });
         let events = made.recording.filter(|_| detailed).map(|recording| recording.digests);
         let line = ChildLine { run: place, digest: made.record.digest, events };
         let text = serde_json::to_string(&line).map_err(io::Error::from)? + "\n";

@@ -1,96 +1,93 @@
-//! What led to a violation, in a few lines: not all that happened, but what it depends on.
+//! Summarizes the events that led to a violation.
 //!
-//! An event depends on the one that sent its message or set its timer, and on all before it on the
-//! same host (Lamport 1978). Of that past the story tells the way that leads straight to the
-//! violation, but not each timer that sets itself; the last messages in which the host that the
-//! violation is about hears of others that it names; the last ones, anywhere, that speak of the
-//! file, task or operation that it is about ([`Topic`]); what hosts say of themselves; and the
-//! faults. Whether a fault matters is not guessed: the run is made again without it.
+//! An event depends on the event that sent its message or set its timer, and on all earlier events
+//! of its host (Lamport 1978). The summary shows these parts of the violation's causal past:
+//!
+//! - the direct causal chain, without periodic timers
+//! - the last messages that told the violating host about the other hosts involved
+//! - the last messages that mention the affected file, task or operation ([`Topic`])
+//! - notes, milestones, restarts and faults
+//!
+//! To find out whether a fault is needed, the run is repeated without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_sim::{CLIENT_REQUEST, VecSet};
+use seedbed_sim::{CLIENT_REQUEST, NodeId};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::run::{
     CLIENTS_FINISHED, Decision, RunOptions, RunOutput, TraceLevel, TraceLine, Verdict,
 };
-use crate::shrink::Bench;
+use crate::shrink::ScenarioLoader;
 use crate::sweep::Unit;
 
-/// A number by itself needs this many digits to be unambiguous.
-const ALONE_MIN: usize = 5;
-/// How many words of a message are searched for.
-const WORDS_MAX: usize = 40;
-/// A story has so many lines at most.
+/// The maximum number of lines in a summary.
 const STORY_MAX: usize = 30;
-/// So many events of the way that leads to the violation are told.
-const WAY_MAX: usize = 14;
-/// So many messages are told beside it that speak of what the violation speaks of.
-const ABOUT_MAX: usize = 5;
-/// In so many of the last messages a topic is looked for.
-const HEARD_MAX: usize = 2_000;
-/// So many faults are left out, one at a time.
+/// The maximum number of events in the causal chain.
+const CHAIN_MAX: usize = 14;
+/// The maximum number of extra messages about the subject of the violation.
+const MENTIONS_MAX: usize = 5;
+
+/// The maximum number of faults that are removed, one at a time.
 const WITHOUT_MAX: usize = 12;
 
-/// Why a run fails.
+/// The causes of a failure.
 #[derive(Clone, Debug)]
 pub struct Explanation {
     /// The run.
     pub output: RunOutput,
-    /// What led there, in order.
+    /// The events that led to the violation, in order.
     pub story: Vec<TraceLine>,
-    /// The hosts that the violation names, in this order.
+    /// The hosts involved, starting with the host that violated the property.
     pub named: Vec<String>,
-    /// What else it is about.
+    /// The affected file, task or operation.
     pub topic: Option<Topic>,
-    /// What becomes of the run without each of its faults, the last ones that struck.
-    pub without: Vec<Without>,
-    /// How many faults struck before those.
+    /// For each of the last faults, the result of the run without it.
+    pub without: Vec<FaultRemoval>,
+    /// The number of earlier faults, which were not tested.
     pub more_faults: usize,
 }
 
 /// A run without one of its faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Without {
-    /// The fault, as a scenario would place it.
+pub struct FaultRemoval {
+    /// The fault, in scenario syntax.
     pub fault: Value,
-    /// The property that is violated then; none if none is.
+    /// The property that is violated without the fault, if any.
     pub violated: Option<String>,
 }
 
-/// Explains a run of a scenario; none if it violates nothing.
+/// Explains a run. Returns `None` if it has no violation.
 #[must_use]
-pub fn explain(bench: &dyn Bench, unit: &Unit, seed: u64) -> Option<Explanation> {
+pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Explanation> {
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
-    let output = bench.run(unit, seed, &options);
+    let output = loader.run(unit, seed, &options);
     let at = output.violation.as_ref().filter(|_| output.record.verdict == Verdict::Fail)?;
     let lines = output.recording.as_ref().map_or(&[][..], |recording| &recording.lines);
-    let message = output.record.message.as_deref().unwrap_or_default();
-    let named = named(lines, message);
+    let named: Vec<String> = at.subject.hosts.iter().map(NodeId::to_string).collect();
     let topic = if output.record.property.as_deref() == Some(CLIENTS_FINISHED) {
         unanswered(lines)
     } else {
-        topic(lines, at.event, message)
+        Topic::new(&at.subject.items)
     };
     let story = story(lines, at.event, &named, topic.as_ref());
-    let struck = struck(&unit.json, &output.decisions);
-    let more_faults = struck.len().saturating_sub(WITHOUT_MAX);
-    let without = struck[more_faults..].iter().filter_map(|(fault, scenario)| {
-        let unit = bench.prepare(scenario, &unit.protocol)?;
-        let record = bench.run(&unit, seed, &RunOptions::default()).record;
+    let removals = removals(&unit.json, &output.decisions);
+    let more_faults = removals.len().saturating_sub(WITHOUT_MAX);
+    let without = removals[more_faults..].iter().filter_map(|(fault, scenario)| {
+        let unit = loader.prepare(scenario, &unit.protocol)?;
+        let record = loader.run(&unit, seed, &RunOptions::default()).record;
         let violated = record.property.filter(|_| record.verdict == Verdict::Fail);
-        Some(Without { fault: fault.clone(), violated })
+        Some(FaultRemoval { fault: fault.clone(), violated })
     });
     Some(Explanation { story, named, topic, without: without.collect(), more_faults, output })
 }
 
-/// Each fault that struck, with the scenario without it. What was drawn is drawn all the same, so
-/// that nothing else changes.
-fn struck(scenario: &Value, decisions: &[Decision]) -> Vec<(Value, Value)> {
+/// Pairs each fault with a scenario that omits it. An omitted random fault still consumes its
+/// random numbers, so the other faults do not change.
+fn removals(scenario: &Value, decisions: &[Decision]) -> Vec<(Value, Value)> {
     let faults = scenario["faults"].as_array().map_or(&[][..], Vec::as_slice);
-    let mut struck = Vec::new();
+    let mut removals = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
         let drawn: Vec<&Decision> = decisions.iter().filter(|one| one.fault == index).collect();
         let mut without = scenario.clone();
@@ -98,7 +95,7 @@ fn struck(scenario: &Value, decisions: &[Decision]) -> Vec<(Value, Value)> {
             if let Some(faults) = without["faults"].as_array_mut() {
                 faults.remove(index);
             }
-            struck.push((fault.clone(), without));
+            removals.push((fault.clone(), without));
             continue;
         }
         for decision in &drawn {
@@ -107,63 +104,62 @@ fn struck(scenario: &Value, decisions: &[Decision]) -> Vec<(Value, Value)> {
             without["faults"][index]["random"]["only"] = json!(others.collect::<Vec<u32>>());
             let unnamed = || json!({ "random": { "only": [decision.number] } });
             let fault = decision.placed.first().cloned().unwrap_or_else(unnamed);
-            struck.push((fault, without));
+            removals.push((fault, without));
         }
     }
-    struck
+    removals
 }
 
-/// What one event depends on.
+/// The direct dependencies of an event.
 #[derive(Clone, Copy, Debug, Default)]
-struct Roots {
+struct Dependencies {
     /// The event that sent the message or set the timer.
     cause: Option<u64>,
-    /// The one before it on the same host.
+    /// The previous event on the same host.
     before: Option<u64>,
-    /// Whether it is a timer.
     is_timer: bool,
-    /// Whether that timer has set itself again: then it tells nothing of why.
+    /// Whether the timer was set by its own previous firing. Such a cause explains nothing.
     repeats: bool,
 }
 
-/// The lines worth telling of what led to an event that concerns the hosts `named`, and `topic`.
+/// Selects the trace lines that explain the event `violated`.
 fn story(
     lines: &[TraceLine],
     violated: u64,
     named: &[String],
     topic: Option<&Topic>,
 ) -> Vec<TraceLine> {
-    let roots = roots(lines);
-    let spoken = topic.map_or_else(Vec::new, |topic| spoken_of(topic, lines, violated));
-    // What did not happen has no event of its own: then the last that was said of it leads there.
-    let last = spoken.first().filter(|_| !roots.contains_key(&violated));
+    let dependencies = dependencies(lines);
+    let mentions = topic.map_or_else(Vec::new, |topic| mentions_of(topic, lines, violated));
+    // A liveness violation has no host event, so start from the last mention of the topic.
+    let last = mentions.first().filter(|_| !dependencies.contains_key(&violated));
     let event = last.copied().unwrap_or(violated);
-    let mut past = past(&roots, event);
-    let mut way = way(&roots, event);
-    way.extend(about(lines, &past, named));
-    past.extend(&spoken);
-    way.extend(spoken);
-    let is_life = |line: &TraceLine| line.what == "boot" && line.text != "life 1";
-    let on_way = |line: &TraceLine| {
-        matches!(line.what.as_str(), "handled" | "timer-fired") && way.contains(&line.event)
+    let mut past = past(&dependencies, event);
+    let mut chain = chain(&dependencies, event);
+    chain.extend(about(lines, &past, named));
+    past.extend(&mentions);
+    chain.extend(mentions);
+    let is_restart = |line: &TraceLine| line.incarnation.is_some_and(|number| number > 1);
+    let in_chain = |line: &TraceLine| {
+        matches!(line.what.as_str(), "handled" | "timer-fired") && chain.contains(&line.event)
     };
-    let is_told = |line: &&TraceLine| {
+    let is_shown = |line: &&TraceLine| {
         let speaks = matches!(line.what.as_str(), "note" | "milestone" | "crash" | "fault");
         line.event <= violated
             && match line.host {
                 None => line.what == "fault",
                 Some(_) => {
-                    on_way(line) || (past.contains(&line.event) && (speaks || is_life(line)))
+                    in_chain(line) || (past.contains(&line.event) && (speaks || is_restart(line)))
                 }
             }
     };
-    let told: Vec<&TraceLine> = lines.iter().filter(is_told).collect();
-    // Of too many lines the last ones, but the whole way.
-    let spare = STORY_MAX.saturating_sub(way.len());
-    let others = told.iter().filter(|line| !on_way(line)).count();
+    let told: Vec<&TraceLine> = lines.iter().filter(is_shown).collect();
+    // If there are too many lines, drop the earliest ones that are not in the causal chain.
+    let spare = STORY_MAX.saturating_sub(chain.len());
+    let others = told.iter().filter(|line| !in_chain(line)).count();
     let mut skipped = others.saturating_sub(spare);
     let kept = told.into_iter().filter(|line| {
-        if on_way(line) || skipped == 0 {
+        if in_chain(line) || skipped == 0 {
             return true;
         }
         skipped -= 1;
@@ -172,15 +168,7 @@ fn story(
     kept.cloned().collect()
 }
 
-/// The hosts that a message names, in this order.
-fn named(lines: &[TraceLine], message: &str) -> Vec<String> {
-    let mut hosts: BTreeSet<&str> = lines.iter().filter_map(|line| line.host.as_deref()).collect();
-    // Each once.
-    words(message).filter(|word| hosts.remove(word)).map(str::to_owned).collect()
-}
-
-/// The last messages of the past in which the first of the hosts `named` hears of another of them:
-/// of `n7 takes n5 for dead` how n7 has heard of n5.
+/// The last messages in `past` that told the first host of `named` about one of the others.
 fn about(lines: &[TraceLine], past: &BTreeSet<u64>, named: &[String]) -> Vec<u64> {
     let Some((subject, others)) = named.split_first() else { return Vec::new() };
     let is_about = |line: &&TraceLine| {
@@ -189,22 +177,16 @@ fn about(lines: &[TraceLine], past: &BTreeSet<u64>, named: &[String]) -> Vec<u64
             && past.contains(&line.event)
             && words(&line.text).any(|word| others.iter().any(|other| other == word))
     };
-    lines.iter().rev().filter(is_about).map(|line| line.event).take(ABOUT_MAX).collect()
+    lines.iter().rev().filter(is_about).map(|line| line.event).take(MENTIONS_MAX).collect()
 }
 
-/// Whether a host or a client has heard something, or has said something of itself.
-fn is_said(line: &TraceLine) -> bool {
+/// Whether the line is a received message or a note.
+fn is_message_or_note(line: &TraceLine) -> bool {
     line.host.is_some() && matches!(line.what.as_str(), "handled" | "note")
 }
 
-/// What a violation speaks of beside hosts.
-fn topic(lines: &[TraceLine], violated: u64, message: &str) -> Option<Topic> {
-    let earlier = lines.iter().rev().filter(|line| line.event <= violated && is_said(line));
-    Topic::of(message, &earlier.take(HEARD_MAX).collect::<Vec<&TraceLine>>())
-}
-
-/// What a client waits for: the last operation of it that a host has heard of, unless it ended
-/// well. A client that asks again does so under another name.
+/// The last request of a client that reached a host, unless it succeeded. Later retries have other
+/// ids and may not have arrived.
 fn unanswered(lines: &[TraceLine]) -> Option<Topic> {
     let mut asked: BTreeMap<&str, &str> = BTreeMap::new();
     for line in lines {
@@ -220,33 +202,34 @@ fn unanswered(lines: &[TraceLine]) -> Option<Topic> {
             _ => {}
         }
     }
-    asked.values().next().map(|name| Topic::operation(name))
+    asked.values().next().and_then(|name| Topic::new(&[name]))
 }
 
-/// The last events in which somebody speaks of the topic, the latest first.
-fn spoken_of(topic: &Topic, lines: &[TraceLine], violated: u64) -> Vec<u64> {
-    let speaks =
-        |line: &&TraceLine| line.event <= violated && is_said(line) && topic.is_in(&line.text);
+/// The last events that mention the topic, latest first.
+fn mentions_of(topic: &Topic, lines: &[TraceLine], violated: u64) -> Vec<u64> {
+    let speaks = |line: &&TraceLine| {
+        line.event <= violated && is_message_or_note(line) && topic.is_in(&line.text)
+    };
     let mut events: Vec<u64> = lines.iter().rev().filter(speaks).map(|line| line.event).collect();
     events.dedup();
-    events.truncate(ABOUT_MAX);
+    events.truncate(MENTIONS_MAX);
     events
 }
 
-/// The events that an event depends on, by the lines of a full trace.
+/// The causal past of an event in a full trace.
 pub(crate) fn past_of(lines: &[TraceLine], event: u64) -> BTreeSet<u64> {
-    past(&roots(lines), event)
+    past(&dependencies(lines), event)
 }
 
-fn roots(lines: &[TraceLine]) -> BTreeMap<u64, Roots> {
-    let mut roots: BTreeMap<u64, Roots> = BTreeMap::new();
+fn dependencies(lines: &[TraceLine]) -> BTreeMap<u64, Dependencies> {
+    let mut dependencies: BTreeMap<u64, Dependencies> = BTreeMap::new();
     let mut latest: BTreeMap<&str, u64> = BTreeMap::new();
     let mut fired: BTreeMap<(&str, &str), u64> = BTreeMap::new();
-    // What was dropped has happened to nobody: its line has the number of the event before it.
+    // A dropped message is not an event: its line carries the number of the previous event.
     for line in lines.iter().filter(|line| line.what != "dropped") {
         let Some(host) = line.host.as_deref() else { continue };
         let before = latest.insert(host, line.event).filter(|before| *before != line.event);
-        let own = roots.entry(line.event).or_default();
+        let own = dependencies.entry(line.event).or_default();
         own.cause = own.cause.or(line.cause);
         own.before = own.before.or(before);
         if line.what == "timer-fired" {
@@ -255,114 +238,72 @@ fn roots(lines: &[TraceLine]) -> BTreeMap<u64, Roots> {
             own.repeats = last.is_some() && last == line.cause;
         }
     }
-    roots
+    dependencies
 }
 
-/// All that an event depends on, itself included.
-fn past(roots: &BTreeMap<u64, Roots>, event: u64) -> BTreeSet<u64> {
+/// The causal past of an event, including the event.
+fn past(dependencies: &BTreeMap<u64, Dependencies>, event: u64) -> BTreeSet<u64> {
     let mut past = BTreeSet::new();
     let mut open = vec![event];
     while let Some(event) = open.pop() {
         if past.insert(event) {
-            let roots = roots.get(&event).copied().unwrap_or_default();
-            open.extend(roots.cause.into_iter().chain(roots.before));
+            let dependencies = dependencies.get(&event).copied().unwrap_or_default();
+            open.extend(dependencies.cause.into_iter().chain(dependencies.before));
         }
     }
     past
 }
 
-/// The events that lead straight to one, from message to message; where one has no sender, or
-/// happens again and again, from what its host has heard last.
-fn way(roots: &BTreeMap<u64, Roots>, event: u64) -> BTreeSet<u64> {
-    let mut way = BTreeSet::from([event]);
+/// The direct causal chain of an event. At a periodic timer or an event without a cause, the chain
+/// continues with the previous event of the same host.
+fn chain(dependencies: &BTreeMap<u64, Dependencies>, event: u64) -> BTreeSet<u64> {
+    let mut chain = BTreeSet::from([event]);
     let mut event = event;
-    while way.len() < WAY_MAX {
-        let own = roots.get(&event).copied().unwrap_or_default();
+    while chain.len() < CHAIN_MAX {
+        let own = dependencies.get(&event).copied().unwrap_or_default();
         let cause = own.cause.filter(|_| !own.repeats);
         let Some(earlier) = cause.or(own.before).filter(|it| *it < event) else { break };
-        // Of timers that follow one another the last has done it.
-        let is_timer = roots.get(&earlier).is_some_and(|roots| roots.is_timer);
+        // Keep only the last of consecutive timers.
+        let is_timer = dependencies.get(&earlier).is_some_and(|dependencies| dependencies.is_timer);
         if !(own.is_timer && is_timer) {
-            way.insert(earlier);
+            chain.insert(earlier);
         }
         event = earlier;
     }
-    way
+    chain
 }
 
-/// What a violation speaks of beside hosts: a file, a task, an entry of a log.
+/// The identifiers of the affected files, tasks or operations, such as `chunk 1`.
 ///
-/// Nobody marks it. It is the longest row of words with a number in it that the violation has in
-/// common with what hosts have said: `reduce 0 of job 0`, `out/wc/part-00007`, `chunk 1`.
+/// Matching ignores punctuation, so `chunk 1` is found in the message `Read { chunk: 1 }`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Topic(Vec<String>);
+pub struct Topic(Vec<Vec<String>>);
 
 impl Topic {
-    /// What `message` has in common with the texts of `lines`, if it is anything. Where several
-    /// rows of words are as long, the one that is spoken of least.
-    pub(crate) fn of(message: &str, lines: &[&TraceLine]) -> Option<Topic> {
-        let sentence: Vec<&str> = words(message).take(WORDS_MAX).collect();
-        let mut spoken_of: BTreeMap<&[&str], usize> = BTreeMap::new();
-        for line in lines {
-            let text: Vec<&str> = words(&line.text).collect();
-            let row = |start: usize| {
-                let shared = (0..text.len()).map(|at| common(&sentence[start..], &text[at..]));
-                &sentence[start..start + shared.max().unwrap_or_default()]
+    fn new(items: &[impl AsRef<str>]) -> Option<Topic> {
+        let split = items.iter().map(|item| words(item.as_ref()).map(str::to_owned).collect());
+        (!items.is_empty()).then(|| Topic(split.collect()))
+    }
+
+    fn is_in(&self, text: &str) -> bool {
+        self.find_in(text).is_some()
+    }
+
+    /// The byte offset of the first mention in `text`.
+    pub fn find_in(&self, text: &str) -> Option<usize> {
+        let find = |item: &Vec<String>| {
+            let is_here = |at: &usize| {
+                let begins_word = !text[..*at].ends_with(char::is_alphanumeric);
+                begins_word && words(&text[*at..]).take(item.len()).eq(item)
             };
-            let rows: VecSet<&[&str]> = (0..sentence.len()).map(row).collect();
-            for row in rows.into_iter().filter(|row| says_something(row)) {
-                *spoken_of.entry(row).or_default() += 1;
-            }
-        }
-        let rank = |(row, count): &(&[&str], usize)| (row.len(), std::cmp::Reverse(*count));
-        let (row, _) = spoken_of.into_iter().max_by_key(rank)?;
-        Some(Topic(row.iter().map(|word| (*word).to_owned()).collect()))
-    }
-
-    /// The operation with this name: `c1#3`.
-    pub(crate) fn operation(name: &str) -> Topic {
-        Topic(words(name).map(str::to_owned).collect())
-    }
-
-    /// Whether a text speaks of it.
-    pub(crate) fn is_in(&self, text: &str) -> bool {
-        self.place_in(text).is_some()
-    }
-
-    /// Where a text first speaks of it, in bytes.
-    pub fn place_in(&self, text: &str) -> Option<usize> {
-        let is_here = |at: &usize| {
-            let begins_word = !text[..*at].ends_with(char::is_alphanumeric);
-            begins_word && words(&text[*at..]).take(self.0.len()).eq(&self.0)
+            text.match_indices(item.first()?).map(|(at, _)| at).find(is_here)
         };
-        text.match_indices(self.0.first()?).map(|(at, _)| at).find(is_here)
+        self.0.iter().filter_map(find).min()
     }
 }
 
-/// The words of a text, numbers among them.
-pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty())
-}
-
-/// How many words two texts begin with in common.
-fn common(one: &[&str], other: &[&str]) -> usize {
-    one.iter().zip(other).take_while(|(one, other)| one == other).count()
-}
-
-fn is_host(word: &str) -> bool {
-    word.strip_prefix('n').is_some_and(|number| number.parse::<u32>().is_ok())
-}
-
-/// Whether a row of words can name one thing among others of its sort: it has a number, which is a
-/// long one or says of what. A host is none, since everybody speaks of hosts; and no name begins
-/// with `of` or `in`.
-fn says_something(row: &[&str]) -> bool {
-    let has_digit = |word: &&str| word.bytes().any(|letter| letter.is_ascii_digit());
-    let is_number = |word: &&str| has_digit(word) && !is_host(word);
-    let is_long = |word: &&str| is_number(word) && word.len() >= ALONE_MIN;
-    let is_filler = |word: &&&str| word.len() <= 2 && !has_digit(word);
-    row.first().filter(is_filler).is_none()
-        && (row.iter().any(is_long) || (row.iter().any(is_number) && !row.iter().all(has_digit)))
 }
 
 #[cfg(test)]
@@ -371,9 +312,14 @@ mod tests {
 
     fn line(event: u64, host: &str, what: &str, cause: Option<u64>) -> TraceLine {
         let host = (!host.is_empty()).then(|| host.to_owned());
-        let text = if what == "boot" { "life 1".to_owned() } else { String::new() };
-        let (kind, peer) = (None, None);
-        TraceLine { event, time_ns: event, host, what: what.to_owned(), kind, peer, cause, text }
+        TraceLine {
+            event,
+            time_ns: event,
+            host,
+            what: what.to_owned(),
+            cause,
+            ..TraceLine::default()
+        }
     }
 
     #[test]
@@ -406,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn timers_that_set_themselves_give_way_to_what_was_heard() {
+    fn the_chain_skips_periodic_timers() {
         let lines = [
             line(1, "n1", "boot", None),
             line(2, "n3", "boot", None),
@@ -417,18 +363,18 @@ mod tests {
             told(line(7, "n1", "timer-fired", Some(6)), "Period"),
             told(line(8, "n2", "handled", Some(7)), "a ping"),
         ];
-        let events = |message: &str| -> Vec<u64> {
-            story(&lines, 8, &named(&lines, message), None).into_iter().map(|it| it.event).collect()
+        let events = |hosts: &[&str]| -> Vec<u64> {
+            let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
+            story(&lines, 8, &hosts, None).into_iter().map(|it| it.event).collect()
         };
-        // From the timer to what the host had heard before.
-        assert_eq!(events("something is wrong"), [5, 7, 8]);
-        assert_eq!(events("n1 takes n3 for dead"), [4, 5, 7, 8]);
-        assert_eq!(events("n3 has not heard of n1"), [5, 7, 8]);
+        // The chain continues from the timer to the previous message.
+        assert_eq!(events(&[]), [5, 7, 8]);
+        assert_eq!(events(&["n1", "n3"]), [4, 5, 7, 8]);
+        assert_eq!(events(&["n3", "n1"]), [5, 7, 8]);
     }
 
-    /// What did not happen is no event: the last that was said of it leads there.
     #[test]
-    fn of_an_operation_without_an_end_remains_who_heard_of_it() {
+    fn an_unanswered_operation_shows_its_last_request() {
         let lines = [
             line(1, "n1", "boot", None),
             told(line(2, "c1", "invoke", None), "c1#1 Get"),
@@ -443,59 +389,30 @@ mod tests {
         assert_eq!(story.into_iter().map(|line| line.event).collect::<Vec<u64>>(), [4]);
     }
 
-    /// What is dropped before the next event has the number of the last one.
     #[test]
-    fn what_was_dropped_leads_nowhere() {
+    fn dropped_messages_are_not_causes() {
         let lines = [
             line(1, "n1", "boot", None),
             line(5, "n1", "durable", None),
             line(5, "n2", "dropped", Some(5)),
-            told(line(6, "n2", "boot", None), "life 2"),
+            TraceLine { incarnation: Some(2), ..line(6, "n2", "boot", None) },
             line(7, "n2", "note", None),
         ];
         let events: Vec<u64> = story(&lines, 7, &[], None).into_iter().map(|it| it.event).collect();
         assert_eq!(events, [6, 7]);
     }
 
-    fn said(text: &str) -> TraceLine {
-        told(line(1, "", "handled", None), text)
-    }
-
-    fn topic_of(message: &str, texts: &[&str]) -> Option<String> {
-        let lines: Vec<TraceLine> = texts.iter().map(|text| said(text)).collect();
-        let topic = Topic::of(message, &lines.iter().collect::<Vec<_>>())?;
-        assert!(texts.iter().any(|text| topic.is_in(text)), "it is spoken of");
-        Some(topic.0.join(" "))
-    }
-
     #[test]
-    fn it_is_the_longest_row_of_words_that_others_use_as_well() {
-        let texts = [
-            "Run(Assignment { run: 7, task: reduce 0 of job 0 })",
-            "Run(Assignment { run: 8, task: reduce 1 of job 0 })",
-            "Rename(\"tmp/0/1-4\", \"out/wc/part-00001\")",
-            "Place { chunk: 12, holders: [n1, n2] }",
-            "Place { chunk: 1, holders: [n1, n2] }",
-            "n5 is dead in incarnation 1, n8 is dead in incarnation 1",
-        ];
-        let of = |message| topic_of(message, &texts);
-        let twice = "reduce 0 of job 0 was committed, and now another run of it is as well";
-        assert_eq!(of(twice).as_deref(), Some("reduce 0 of job 0"));
-        let file = "`out/wc/part-00001` is there, but has 1000 bytes";
-        assert_eq!(of(file).as_deref(), Some("out wc part 00001"));
-        let chunk = "n2 has deleted the last good replica of chunk 1";
-        assert_eq!(of(chunk).as_deref(), Some("chunk 1"));
-        let dead = "n9 has heard that n8 is dead in incarnation 1";
-        assert_eq!(of(dead).as_deref(), Some("n8 is dead in incarnation 1"));
-        assert_eq!(of("n1 and n2 both lead"), None);
-        let place = Topic::of(chunk, &[&said(texts[4])]).and_then(|topic| topic.place_in(texts[4]));
-        assert_eq!(place, Some(8));
-        assert_eq!(of("it was 7, and no 8 came"), None, "numbers alone say nothing");
+    fn a_topic_matches_whole_words_and_ignores_punctuation() {
+        let topic = Topic::new(&["chunk 1", "out/wc/part-00001"]).unwrap();
+        assert_eq!(topic.find_in("Read { chunk: 1 }"), Some(7));
+        assert_eq!(topic.find_in("Read { chunk: 12 }"), None);
+        assert!(topic.is_in(r#"Rename("tmp/0/1-4", "out/wc/part-00001")"#));
     }
 
     #[test]
     fn an_operation_is_found_by_its_name() {
-        let topic = Topic::operation("c1#3");
+        let topic = Topic::new(&["c1#3"]).unwrap();
         assert!(topic.is_in("c1#3 Get(\"k1\")") && !topic.is_in("c1#4 Put(\"k3\")"));
         assert!(!topic.is_in("c1") && !topic.is_in("abc1#3"));
     }

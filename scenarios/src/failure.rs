@@ -1,8 +1,7 @@
-//! Failure files: one JSON object that holds everything needed to fail the same way again.
+//! Failure files: one JSON object with everything needed to reproduce a failure.
 //!
-//! A seed alone does not: it means something else as soon as the scenario changes. So the scenario
-//! stands in the file, with what the run did (its digest, checkpoints on the way and the last
-//! events) and with which program did it.
+//! A seed is not enough, because any change to the scenario gives a different run. So the file also
+//! contains the scenario, digests of the run, and the identity of the build.
 
 use std::path::Path;
 
@@ -12,18 +11,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::canonical::{self, hex};
-use crate::format::{Given, read_regular};
+use crate::format::{LoadedInputs, read_regular};
 use crate::run::{Recording, RunOutput};
 use crate::sweep::Unit;
 
 /// The version of the file's layout that this build writes and reads.
 pub const FAILURE_VERSION: u32 = 1;
-/// How many checkpoints a file holds at most.
+/// The maximum number of checkpoints in a file.
 pub const CHECKPOINTS_MAX: usize = 256;
-/// Of how many last events a file holds every digest.
+/// The maximum number of final events whose digests are all stored.
 pub const TAIL_MAX: usize = 4096;
 
-/// Which program made a run.
+/// The identity of a build of the program.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Build {
@@ -41,7 +40,7 @@ impl Build {
     /// The running program. `version` and `commit` are those of the binary.
     ///
     /// # Errors
-    /// Why the executable file cannot be read.
+    /// Fails if the executable cannot be read.
     pub fn current(version: &str, commit: &str) -> std::io::Result<Build> {
         let executable = canonical::hash_file(&std::env::current_exe()?)?;
         Ok(Build {
@@ -53,61 +52,61 @@ impl Build {
     }
 }
 
-/// A run that violated a property, with everything needed to see it again.
+/// A run that violated a property, with everything needed to reproduce it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Failure {
     /// [`FAILURE_VERSION`].
     pub format_version: u32,
-    /// The scenario, with what it extends and what the command line set.
+    /// The scenario, with `extends` and command-line overrides applied.
     pub scenario: Value,
     /// The protocol that ran: a scenario may name several.
     pub protocol: String,
     /// The seed.
     #[serde(with = "crate::run::seed")]
     pub seed: u64,
-    /// The values of `--set` and `--vary`, which the scenario already holds.
+    /// The values of `--set` and `--vary`. They are already applied to `scenario`.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub point: VecMap<String, Value>,
     /// The property that was violated.
     pub property: String,
-    /// One sentence about it.
+    /// The description of the violation.
     pub message: String,
-    /// In which event, from 1.
+    /// The number of the violating event, from 1.
     pub event: u64,
-    /// When, in virtual nanoseconds.
+    /// The virtual time of the violation, in nanoseconds.
     pub virtual_time_ns: u64,
     /// The group of the failure: see [`signature`].
     pub signature: String,
     /// The digest when the run stopped.
     pub digest: String,
-    /// Digests on the way: `[event, digest]`.
+    /// Evenly spaced digests, as `[event, digest]`.
     pub checkpoints: Vec<(u64, String)>,
-    /// The digests of the last events, the last one last.
+    /// The digests of the last events, in order.
     pub tail: Vec<String>,
-    /// The files that the run read, as paths from where the command ran, with their hashes.
+    /// The hash of each input file, by its path from the working directory.
     pub inputs: VecMap<String, String>,
     /// The program that made the run.
     pub build: Build,
 }
 
-/// A failure and what the terminal says about it.
+/// A failure, with extra details for terminal output.
 #[derive(Clone, Debug)]
-pub struct Study {
-    /// What the file holds.
+pub struct FailureReport {
+    /// The content of the failure file.
     pub failure: Failure,
-    /// How many events the whole run had.
+    /// The number of events in the whole run.
     pub events: u64,
-    /// The host in the middle of it.
+    /// The host that handled the violating event.
     pub host: Option<String>,
-    /// The faults that were active when it stopped.
+    /// The faults that were active when the run stopped.
     pub faults_active: Vec<String>,
 }
 
-impl Study {
+impl FailureReport {
     /// Describes a failing run that was made with a full trace.
     #[must_use]
-    pub fn of(unit: &Unit, seed: u64, output: &RunOutput, build: &Build) -> Study {
+    pub fn of(unit: &Unit, seed: u64, output: &RunOutput, build: &Build) -> FailureReport {
         let record = &output.record;
         let property = record.property.clone().unwrap_or_default();
         let nothing = Recording::default();
@@ -138,7 +137,7 @@ impl Study {
             inputs: inputs.collect(),
             build: build.clone(),
         };
-        Study {
+        FailureReport {
             failure,
             events: record.events,
             host: at.and_then(|at| at.host.clone()),
@@ -160,7 +159,7 @@ pub fn signature(property: &str, message: &str) -> String {
     format!("{property}/{:08x}", hash_name(&text) >> 32)
 }
 
-/// Evenly spread, and always the last event: from it the tail is numbered.
+/// Evenly spaced digests. The last event is always included, because the tail is numbered from it.
 fn checkpoints(digests: &[u64]) -> Vec<(u64, String)> {
     let stride = digests.len().div_ceil(CHECKPOINTS_MAX).max(1) as u64;
     let last = digests.len() as u64;
@@ -175,10 +174,10 @@ fn tail(digests: &[u64]) -> Vec<String> {
 }
 
 impl Failure {
-    /// The digests that the file knows, by event.
+    /// The stored digests, by event number.
     ///
     /// # Errors
-    /// Which entry is no digest.
+    /// Fails if a digest or an event number is invalid.
     pub fn known_digests(&self) -> Result<VecMap<u64, u64>, String> {
         let mut known = VecMap::new();
         for (index, (event, digest)) in self.checkpoints.iter().enumerate() {
@@ -200,7 +199,7 @@ impl Failure {
         Ok(known)
     }
 
-    /// The file's text: one field a line, so that people and diffs can read it.
+    /// The text of the file, with one field per line for readable diffs.
     ///
     /// # Panics
     /// Never: every field has a JSON form.
@@ -214,31 +213,31 @@ impl Failure {
         format!("{{\n{}\n}}\n", lines.collect::<Vec<String>>().join(",\n"))
     }
 
-    /// Reads a file, strictly.
+    /// Reads and validates a failure file.
     ///
     /// # Errors
-    /// Why it cannot be used.
+    /// Fails if the file is unreadable or invalid.
     pub fn read(path: &Path) -> Result<Failure, String> {
         let bytes = read_regular(path).map_err(|error| format!("cannot read it: {error}"))?;
         Failure::parse(&String::from_utf8_lossy(&bytes))
     }
 
-    /// Reads a text, strictly: the version first, then the checksum, then every field.
+    /// Parses a failure file. Checks the version first, then the checksum, then every field.
     ///
     /// # Errors
-    /// Why it cannot be used.
+    /// Describes the first check that fails.
     pub fn parse(text: &str) -> Result<Failure, String> {
         let value: Value = serde_json::from_str(text).map_err(|error| {
             let problem = if error.is_eof() {
-                "the failure file is cut off: it ends in the middle".to_owned()
+                "the failure file is truncated".to_owned()
             } else {
-                format!("this is no JSON: {}", bare_problem(&error))
+                format!("invalid JSON: {}", bare_problem(&error))
             };
             let (line, column) = (error.line(), error.column());
             format!("line {line}, column {column}: {problem}")
         })?;
         let Value::Object(mut fields) = value else {
-            return Err("the file: a failure file is one JSON object".to_owned());
+            return Err("a failure file must be one JSON object".to_owned());
         };
         match fields.get("format_version") {
             Some(version) if version.as_u64() == Some(u64::from(FAILURE_VERSION)) => {}
@@ -269,7 +268,7 @@ impl Failure {
         let failure: Failure = seedbed_terms::decode(&value).map_err(|error| {
             let path = error.path.to_string();
             let path = if path.is_empty() { "the file" } else { &path };
-            format!("{path}: {}", error.message)
+            format!("{path}: {}", error.kind)
         })?;
         failure.known_digests()?;
         read_digest(&failure.digest, || "digest".to_owned())?;
@@ -280,7 +279,7 @@ impl Failure {
     ///
     /// # Errors
     /// The first file that is missing or has changed.
-    pub fn check_inputs(&self, given: &Given) -> Result<(), String> {
+    pub fn check_inputs(&self, given: &LoadedInputs) -> Result<(), String> {
         let files: Vec<_> = given.read_files().map(|(it, bytes)| (it.file_name(), bytes)).collect();
         for (path, stated) in &self.inputs {
             let name = Path::new(path).file_name();
@@ -304,10 +303,10 @@ fn bare_problem(error: &serde_json::Error) -> String {
 
 fn read_digest(text: &str, path: impl Fn() -> String) -> Result<u64, String> {
     canonical::parse_hex(text)
-        .ok_or_else(|| format!("{}: `{text}` is no digest: expected 16 hex digits", path()))
+        .ok_or_else(|| format!("{}: invalid digest `{text}`: expected 16 hex digits", path()))
 }
 
-/// The scenario spread over lines, everything else on one.
+/// Formats one field. Only the scenario spans several lines.
 fn field_text(name: &str, value: &Value) -> String {
     let text = if name == "scenario" {
         let pretty = serde_json::to_string_pretty(value).unwrap_or_else(|_| value.to_string());

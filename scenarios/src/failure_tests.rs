@@ -1,4 +1,4 @@
-//! Failure files: what is written is read, and what was damaged is refused with its place.
+//! Tests of writing and validating failure files.
 
 use serde_json::json;
 
@@ -47,7 +47,7 @@ fn every_cut_is_noticed() {
     let text = failure().to_text();
     for length in 1..text.trim_end().len() {
         let error = Failure::parse(&text[..length]).unwrap_err().to_string();
-        assert!(error.ends_with("the failure file is cut off: it ends in the middle"), "{error}");
+        assert!(error.ends_with("the failure file is truncated"), "{error}");
     }
 }
 
@@ -86,7 +86,7 @@ fn an_unknown_field_is_refused_even_with_a_right_checksum() {
 #[test]
 fn a_text_that_is_no_json_has_a_place() {
     let error = Failure::parse("{\n  nonsense }").unwrap_err().to_string();
-    assert!(error.starts_with("line 2, ") && error.contains(": this is no JSON: "), "{error}");
+    assert!(error.starts_with("line 2, ") && error.contains(": invalid JSON: "), "{error}");
 }
 
 #[test]

@@ -1,30 +1,27 @@
-//! Histograms that can be merged: what a million runs measured, in a few hundred numbers.
+//! Mergeable histograms, which summarize a million runs in a few hundred numbers.
 //!
-//! Buckets are log-linear, as in Gil Tene's HdrHistogram: a number keeps its highest
-//! [`KEPT_BITS`] bits. Numbers below 256 are exact; above, a bucket is at most 1/128 of its numbers
-//! wide, so that its middle is wrong by at most 1/256 (0.4 %). Which bucket a number falls into
-//! depends on nothing but the number: a merge of histograms is the histogram of the union.
+//! Buckets are log-linear, as in Gil Tene's HdrHistogram: a value keeps its highest [`KEPT_BITS`]
+//! bits. Values below 256 are exact. For larger values, the bucket's midpoint is off by at most
+//! 1/256 (0.4 %). Bucket boundaries are fixed, so merging loses no precision.
 //!
-//! The buckets are sparse and their JSON is a list of `[lowest, count]`, for any program to read.
-//! The crate `hdrhistogram` keeps the same buckets as a dense array (hundreds of KiB for
-//! nanoseconds, once a quantity and point of a grid) and writes them as base64 of a compressed
-//! binary form; a test compares quantiles with it.
+//! Buckets are sparse, and serialize as a JSON list of `[lowest, count]` that any program can read.
+//! The `hdrhistogram` crate would need hundreds of KiB per histogram, and uses a binary format. A
+//! test compares our quantiles with that crate's.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-/// How many bits of a number are kept.
+/// The number of significant bits kept of each value.
 pub const KEPT_BITS: u32 = 8;
 
-/// How often numbers occurred, in buckets.
+/// A log-linear histogram of integers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u64, u64)>", into = "Vec<(u64, u64)>")]
 pub struct Histogram {
-    /// By the lowest number of the bucket.
+    /// Counts, by the lowest value of the bucket.
     buckets: VecMap<u64, u64>,
 }
 
-/// How many bits of a number its bucket drops.
 fn dropped_bits(number: u64) -> u32 {
     (u64::BITS - number.leading_zeros()).saturating_sub(KEPT_BITS)
 }
@@ -34,19 +31,18 @@ fn bucket_of(number: u64) -> u64 {
     number >> dropped << dropped
 }
 
-/// The number that stands for all of a bucket.
 fn middle_of(lowest: u64) -> u64 {
     let width = 1_u64 << dropped_bits(lowest);
     lowest + (width - 1) / 2
 }
 
 impl Histogram {
-    /// Takes in a number.
+    /// Records a value.
     pub fn record(&mut self, number: u64) {
         self.record_many(number, 1);
     }
 
-    /// Takes in a number that occurred several times.
+    /// Records a value `times` times.
     pub fn record_many(&mut self, number: u64, times: u64) {
         if times == 0 {
             return;
@@ -55,26 +51,26 @@ impl Histogram {
         *entry = entry.saturating_add(times);
     }
 
-    /// Takes in everything that another one has.
+    /// Adds all values of `other`.
     pub fn merge(&mut self, other: &Histogram) {
         for (lowest, count) in &other.buckets {
             self.record_many(*lowest, *count);
         }
     }
 
-    /// How many numbers it has.
+    /// The number of recorded values.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.buckets.values().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// Whether it has none.
+    /// Whether no value was recorded.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.buckets.is_empty()
     }
 
-    /// The buckets in ascending order: lowest number, highest number, and how many numbers.
+    /// The buckets in ascending order, as `(lowest, highest, count)`.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
         self.buckets.iter().map(|(lowest, count)| {
             let width = 1_u64 << dropped_bits(*lowest);
@@ -82,8 +78,7 @@ impl Histogram {
         })
     }
 
-    /// The least number that at least so many parts of a million do not exceed, to within 0.4 %;
-    /// none if there are no numbers.
+    /// The nearest-rank quantile, to within 0.4 %. `None` if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, parts_per_million: u32) -> Option<u64> {
         let parts = u128::from(parts_per_million.min(1_000_000));
@@ -98,7 +93,7 @@ impl Histogram {
         None
     }
 
-    /// The mean, to within 0.4 %; none if there are no numbers.
+    /// The mean, to within 0.4 %. `None` if the histogram is empty.
     #[must_use]
     pub fn mean(&self) -> Option<f64> {
         let total: f64 =
@@ -137,7 +132,6 @@ mod tests {
 
     use super::*;
 
-    /// Numbers of every size.
     fn numbers() -> impl Strategy<Value = Vec<u64>> {
         let number = (any::<u64>(), 0_u32..64).prop_map(|(number, shift)| number >> shift);
         proptest::collection::vec(number, 1..200)
@@ -176,7 +170,7 @@ mod tests {
             let histogram: Histogram = numbers.iter().copied().collect();
             let mut other = hdrhistogram::Histogram::<u64>::new(2).unwrap();
             for number in &numbers {
-                // It takes no more than this.
+                // `hdrhistogram` rejects larger values.
                 other.record((*number).min(u64::MAX / 4)).unwrap();
             }
             let histogram_low: Histogram =

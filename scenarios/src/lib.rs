@@ -1,5 +1,4 @@
-//! Scenarios: the files that say what is built, what load it gets, what goes wrong and what must
-//! hold.
+//! Runs scenarios: single runs and sweeps, and the replay, shrinking and explanation of failures.
 
 pub mod canonical;
 pub mod causality;
@@ -14,7 +13,8 @@ pub mod run;
 pub mod shrink;
 pub mod study;
 pub mod sweep;
+pub mod text;
 mod threads;
 
-pub use registry::{Plan, Registry};
+pub use registry::{Registry, RunPlan};
 pub use seedbed_format as format;

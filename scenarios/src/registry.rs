@@ -6,16 +6,16 @@ use std::sync::Arc;
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, Service, VecMap};
 use seedbed_terms::ranges::invalid;
-use seedbed_terms::{AnyProtocol, AnyService, Bug, Described, OptionsError};
+use seedbed_terms::{AnyProtocol, AnyService, Bug, NameAndAbout, OptionsError};
 use serde_json::Value;
 
 use crate::format;
 use crate::format::{
-    Answer, Band, Catalog, Document, Entry, Nanos, OptionsCheck, Path, ProtocolEntry, Scenario,
+    Band, Callback, Catalog, Document, Entry, Nanos, OptionsCheck, Path, ProtocolEntry, Scenario,
     ServiceEntry,
 };
 use crate::run::build::build;
-use crate::run::places::NO_ROLE;
+use crate::run::topology::NO_ROLE;
 use crate::run::{INVARIANTS, PROPERTIES, RunOptions, RunOutput, execute, measure_names};
 
 type Protocol = &'static dyn AnyProtocol;
@@ -28,7 +28,7 @@ pub struct Registry {
 
 /// A scenario for one of its protocols: ready to run with any seed, on any thread.
 #[derive(Clone)]
-pub struct Plan {
+pub struct RunPlan {
     /// The scenario.
     pub scenario: Arc<Scenario>,
     protocol: Protocol,
@@ -40,8 +40,8 @@ impl fmt::Debug for Registry {
     }
 }
 
-impl Plan {
-    /// Runs it. The same seed gives the same run, whatever the options write down.
+impl RunPlan {
+    /// Runs the scenario. The same seed gives the same run, whatever `options` records.
     #[must_use]
     pub fn run(&self, seed: u64, options: &RunOptions) -> RunOutput {
         execute::run(self.protocol, &self.scenario, seed, options)
@@ -49,25 +49,25 @@ impl Plan {
 }
 
 impl Registry {
-    /// A registry without any protocol.
+    /// Creates an empty registry.
     #[must_use]
     pub fn new() -> Registry {
         Registry::default()
     }
 
-    /// The same with one more protocol; one of the same name is replaced.
+    /// Adds a protocol, replacing any protocol of the same name.
     #[must_use]
     pub fn with(mut self, protocol: Protocol) -> Registry {
         self.known.insert(protocol.name(), protocol);
         self
     }
 
-    /// The protocols in the order of their names, with a line about each.
+    /// The name and summary of each protocol, sorted by name.
     pub fn protocols(&self) -> impl Iterator<Item = (&'static str, &'static str)> + '_ {
         self.known.values().map(|known| (known.name(), known.about()))
     }
 
-    /// The bugs that can be planted into a protocol; none if there is no such protocol.
+    /// The bugs that can be planted in a protocol. Empty for an unknown protocol.
     #[must_use]
     pub fn bugs(&self, protocol: &str) -> &'static [Bug] {
         self.known.get(protocol).map_or(&[], |known| known.bugs())
@@ -88,7 +88,7 @@ impl Registry {
         }
     }
 
-    /// Runs a scenario that [`Registry::plans`] accepts; `None` without such a protocol.
+    /// Runs a scenario that [`Registry::plans`] accepts. Returns `None` for an unknown protocol.
     #[must_use]
     pub fn run(
         &self,
@@ -103,19 +103,16 @@ impl Registry {
     /// One plan for each protocol of a validated scenario, in the order of the file.
     ///
     /// # Errors
-    /// What only the protocol itself can find wrong.
-    pub fn plans(&self, scenario: &Scenario) -> Result<Vec<Plan>, OptionsError> {
+    /// Fails if a protocol is unknown or rejects its options.
+    pub fn plans(&self, scenario: &Scenario) -> Result<Vec<RunPlan>, OptionsError> {
         let scenario = Arc::new(scenario.clone());
         let mut plans = Vec::new();
         for name in scenario.protocol.names() {
             let Some(&protocol) = self.known.get(name) else {
-                return Err(OptionsError::new(
-                    "protocol",
-                    format!("there is no protocol `{name}`"),
-                ));
+                return Err(OptionsError::new("protocol", format!("unknown protocol `{name}`")));
             };
             build(protocol, &scenario, 0)?;
-            plans.push(Plan { scenario: scenario.clone(), protocol });
+            plans.push(RunPlan { scenario: scenario.clone(), protocol });
         }
         Ok(plans)
     }
@@ -127,12 +124,12 @@ impl FromIterator<Protocol> for Registry {
     }
 }
 
-fn entries(names: &[Described]) -> Vec<Entry> {
+fn entries(names: &[NameAndAbout]) -> Vec<Entry> {
     names.iter().map(|(name, about)| Entry::new(*name, *about)).collect()
 }
 
-/// Entries whose options are a band of numbers.
-fn bounds(names: &[Described]) -> Vec<Entry> {
+/// Entries whose options are numeric bounds.
+fn bounds(names: &[NameAndAbout]) -> Vec<Entry> {
     entries(names).into_iter().map(Entry::with_options::<Band>).collect()
 }
 
@@ -150,7 +147,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     let service = protocol.service();
     let mut measures = words.measures;
     measures.extend(service.readings());
-    let bugs: Vec<Described> = protocol.bugs().iter().map(|bug| (bug.name, bug.about)).collect();
+    let bugs: Vec<NameAndAbout> = protocol.bugs().iter().map(|bug| (bug.name, bug.about)).collect();
     let names_cores = names_cores(protocol, &words.roles);
     ProtocolEntry {
         about: protocol.about().to_owned(),
@@ -163,8 +160,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         measures: bounds(&measures),
         schema: protocol.options(),
         params: Some(OptionsCheck::new(|document, path, value| {
-            let mut wrong =
-                document.mistakes_at(path, value, &|value| protocol.params(value).err());
+            let mut wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
             if wrong.is_empty() {
                 wrong = out_of_range(document, path, value, &protocol.options());
             }
@@ -177,12 +173,12 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         })),
         takes_inputs: words.takes_inputs,
         service: has_clients(service).then(|| service.name().to_owned()),
-        tolerance: Some(Answer(Arc::new(|hosts| {
+        tolerance: Some(Callback(Arc::new(|hosts| {
             let params = protocol.params(&Value::Null).expect("default params");
             params.tolerance(usize::try_from(hosts).unwrap_or(usize::MAX))
         }))),
         names_cores,
-        liveness_bound: Some(Answer(Arc::new(|params, hosts| {
+        liveness_bound: Some(Callback(Arc::new(|params, hosts| {
             if !invalid(params, &protocol.options()).is_empty() {
                 return None;
             }
@@ -194,9 +190,8 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     }
 }
 
-/// Whether the protocol can name a core of a few hosts: asked about one of each role, and five at
-/// least.
-fn names_cores(protocol: Protocol, roles: &[Described]) -> bool {
+/// Whether the protocol defines a core. The probe cluster has every role and at least five hosts.
+fn names_cores(protocol: Protocol, roles: &[NameAndAbout]) -> bool {
     let role_of = |index: usize| roles.get(index % roles.len().max(1)).map_or(NO_ROLE, |it| it.0);
     let count = roles.len().max(5);
     let hosts: Vec<(NodeId, &str)> =
@@ -207,7 +202,7 @@ fn names_cores(protocol: Protocol, roles: &[Described]) -> bool {
 }
 
 fn service_entry(service: &'static dyn AnyService) -> ServiceEntry {
-    let workload = |((name, about), schema): (Described, Value)| {
+    let workload = |((name, about), schema): (NameAndAbout, Value)| {
         let ranges = schema.clone();
         let options = OptionsCheck::new(move |document, path, options| {
             if options.is_array() {
@@ -229,9 +224,9 @@ fn service_entry(service: &'static dyn AnyService) -> ServiceEntry {
             wrong_options(document, path, op, service.parse_op(op).err())
         })),
         ret: Some(OptionsCheck::new(|document, path, ret| {
-            document.mistakes_at(path, ret, &|ret| service.check_ret(ret).err())
+            document.errors_at(path, ret, &|ret| service.check_ret(ret).err())
         })),
-        hosts_named: Some(Answer(Arc::new(|op| {
+        hosts_named: Some(Callback(Arc::new(|op| {
             let hosts = service.parse_op(op).map(|op| service.hosts_named(&op));
             hosts.unwrap_or_default().iter().map(|host| host.index() as u32 + 1).collect()
         }))),
@@ -255,7 +250,6 @@ fn wrong_options(
     options: &Value,
     error: Option<OptionsError>,
 ) -> Vec<format::Error> {
-    let wrong =
-        |error: OptionsError| document.error_in_options(path, options, &error.path, &error.message);
+    let wrong = |error: OptionsError| document.error_in_options(path, options, error);
     error.map(wrong).into_iter().collect()
 }

@@ -1,4 +1,4 @@
-//! The same run again, compared event by event with what is known of the first one.
+//! Repeats a run and compares its digests with those of the original.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,56 +6,56 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::canonical;
 use crate::failure::{Build, Failure};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
-use crate::sweep::{Runs, Unit};
-use crate::threads::share;
+use crate::sweep::{Runner, Unit};
+use crate::threads::parallel_for;
 use seedbed_sim::VecMap;
 
-/// Where two runs went different ways.
+/// The point at which two runs diverge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Divergence {
-    /// At this event, and no earlier.
+    /// Exactly at this event.
     At(u64),
-    /// Somewhere in these events, both included.
+    /// Within this inclusive range of events.
     Between(u64, u64),
-    /// Not in an event, as far as is known: only the final digests differ.
+    /// Only the final digests are known to differ.
     AtTheEnd,
 }
 
-/// How a replay compares with the run of a failure file.
+/// The result of replaying a failure file.
 #[derive(Clone, Debug)]
 pub struct Replay {
     /// The new run.
     pub output: RunOutput,
-    /// Where it differs; `None` if it does not.
+    /// The divergence from the original run, if any.
     pub divergence: Option<Divergence>,
     /// Whether the property of the failure was violated again.
     pub violated_again: bool,
-    /// How this program differs from the one that wrote the file; empty if it is the same.
+    /// The differences between this build and the one that wrote the file.
     pub build_differences: Vec<String>,
-    /// Whether determinism is broken: the runs differ, although the program is the same, or the
-    /// digest was asked for.
+    /// Whether determinism is broken: the runs differ, although the executable is the same or the
+    /// caller required a digest.
     pub is_broken: bool,
 }
 
-/// A run that was made twice.
+/// The result of running one seed twice.
 #[derive(Clone, Debug)]
-pub struct Twice {
-    /// The first of the two.
+pub struct RepeatedRun {
+    /// The first run.
     pub output: RunOutput,
-    /// The digest of the second.
+    /// The digest of the second run.
     pub second_digest: String,
-    /// Where they differ; `None` if they do not.
+    /// The divergence between the runs, if any.
     pub divergence: Option<Divergence>,
 }
 
-/// Replays a failure. With `digest` the new run must have that one, whatever the program.
+/// Replays a failure. If `digest` is given, the run must match it even with a different build.
 ///
 /// # Errors
-/// What in the file is no digest.
+/// Fails if the file contains an invalid digest.
 pub fn replay_failure(
     failure: &Failure,
     unit: &Unit,
-    runs: &dyn Runs,
+    runs: &dyn Runner,
     build: &Build,
     digest: Option<u64>,
 ) -> Result<Replay, String> {
@@ -79,11 +79,11 @@ pub const OTHER_SEEDS: usize = 200;
 pub fn try_other_seeds(
     failure: &Failure,
     unit: &Unit,
-    runs: &dyn Runs,
+    runs: &dyn Runner,
     jobs: usize,
 ) -> Vec<RunRecord> {
     let (slots, found) = (vec![OnceLock::new(); OTHER_SEEDS], AtomicBool::new(false));
-    share(jobs, OTHER_SEEDS, &|index| {
+    parallel_for(jobs, OTHER_SEEDS, &|index| {
         let seed = failure.seed.wrapping_add(index as u64 + 1);
         let record =
             slots[index].get_or_init(|| runs.run(unit, seed, &RunOptions::default()).record);
@@ -99,22 +99,22 @@ pub fn try_other_seeds(
 
 /// Runs a seed twice.
 #[must_use]
-pub fn run_twice(unit: &Unit, seed: u64, runs: &dyn Runs) -> Twice {
+pub fn run_twice(unit: &Unit, seed: u64, runs: &dyn Runner) -> RepeatedRun {
     let first = run_with_digests(runs, unit, seed);
     let second = run_with_digests(runs, unit, seed);
     let divergence = (first.record.digest != second.record.digest).then(|| {
         first_difference(digests_of(&first), digests_of(&second))
             .map_or(Divergence::AtTheEnd, Divergence::At)
     });
-    Twice { output: first, second_digest: second.record.digest, divergence }
+    RepeatedRun { output: first, second_digest: second.record.digest, divergence }
 }
 
 /// Runs a seed, and keeps the digest of every event.
-pub(crate) fn run_with_digests(runs: &dyn Runs, unit: &Unit, seed: u64) -> RunOutput {
+pub(crate) fn run_with_digests(runs: &dyn Runner, unit: &Unit, seed: u64) -> RunOutput {
     runs.run(unit, seed, &RunOptions { trace: TraceLevel::Digests, ..RunOptions::default() })
 }
 
-/// The digest after each event of a run that kept them.
+/// The per-event digests of a run. Empty if they were not recorded.
 pub(crate) fn digests_of(output: &RunOutput) -> &[u64] {
     output.recording.as_ref().map_or(&[], |recording| &recording.digests)
 }
@@ -128,9 +128,8 @@ pub fn first_difference(one: &[u64], other: &[u64]) -> Option<u64> {
     event.map(|index| index as u64 + 1)
 }
 
-/// Where a run leaves the digests that are known of some events. A digest covers everything before
-/// it, so the first one that differs bounds the place from above and the last that agrees from
-/// below.
+/// Locates the divergence from the `known` digests. A digest covers all earlier events, so the
+/// divergence lies between the last match and the first mismatch.
 fn diverges_from(known: &VecMap<u64, u64>, digests: &[u64]) -> Option<Divergence> {
     let mut agreed = 0;
     for (event, digest) in known {
@@ -143,7 +142,7 @@ fn diverges_from(known: &VecMap<u64, u64>, digests: &[u64]) -> Option<Divergence
             return Some(Divergence::Between(agreed + 1, *event));
         }
     }
-    // The known run ended, and this one went on.
+    // The new run may be longer than the original.
     (digests.len() as u64 > agreed).then_some(Divergence::At(agreed + 1))
 }
 
@@ -165,9 +164,11 @@ impl std::fmt::Display for Divergence {
         match self {
             Divergence::At(event) => write!(f, "event {event} is the first that differs"),
             Divergence::Between(from, to) => {
-                write!(f, "the first event that differs is one of {from} to {to}")
+                write!(f, "the first difference is between events {from} and {to}")
             }
-            Divergence::AtTheEnd => f.write_str("every known event agrees, but not the end"),
+            Divergence::AtTheEnd => {
+                f.write_str("all stored events match, but the final digest differs")
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Study files: read, and checked against the scenario that they vary.
+//! Loads study files and validates them against their scenario.
 
 use std::path::{Path as FilePath, PathBuf};
 
@@ -7,28 +7,28 @@ use serde_json::Value;
 
 use crate::format::names::suggest;
 use crate::format::{
-    Catalog, DiskFiles, Document, Drawn, Error, Errors, Loaded, Path, PublishedCurve, Quantity,
-    Scenario, Study, Varied, load_from,
+    Catalog, DiskFiles, Document, Error, Errors, LoadedScenario, Path, PlotSpec, PublishedCurve,
+    Quantity, Scenario, Study, VariedField, load_from,
 };
 use crate::sweep::{Vary, grid_points};
 
-/// A study that makes sense.
+/// A validated study.
 #[derive(Clone, Debug)]
 pub struct LoadedStudy {
-    /// What the file says.
+    /// The content of the file.
     pub study: Study,
     /// Its scenario file.
     pub scenario: PathBuf,
-    /// What is set at every point.
+    /// The values set at every point.
     pub set: Vec<(String, Value)>,
-    /// What is varied.
+    /// The varied fields.
     pub vary: Vec<Vary>,
 }
 
-/// Reads a study file: first its shape, then its scenario, then whether the two fit.
+/// Loads a study and its scenario, and checks that they are consistent.
 ///
 /// # Errors
-/// What is wrong with either, with places.
+/// Returns the errors in either file, with their locations.
 pub fn load_study(
     files: &DiskFiles,
     path: &FilePath,
@@ -39,7 +39,7 @@ pub fn load_study(
     let folder = path.parent().unwrap_or(FilePath::new(""));
     let scenario = folder.join(&study.scenario);
     if !scenario.is_file() {
-        let message = format!("there is no file `{}`", scenario.display());
+        let message = format!("file `{}` does not exist", scenario.display());
         let help = Some("`scenario` is relative to the study's own file".to_owned());
         return Err(document.error(&Path::root().key("scenario"), message, help).into());
     }
@@ -71,15 +71,14 @@ impl Checker<'_> {
         self.errors.push(self.document.error(path, message, help));
     }
 
-    /// Demands one of some names.
+    /// Reports an error unless `name` is in `valid`.
     fn require(&mut self, path: &Path, what: &str, name: &str, valid: &[String]) {
         if !valid.iter().any(|known| known == name) {
             let help = suggest(name, valid.iter().map(String::as_str));
-            self.add(path, format!("there is no {what} `{name}` here"), help);
+            self.add(path, format!("unknown {what} `{name}`"), help);
         }
     }
 
-    /// Demands the path of a varied field.
     fn require_varied(&mut self, place: &Path, path: &str) {
         let varied = self.varied.clone();
         self.require(place, "varied field", path, &varied);
@@ -88,21 +87,17 @@ impl Checker<'_> {
     fn check_head(&mut self) {
         let study = self.study;
         let rules = [
-            (
-                "format_version",
-                study.format_version == 1,
-                "this version reads studies of version 1",
-            ),
-            ("name", !study.name.trim().is_empty(), "a study has a name"),
-            ("seeds", study.seeds != Some(0), "without seeds nothing is studied"),
-            ("measures", !study.measures.is_empty(), "nothing is drawn"),
+            ("format_version", study.format_version == 1, "`format_version` must be 1"),
+            ("name", !study.name.trim().is_empty(), "`name` must not be empty"),
+            ("seeds", study.seeds != Some(0), "`seeds` must be greater than 0"),
+            ("measures", !study.measures.is_empty(), "`measures` must not be empty"),
         ];
         for (field, _, message) in rules.into_iter().filter(|(_, holds, _)| !holds) {
             self.add(&Path::root().key(field), message, None);
         }
     }
 
-    /// Reads what is varied as `--vary` does.
+    /// Validates the varied fields with the rules of `--vary`.
     fn check_grid(&mut self, set: &[(String, Value)]) -> Vec<Vary> {
         let place = Path::root().key("vary");
         let mut vary = Vec::new();
@@ -114,14 +109,14 @@ impl Checker<'_> {
                 Ok(one) => {
                     let count = one.values.len();
                     let message =
-                        format!("there are {count} values, and as many have labels, or none");
+                        format!("`labels` must have one entry per value: expected {count}");
                     self.add(&place.index(index).key("labels"), message, None);
                 }
                 Err(why) => self.add(&place.index(index), why, None),
             }
         }
         let points = grid_points(set, &vary).map_err(|why| self.add(&place, why, None));
-        // The scenario may lie in another folder, whose files the study must not choose from.
+        // The scenario may be in another folder, and the study must not gain access to its files.
         if points.iter().flatten().flatten().any(|(path, value)| names_input_files(path, value)) {
             let help = Some("name them in the scenario".to_owned());
             self.add(&place, "a study cannot set or vary the paths of input files", help);
@@ -129,7 +124,7 @@ impl Checker<'_> {
         vary
     }
 
-    /// Every value must make a scenario that is right, beside the first values of the others.
+    /// Checks that each value gives a valid scenario, with the other fields at their first values.
     fn check_values(&mut self, files: &DiskFiles, scenario: &FilePath, catalog: &Catalog) {
         let study = self.study;
         let varied = study.vary.iter().filter_map(|it| Some((&it.path, it.values.first()?)));
@@ -143,7 +138,7 @@ impl Checker<'_> {
                 self.add(place, errors.list()[0].message(), None);
             }
         };
-        for (index, Varied { path, values, .. }) in study.vary.iter().enumerate() {
+        for (index, VariedField { path, values, .. }) in study.vary.iter().enumerate() {
             let place = Path::root().key("vary").index(index).key("values");
             for (number, value) in values.iter().enumerate() {
                 check(&place.index(number), path, value);
@@ -156,7 +151,7 @@ impl Checker<'_> {
         }
     }
 
-    fn check_measures(&mut self, base: &Loaded, catalog: &Catalog) {
+    fn check_measures(&mut self, base: &LoadedScenario, catalog: &Catalog) {
         let names = drawable(&base.scenario, catalog);
         for (index, drawn) in self.study.measures.iter().enumerate() {
             let place = Path::root().key("measures").index(index);
@@ -178,13 +173,13 @@ impl Checker<'_> {
         let measures: Vec<String> = measures.collect();
         for (index, published) in self.study.published.iter().enumerate() {
             let place = Path::root().key("published").index(index);
-            let what = "measure that is drawn";
+            let what = "plotted measure";
             self.require(&place.key("measure"), what, &published.measure, &measures);
             for (number, point) in published.points.iter().enumerate() {
                 let place = place.key("points").index(number);
                 self.check_at(&point.at, &place);
                 for name in point.numbers.keys().filter(|name| !is_statistic(name)) {
-                    let message = format!("`{name}` is no statistic");
+                    let message = format!("unknown statistic `{name}`");
                     let help = "write `mean`, `min`, `max`, or a percentile such as `p50`";
                     self.add(&place.key("numbers").key(name), message, Some(help.to_owned()));
                 }
@@ -197,33 +192,35 @@ impl Checker<'_> {
         }
     }
 
-    /// Whether published numbers are of points that there are.
+    /// Checks that published numbers refer to points of the grid.
     fn check_at(&mut self, at: &VecMap<String, Value>, place: &Path) {
         for (path, value) in at {
             let place = place.key("at").key(path);
             match self.study.vary.iter().find(|varied| varied.path == *path) {
                 None => self.require_varied(&place, path),
                 Some(known) if known.values.contains(value) => {}
-                Some(_) => self.add(&place, format!("`{path}` never is {value} here"), None),
+                Some(_) => self.add(&place, format!("{value} is not a value of `{path}`"), None),
             }
         }
     }
 
-    /// Whether a published curve fits a picture of its measure.
+    /// Checks that a published curve matches a plot of its measure.
     fn check_curve(&mut self, measure: &str, curve: &PublishedCurve, place: &Path) {
         let (across, up) = (curve.x.len(), curve.y.len());
         if across != up || across < 2 {
-            let message =
-                format!("a curve has as many `x` as `y`, and at least two: {across} and {up}");
+            let message = format!(
+                "`x` and `y` must have the same length of at least 2, found {across} and \
+                     {up}"
+            );
             self.add(&place.key("y"), message, None);
         }
-        let is_drawn = |drawn: &Drawn| drawn.name == measure && drawn.against == curve.against;
+        let is_drawn = |drawn: &PlotSpec| drawn.name == measure && drawn.against == curve.against;
         if !self.study.measures.iter().any(is_drawn) {
             let message = match &curve.against {
-                Some(path) => format!("`{measure}` is not drawn against `{path}`"),
-                None => format!("the distribution of `{measure}` is not drawn"),
+                Some(path) => format!("`{measure}` is not plotted against `{path}`"),
+                None => format!("the distribution of `{measure}` is not plotted"),
             };
-            let help = "`against` is the same as in `measures`".to_owned();
+            let help = "use the same `against` as in `measures`".to_owned();
             self.add(place, message, Some(help));
         }
         if curve.against.is_some() {
@@ -235,17 +232,17 @@ impl Checker<'_> {
             self.add(&place.key("x").index(wrong), message, None);
         }
         if let Some(wrong) = curve.y.iter().position(|share| !(0.0..=1.0).contains(&share.0)) {
-            self.add(&place.key("y").index(wrong), "a share of the runs is between 0 and 1", None);
+            self.add(&place.key("y").index(wrong), "a share of runs must be between 0 and 1", None);
         }
     }
 }
 
-/// What of a scenario's runs can be drawn.
+/// The measures and milestones that can be plotted.
 fn drawable(scenario: &Scenario, catalog: &Catalog) -> Vec<String> {
     let entries = scenario.protocol.names().filter_map(|name| catalog.protocols.get(name));
     let mut names: Vec<String> = catalog.measures.iter().map(|entry| entry.name.clone()).collect();
     for entry in entries {
-        // Those of the protocol are taken only where the scenario names them.
+        // A protocol's measures are only collected if the scenario names them.
         let taken = entry.measures.iter().filter(|one| scenario.wants_measure(&one.name));
         names.extend(taken.map(|one| one.name.clone()));
         for milestone in &entry.milestones {

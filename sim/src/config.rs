@@ -1,4 +1,4 @@
-//! What a run is built from: hosts, network, limits. Plain data, filled by whoever reads scenarios.
+//! The configuration of a run: hosts, network and limits. The scenario runner fills it in.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::network::{Capacity, Links, PortsConfig, Transport};
 use crate::rng::Chance;
 use crate::time::duration_nanos;
 
-/// Everything that a simulation starts from, but for clients and what watches it.
+/// The initial settings of a simulation. Workloads, invariants and observers are added separately.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The seed of every random stream.
@@ -23,42 +23,42 @@ pub struct Config {
     pub clients: u32,
     /// The network at the start.
     pub network: NetworkConfig,
-    /// Each host boots at its own offset drawn in 0..`boot_spread`; zero means together, in order.
+    /// Each host boots at a random time in `0..boot_spread`. With zero, all boot at once, in order.
     pub boot_spread: Duration,
-    /// How long after a host crashed by itself its supervisor restarts it.
+    /// The delay before the supervisor restarts a host that crashed itself.
     pub restart_after: Duration,
-    /// What a crash leaves of un-synced writes, where the crash itself does not say.
+    /// The default effect of a crash on unsynced writes.
     pub crash_model: CrashModel,
-    /// How many messages wait for a host that is paused or busy; more are dropped.
+    /// The maximum number of messages queued for a paused or busy host. Further messages are
+    /// dropped.
     pub inbox: usize,
     /// Ends a run that does not end by itself.
     pub limits: Limits,
-    /// Whether correct protocols are to misbehave within their rights.
+    /// How often protocols take unusual but legal code paths.
     pub buggify: Buggify,
 }
 
-/// How often the places that a protocol marks with [`crate::Context::buggify`] say yes.
+/// The probabilities for call sites of [`crate::Context::buggify`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Buggify {
-    /// The chance that a place is on, drawn once a run for each.
+    /// The chance that a site is enabled, decided once per run.
     pub on: Chance,
-    /// The chance that one that is on says yes when it is asked.
+    /// The chance that an enabled site returns true on each call.
     pub fires: Chance,
 }
 
 impl Buggify {
-    /// No place is ever on.
+    /// Disables all sites.
     pub const OFF: Buggify = Buggify { on: Chance::NEVER, fires: Chance::NEVER };
 }
 
-/// How long handlers take. What the disk and the network take is their own.
+/// The processor of a host. It determines how long handlers take, excluding disk and network time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Cpu {
-    /// How fast it is, in parts per million of the speed that [`crate::Context::busy`] reckons
-    /// with: 500,000 takes twice as long. Zero counts as one.
+    /// The speed in parts per million of full speed. At 500,000, [`crate::Context::busy`] takes
+    /// twice as long. Zero is treated as 1.
     pub speed_ppm: u32,
-    /// What every handler call takes at full speed, beside what it says with
-    /// [`crate::Context::busy`].
+    /// The base cost of each handler call at full speed. [`crate::Context::busy`] adds to it.
     pub step: Duration,
 }
 
@@ -75,14 +75,14 @@ impl Cpu {
     /// Full speed, in parts per million.
     pub const FULL_PPM: u32 = 1_000_000;
 
-    /// How long a handler call takes that says it is busy so long. Rounded up.
+    /// The duration of a handler call that declares `busy` of work, rounded up.
     pub fn takes(&self, busy: Duration) -> Duration {
         let full = u128::from(duration_nanos(busy.saturating_add(self.step)));
         let taken = (full * u128::from(Cpu::FULL_PPM)).div_ceil(u128::from(self.speed_ppm.max(1)));
         Duration::from_nanos(u64::try_from(taken).unwrap_or(u64::MAX))
     }
 
-    /// This one while `other` slows it down as well: speeds multiply, the times of steps add up.
+    /// Combines two slowdowns: speeds multiply, and step costs add up.
     #[must_use]
     pub fn slowed_by(self, other: Cpu) -> Cpu {
         let speed = u64::from(self.speed_ppm) * u64::from(other.speed_ppm);
@@ -99,30 +99,30 @@ impl Cpu {
 pub struct HostConfig {
     /// Its role in the scenario.
     pub role: String,
-    /// Whether it takes part: hosts left out by a list of names exist only as a gap in numbering,
-    /// so that the others keep their random streams.
+    /// Whether the host exists. An absent host leaves a gap in the numbering, so the other hosts
+    /// keep their random streams.
     pub present: bool,
-    /// Whether it is there only to join: no member, and down until [`crate::Fault::Join`] boots
-    /// it. Spare hosts come after all others.
+    /// Whether the host is a spare. A spare is not a member and stays down until
+    /// [`crate::Fault::Join`] boots it. Spares must come after all other hosts.
     pub spare: bool,
-    /// How far its wall clock is off at the start, in nanoseconds; negative is behind.
+    /// The initial wall clock offset in nanoseconds. Negative means behind.
     pub clock_offset_ns: i64,
-    /// How much faster than true time both its clocks run, in parts per million.
+    /// The drift of both clocks in parts per million. Positive means fast.
     pub clock_drift_ppm: i64,
-    /// The error that its wall clock promises not to exceed.
+    /// The error bound that the host assumes for its wall clock.
     pub clock_error: Duration,
-    /// How a time server disciplines its wall clock, if one does.
+    /// Set if a time server disciplines the wall clock.
     pub clock_uncertainty: Option<Uncertainty>,
     /// How long its handlers take.
     pub cpu: Cpu,
-    /// How long its disk takes, and how much it holds.
+    /// The latency and capacity of its disk.
     pub disk: DiskConfig,
-    /// The files that are on its disk, durably, before it boots for the first time.
+    /// Files that are durable on its disk before the first boot.
     pub files: Vec<(String, Arc<[u8]>)>,
 }
 
 impl HostConfig {
-    /// A host with good clocks and the default disk.
+    /// A host with perfect clocks and the default disk.
     pub fn new(role: impl Into<String>) -> Self {
         HostConfig {
             role: role.into(),
@@ -138,28 +138,25 @@ impl HostConfig {
         }
     }
 
-    /// Whether it takes part from the beginning.
     pub(crate) fn is_member(&self) -> bool {
         self.present && !self.spare
     }
 }
 
-/// How long a disk takes, and how much it holds.
+/// The latency and capacity of a disk.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DiskConfig {
-    /// One read; it counts as busy time of the step.
+    /// The latency of one read. It counts as busy time of the step.
     pub read: Distribution,
-    /// One sync, once the device is free; syncs complete in order.
+    /// The latency of one sync once the device is free. Syncs complete in order.
     pub sync: Distribution,
-    /// How many bytes a second the device moves; a read takes its bytes longer, and a sync those
-    /// that it writes. No bound if none.
+    /// Bytes per second; unlimited if `None`. The transfer time is added to each read and sync.
     pub throughput: Option<u64>,
-    /// How many bytes all files together may have; no bound if none.
+    /// The maximum total size of all files in bytes; unlimited if `None`.
     pub capacity: Option<u64>,
 }
 
 impl DiskConfig {
-    /// How long the device takes to move so many bytes, in nanoseconds.
     pub(crate) fn transfer_ns(&self, bytes: u64) -> u64 {
         self.throughput.map_or(0, |rate| {
             let ns = u128::from(bytes) * 1_000_000_000 / u128::from(rate.max(1));
@@ -169,7 +166,7 @@ impl DiskConfig {
 }
 
 impl Default for DiskConfig {
-    /// Reads from memory; syncs as on a good solid-state disk, 0.1 to 1 ms.
+    /// Reads are instant. Syncs take 0.1 to 1 ms, as on a good SSD.
     fn default() -> Self {
         DiskConfig {
             read: Distribution::Constant(0),
@@ -180,80 +177,79 @@ impl Default for DiskConfig {
     }
 }
 
-/// The network: one kind of link everywhere, and exceptions.
+/// The network: default link settings and their overrides.
 #[derive(Clone, Debug, Default)]
 pub struct NetworkConfig {
-    /// Every link that is not named below.
+    /// The default settings of a link.
     pub everywhere: LinkConfig,
     /// Links between zones.
     pub zones: ZonesConfig,
-    /// Directed links of their own kind, whatever their zones; the last entry for a link counts.
+    /// Settings for individual directed links. They override zones, and the last matching entry
+    /// wins.
     pub links: Vec<(Links, LinkConfig)>,
-    /// Whether every message between hosts carries a checksum: one that was corrupted is then
-    /// dropped, and counted as undecodable. It is taken as perfect: no corruption escapes it.
+    /// Whether messages between hosts carry a checksum. If so, every corrupted message is dropped
+    /// and counted as undecodable.
     pub checksum: bool,
-    /// Whether every message between hosts names its addressee: one that comes to another host is
-    /// then dropped, and counted as undecodable.
+    /// Whether messages between hosts name their receiver. If so, every misdirected message is
+    /// dropped and counted as undecodable.
     pub addressee: bool,
-    /// How hosts talk to each other.
+    /// The transport between hosts.
     pub transport: Transport,
-    /// What hosts and zones as a whole carry.
+    /// The total bandwidth of each host and zone.
     pub ports: PortsConfig,
 }
 
-/// Where hosts and clients are, and the links from zone to zone.
+/// The zones of hosts and clients, and the links between zones.
 ///
-/// A link of a host or client that is in no zone, and one of two zones that are no pair, is as
-/// everywhere.
+/// A link uses the default settings if an endpoint has no zone or `pairs` has no entry for it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ZonesConfig {
-    /// The zone of each host by index; those beyond the end are in none.
+    /// The zone of each host by index. Hosts without an entry have no zone.
     pub hosts: Vec<Option<u16>>,
-    /// The zone of each client by index; those beyond the end are in none.
+    /// The zone of each client by index. Clients without an entry have no zone.
     pub clients: Vec<Option<u16>>,
-    /// Links from a zone to another, or within one; the last entry for a pair counts.
+    /// Link settings by source and destination zone. The last entry for a pair wins.
     pub pairs: Vec<(u16, u16, LinkConfig)>,
 }
 
-/// One kind of directed link.
+/// The settings of a directed link.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinkConfig {
     /// One-way delay.
     pub latency: Distribution,
-    /// An additional delay, uniform up to this.
+    /// The upper bound of an additional, uniformly distributed delay.
     pub jitter: Duration,
     /// The share of messages that are lost.
     pub loss: Chance,
-    /// How much a loss makes the next one likelier: the correlation of the fates of two messages
-    /// that leave on the link one after the other. The share stays `loss`; a burst is
-    /// `1 / ((1 - loss) (1 - loss_correlation))` messages long in the mean.
+    /// The correlation between losses of consecutive messages on the link. The overall loss rate
+    /// stays `loss`. The mean burst length is `1 / ((1 - loss) (1 - loss_correlation))` messages.
     pub loss_correlation: Chance,
-    /// The chance that a message arrives twice, the copy with a latency of its own.
+    /// The chance that a message arrives twice. The copy has its own latency.
     pub duplicate: Chance,
     /// The chance that a message is held back, so that later ones overtake it.
     pub reorder: Chance,
-    /// How long a message is held back; up to eight mean latencies if none.
+    /// The delay of a reordered message. The default is up to eight times the mean latency.
     pub reorder_delay: Option<Distribution>,
-    /// The chance that bits of a message between hosts are flipped: one to eight bits of its
-    /// encoding. What cannot be decoded any more is dropped and counted; the rest is delivered.
+    /// The chance that one to eight bits of a message between hosts are flipped. The message is
+    /// delivered if it still decodes. Otherwise it is dropped and counted.
     ///
-    /// Client mail is never corrupted: a connection has checksums, and a service whose requests
-    /// change on the way promises nothing that a history could be judged by.
+    /// Client messages are never corrupted. Real connections have checksums, and a history with
+    /// altered requests could not be checked.
     pub corrupt: Chance,
-    /// The chance that a message between hosts comes to another host than it was sent to, which is
-    /// told the true sender.
+    /// The chance that a message between hosts reaches the wrong host. The receiver sees the true
+    /// sender.
     pub misdirect: Chance,
-    /// How much the link carries.
+    /// The bandwidth and queue size of the link.
     pub capacity: Capacity,
 }
 
 impl LinkConfig {
-    /// Whether nothing but its latency happens to a message.
+    /// Whether the link has no jitter, loss, duplication or reordering.
     pub(crate) fn is_quiet(&self) -> bool {
         self.jitter.is_zero() && [self.loss, self.duplicate, self.reorder] == [Chance::NEVER; 3]
     }
 
-    /// Whether what happens to a message is only when it arrives and how often.
+    /// Whether the link has no correlated loss, corruption or misdirection.
     pub(crate) fn is_simple(&self) -> bool {
         [self.loss_correlation, self.corrupt, self.misdirect] == [Chance::NEVER; 3]
     }
@@ -280,9 +276,9 @@ impl Default for LinkConfig {
 /// Ends a run that does not end by itself; its verdict is then unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Events in all.
+    /// The total number of events.
     pub events: u64,
-    /// Events at one instant: catches a protocol that talks to itself without end.
+    /// The number of events at one instant. This catches a node that messages itself forever.
     pub events_per_instant: u64,
     /// Estimated memory in bytes: hosts, nodes, disks, clients, pending events and the history.
     pub memory: u64,
@@ -295,7 +291,7 @@ impl Default for Limits {
 }
 
 impl Config {
-    /// `count` hosts of one role, no clients, everything else by default.
+    /// Default settings for `count` hosts of one role, without clients.
     pub fn new(seed: u64, count: u32) -> Self {
         Config {
             seed,

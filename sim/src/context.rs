@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::disk::{Disk, DiskError, DiskView, SyncScope};
-use crate::effects::{Effect, Effects};
+use crate::effects::{Effects, RawEffect};
 use crate::id::{NodeId, OpId};
 use crate::machine::{Machine, Reads};
 use crate::node::{Answer, Item, Node, Ret};
@@ -13,10 +13,10 @@ use crate::rng::{Chance, Rng};
 use crate::shared::Shared;
 use crate::time::{LocalTime, SimTime};
 
-/// What a handler may do, and all that it may know.
+/// A handler's only interface to the simulated world.
 ///
-/// Everything but the disk is an *effect*: appended here, applied by the kernel when the handler
-/// returns. Outputs appended after [`Context::sync`] wait until the disk is ready for them.
+/// Every action except disk access is an *effect*, which the kernel applies when the handler
+/// returns. Outputs that follow [`Context::sync`] wait until the sync completes.
 #[derive(Debug)]
 pub struct Context<'a, N: Node> {
     pub(crate) me: NodeId,
@@ -24,9 +24,9 @@ pub struct Context<'a, N: Node> {
     pub(crate) shared: &'a Shared,
     pub(crate) machine: &'a mut Machine,
     pub(crate) effects: &'a mut Effects<N>,
-    /// The directory of a nested protocol (`raft/`), empty for the host's own.
+    /// The directory of a hosted protocol (`raft/`); empty for the top-level node.
     pub(crate) directory: &'a str,
-    /// Names the random stream of a nested protocol; 0 for the host's own.
+    /// Identifies the random stream of a hosted protocol; 0 for the top-level node.
     pub(crate) nest: u64,
 }
 
@@ -36,21 +36,22 @@ impl<N: Node> Context<'_, N> {
         self.me
     }
 
-    /// All other hosts that the run begins with, in order: what a node is configured with. It stays
-    /// the same when hosts leave and others join: a spare host that joins knows whom to ask, and
-    /// those learn of it from what it sends. A protocol without changes of membership takes no
-    /// host for a member that is not in [`Context::members`].
+    /// The initial members except this host, in order.
+    ///
+    /// The list does not change when hosts leave or join. A joining spare can contact these hosts,
+    /// and they learn of it only from its messages. A protocol with fixed membership must treat
+    /// only [`Context::members`] as members.
     pub fn peers(&self) -> impl DoubleEndedIterator<Item = NodeId> + '_ {
         self.shared.members.iter().copied().filter(move |host| *host != self.me)
     }
 
-    /// All hosts that the run begins with, in order; this one is among them unless it was a spare.
+    /// The initial members, in order. They include this host unless it is a spare.
     pub fn members(&self) -> &[NodeId] {
         &self.shared.members
     }
 
-    /// This host's role in the scenario (`"nodes": {"coordinator": 1, "worker": 4}`); `node` where
-    /// the scenario names none.
+    /// This host's role in the scenario (`"nodes": {"coordinator": 1, "worker": 4}`). The default
+    /// is `node`.
     pub fn role(&self) -> &str {
         self.role_of(self.me)
     }
@@ -60,30 +61,30 @@ impl<N: Node> Context<'_, N> {
         &self.shared.role_names[usize::from(self.shared.roles[host.index()])]
     }
 
-    /// The number of the zone (a rack, a site) that `host` is in, if it is in one.
+    /// The zone (rack or site) of `host`, if it has one.
     pub fn zone_of(&self, host: NodeId) -> Option<u16> {
         self.shared.zones.get(host.index()).copied().flatten()
     }
 
-    /// How often this host has booted: 1 in its first life.
+    /// The number of times this host has booted, starting at 1.
     pub fn incarnation(&self) -> u32 {
         self.machine.incarnation
     }
 
-    /// The wall clock: may be off, drift and jump. For lease bugs, use this where
-    /// [`Context::elapsed`] belongs.
+    /// Reads the wall clock, which may be off, drift and jump. Measure leases with
+    /// [`Context::elapsed`] instead.
     pub fn now(&self) -> LocalTime {
         self.machine.clocks.wall(self.time)
     }
 
-    /// The wall clock with its error bound: the true time lies within, as long as the clock keeps
-    /// its promise.
+    /// Lower and upper bounds on the true time. They are valid while the wall clock stays within
+    /// its configured error.
     pub fn now_interval(&self) -> (LocalTime, LocalTime) {
         let error = self.shared.clock_errors.get(self.me.index()).copied().unwrap_or_default();
         self.machine.clocks.now_interval(self.time, error)
     }
 
-    /// The monotonic clock: since the machine was switched on, never stepped. Timers run on it.
+    /// Reads the monotonic clock, which shows the machine's uptime and never jumps. Timers use it.
     pub fn elapsed(&self) -> Duration {
         self.machine.clocks.monotonic(self.time)
     }
@@ -97,7 +98,7 @@ impl<N: Node> Context<'_, N> {
     pub fn disk(&mut self) -> DiskHandle<'_> {
         self.machine.is_slow = true;
         if self.shared.marks_disk {
-            self.effects.list.push(Effect::DiskAt(self.machine.disk.operation_next()));
+            self.effects.list.push(RawEffect::DiskAt(self.machine.disk.operation_next()));
         }
         DiskHandle {
             disk: &mut self.machine.disk,
@@ -106,49 +107,55 @@ impl<N: Node> Context<'_, N> {
         }
     }
 
-    /// From here on, outputs of this call (send, broadcast, reply) wait until everything that the
-    /// host wrote before this point, in this call or earlier, is durable as far as the device
-    /// says. With nothing dirty or in flight it costs nothing: call it before every promise.
-    /// Covers data and names.
+    /// Delays the later sends, broadcasts and replies of this step until the device reports all
+    /// earlier writes as durable. This covers file data and names, including those of earlier
+    /// steps.
+    ///
+    /// The call is free if no writes are pending, so call it before every acknowledgement.
     pub fn sync(&mut self) {
         self.machine.is_slow = true;
         let request = self.machine.disk.request_sync(SyncScope::All);
-        self.effects.list.push(Effect::Sync(request));
+        self.effects.list.push(RawEffect::Sync(request));
     }
 
-    /// Like [`Context::sync`], for the data of one file only, at one's own risk: the file's name
-    /// may be lost.
+    /// Like [`Context::sync`], but only for one file's data. A crash may still lose the file's
+    /// name.
     pub fn sync_file(&mut self, path: &str) {
         self.machine.is_slow = true;
         let path = [self.directory, path].concat();
         let request = self.machine.disk.request_sync(SyncScope::File(&path));
-        self.effects.list.push(Effect::Sync(request));
+        self.effects.list.push(RawEffect::Sync(request));
     }
 
-    /// Like [`Context::sync`], for the names in one directory only, at one's own risk.
+    /// Like [`Context::sync`], but only for the names in one directory, not for file data.
     pub fn sync_dir(&mut self, directory: &str) {
         self.machine.is_slow = true;
         let path = [self.directory, directory].concat();
         let request = self.machine.disk.request_sync(SyncScope::Directory(&path));
-        self.effects.list.push(Effect::Sync(request));
+        self.effects.list.push(RawEffect::Sync(request));
     }
 
-    /// Sends a datagram. To oneself it never crosses the network: it is handled as soon as it
-    /// leaves. A datagram is never reported lost. Panics if `to` is no host of the run, unless the
-    /// name may be from a message that was corrupted: then nobody is there to get this one.
+    /// Sends a message. The sender is not told if a datagram is lost. A message to this host
+    /// bypasses the network and has no latency.
+    ///
+    /// Panics if `to` is not a host of the run. If `to` could have come from a corrupted message,
+    /// the message is dropped instead.
     #[inline]
     pub fn send(&mut self, to: NodeId, message: N::Message) {
-        // A client's number is above any count of hosts.
+        // This also rejects clients, whose numbers exceed any host count.
         if to.number() as usize >= self.shared.roles.len() {
-            return self.send_to_nobody(to);
+            return self.send_to_unknown_host(to);
         }
         self.effects.send(to, message);
     }
 
     #[cold]
-    fn send_to_nobody(&mut self, to: NodeId) {
+    fn send_to_unknown_host(&mut self, to: NodeId) {
         let from = self.me;
-        assert!(self.shared.has_false_names, "{from} sends to {to}, which is no host of this run");
+        assert!(
+            self.shared.may_have_invalid_ids,
+            "{from} sends to {to}, which is not a host of this run"
+        );
         self.note(|| format!("sends to {to}, which does not exist"));
     }
 
@@ -160,27 +167,27 @@ impl<N: Node> Context<'_, N> {
     /// Sets a timer on the monotonic clock; replaces one with the same tag.
     pub fn set_timer(&mut self, timer: N::Timer, after: Duration) {
         let timer = self.effects.keep_timer(timer);
-        self.effects.list.push(Effect::SetTimer { timer, digest: 0, after });
+        self.effects.list.push(RawEffect::SetTimer { timer, digest: 0, after });
     }
 
     /// Cancels a timer; does nothing if it is not set.
     pub fn cancel_timer(&mut self, timer: N::Timer) {
         let timer = self.effects.keep_timer(timer);
-        self.effects.list.push(Effect::CancelTimer { timer });
+        self.effects.list.push(RawEffect::CancelTimer { timer });
     }
 
-    /// Answers a client's operation: it took place and returned `ret`.
+    /// Tells the client that its operation took effect and returned `ret`.
     pub fn reply(&mut self, id: OpId, ret: Ret<N>) {
         self.answer(id, Answer::Done(ret));
     }
 
-    /// Tells the client that this attempt did not take place and never will, and who may know
-    /// better.
+    /// Tells the client that this attempt will never take effect. `hint` suggests a host to try
+    /// next.
     pub fn refuse(&mut self, id: OpId, hint: Option<NodeId>) {
         self.answer(id, Answer::Refused { hint });
     }
 
-    /// Tells the client that this is nothing that any host does.
+    /// Tells the client that no host will execute this operation.
     pub fn reject(&mut self, id: OpId) {
         self.answer(id, Answer::Rejected);
     }
@@ -190,32 +197,33 @@ impl<N: Node> Context<'_, N> {
         self.effects.reply(id, answer);
     }
 
-    /// Tells an operator (a script's `submit`) that the operation has been taken up at `position`.
-    /// No promise to anybody: clients never see it.
+    /// Tells an operator (a script's `submit`) that the operation was accepted at `position`. This
+    /// guarantees nothing, and clients never see it.
     pub fn accepted(&mut self, id: OpId, position: u64) {
-        self.effects.list.push(Effect::Accepted { id, position });
+        self.effects.list.push(RawEffect::Accepted { id, position });
     }
 
-    /// Hands an item upward: to the protocol that hosts this one, or to the world as applied.
+    /// Delivers an item to the enclosing protocol. At the top level, invariants and observers
+    /// receive it.
     pub fn deliver(&mut self, item: Item<N>) {
-        self.effects.list.push(Effect::Deliver(Box::new(item)));
+        self.effects.list.push(RawEffect::Deliver(Box::new(item)));
     }
 
-    /// Makes this step take `time`: its outputs leave at its end, and the host handles nothing
-    /// before. Adds up.
+    /// Adds `time` to the duration of this step. Until the step ends, its outputs wait and the host
+    /// handles no other event.
     pub fn busy(&mut self, time: Duration) {
         self.machine.is_slow = true;
         self.machine.busy += time;
     }
 
-    /// Sets a timer for when a processor beside this step has done so much work: at full speed it
-    /// takes `time`, on a slow host longer. The host handles other things meanwhile.
+    /// Starts background work and fires `timer` when it is done. The work takes `time` at full
+    /// speed, and longer on a slow host. The host keeps handling events meanwhile.
     pub fn work(&mut self, timer: N::Timer, time: Duration) {
         let timer = self.effects.keep_timer(timer);
-        self.effects.list.push(Effect::Work { timer, digest: 0, time });
+        self.effects.list.push(RawEffect::Work { timer, digest: 0, time });
     }
 
-    /// Text for the trace. Not even formatted when nobody traces.
+    /// Adds a note to the trace. `text` is called only if tracing is on.
     #[inline]
     pub fn note(&mut self, text: impl FnOnce() -> String) {
         if self.shared.tracing {
@@ -223,35 +231,36 @@ impl<N: Node> Context<'_, N> {
         }
     }
 
-    /// Apart, so that the code which makes texts does not lie in the way of runs without a trace.
+    /// Not inlined, to keep formatting code off the hot path.
     #[cold]
     #[inline(never)]
     fn write_note(&mut self, text: impl FnOnce() -> String) {
-        self.effects.list.push(Effect::Note(text()));
+        self.effects.list.push(RawEffect::Note(text()));
     }
 
-    /// Reports a milestone hit from inside, by the name that the protocol declared.
+    /// Reports that a milestone was reached. The protocol must have declared its name.
     pub fn reached(&mut self, milestone: &'static str) {
-        self.effects.list.push(Effect::Reached(milestone));
+        self.effects.list.push(RawEffect::Reached(milestone));
     }
 
-    /// A place where a correct protocol may misbehave within its rights (send late, give up
-    /// early): in runs that ask for it, each place is on in a share of the runs, and one that is on
-    /// says yes in a share of the times that it is asked. Never otherwise, and then it costs
-    /// nothing. (Zhou et al., FoundationDB, SIGMOD 2021, section 4.)
-    pub fn buggify(&mut self, place: &'static str) -> bool {
+    /// Returns true if the protocol should take an unusual but legal path, such as sending late or
+    /// giving up early. Always false unless the scenario enables buggify.
+    ///
+    /// Each call site is enabled in a fraction of the runs. An enabled site fires on a fraction of
+    /// its calls (Zhou et al., FoundationDB, SIGMOD 2021, section 4).
+    pub fn buggify(&mut self, site: &'static str) -> bool {
         let buggify = self.shared.buggify;
-        buggify.on != Chance::NEVER && self.machine.buggify(self.shared, self.me, place, buggify)
+        buggify.on != Chance::NEVER && self.machine.buggify(self.shared, self.me, site, buggify)
     }
 
     /// Crashes this host when the step ends; a supervisor restarts it after `restart_after`.
     pub fn crash(&mut self) {
-        self.effects.list.push(Effect::Crash);
+        self.effects.list.push(RawEffect::Crash);
     }
 }
 
-/// The disk as a handler uses it: operations reach the host's cache at once, and a later read sees
-/// them; only [`Context::sync`] makes them durable.
+/// A handler's access to the disk. Writes reach the host's cache immediately, so later reads see
+/// them. Only [`Context::sync`] makes them durable.
 pub struct DiskHandle<'a> {
     disk: &'a mut Disk,
     reads: &'a mut Reads,
@@ -265,7 +274,7 @@ impl fmt::Debug for DiskHandle<'_> {
 }
 
 impl DiskHandle<'_> {
-    /// The path of a file as the host knows it.
+    /// Prefixes `path` with the protocol's directory.
     fn full<'p>(&self, path: &'p str) -> Cow<'p, str> {
         if self.directory.is_empty() {
             return Cow::Borrowed(path);
@@ -277,7 +286,7 @@ impl DiskHandle<'_> {
         self.disk.view().under(self.directory)
     }
 
-    /// Appends to a file; creates it if there is none.
+    /// Appends to a file, creating it if needed.
     pub fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
         self.disk.append(&self.full(path), bytes)
     }
@@ -287,12 +296,12 @@ impl DiskHandle<'_> {
         self.disk.write_at(&self.full(path), offset, bytes)
     }
 
-    /// Cuts a file to `len` bytes.
+    /// Truncates a file to `len` bytes.
     pub fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError> {
         self.disk.truncate(&self.full(path), len)
     }
 
-    /// Renames a file, replacing what had the new name.
+    /// Renames a file, replacing any existing file `to`.
     pub fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         self.disk.rename(&self.full(from), &self.full(to))
     }
@@ -302,13 +311,12 @@ impl DiskHandle<'_> {
         self.disk.remove(&self.full(path))
     }
 
-    /// The whole content of a file. Its device time counts as busy.
+    /// Reads a whole file. The read latency adds to the duration of the step.
     pub fn read(&mut self, path: &str) -> Result<Cow<'_, [u8]>, DiskError> {
         self.read_at(path, 0, u64::MAX)
     }
 
-    /// `len` bytes of a file from `offset` on; fewer, or none, where it ends before that. Its
-    /// device time counts as busy.
+    /// Reads up to `len` bytes at `offset`. The read latency adds to the duration of the step.
     pub fn read_at(
         &mut self,
         path: &str,
@@ -321,11 +329,10 @@ impl DiskHandle<'_> {
         Ok(bytes)
     }
 
-    /// Gives the device as much to do as if so many bytes were read or written, of which nothing is
-    /// kept: for protocols that reckon with data by its size alone. The next [`Context::sync`]
-    /// waits for it.
-    pub fn strain(&mut self, bytes: u64) {
-        self.disk.strain(bytes);
+    /// Simulates `bytes` of I/O without storing data, for protocols that model data only by size.
+    /// The next [`Context::sync`] waits for this I/O.
+    pub fn charge_io(&mut self, bytes: u64) {
+        self.disk.charge_io(bytes);
     }
 
     /// The names that begin with `prefix`, in byte order.
@@ -333,12 +340,12 @@ impl DiskHandle<'_> {
         self.view().list(prefix).map(str::to_owned).collect()
     }
 
-    /// The length of a file in bytes; `None` if there is none of this name.
+    /// The length of a file in bytes, or `None` if it does not exist.
     pub fn len(&self, path: &str) -> Option<u64> {
         self.view().len(path)
     }
 
-    /// Whether there is such a file.
+    /// Whether the file exists.
     pub fn exists(&self, path: &str) -> bool {
         self.len(path).is_some()
     }

@@ -10,10 +10,10 @@ use crate::node::{Answer, Node, Ret};
 use crate::nodes::MessageInfo;
 use crate::payloads::Payloads;
 
-/// One effect of a step, in program order. It has no type parameter: values with a type of the
-/// protocol stay in [`Effects`] until the step is over.
+/// One effect of a step. It needs no type parameter, because protocol-typed values stay in
+/// [`Effects`] until the step ends.
 #[derive(Debug)]
-pub(crate) enum Effect {
+pub(crate) enum RawEffect {
     Send {
         to: NodeId,
         message: MessageInfo,
@@ -22,8 +22,8 @@ pub(crate) enum Effect {
     Broadcast {
         message: MessageInfo,
     },
-    /// During the step `timer` is a place in [`Effects::timers`], afterwards the host's number for
-    /// it.
+    /// During the step, `timer` indexes [`Effects::timers`]. Afterwards it indexes the host's
+    /// timers.
     SetTimer {
         timer: u32,
         digest: u64,
@@ -32,14 +32,14 @@ pub(crate) enum Effect {
     CancelTimer {
         timer: u32,
     },
-    /// Set the timer for when a processor beside the step has done this much work.
+    /// Fire the timer after this much background work.
     Work {
         timer: u32,
         digest: u64,
         time: Duration,
     },
-    /// During the step `answer` is a place in [`Effects::answers`], afterwards the slot of a client
-    /// message.
+    /// During the step, `answer` indexes [`Effects::answers`]. Afterwards it is a client message
+    /// slot.
     Reply {
         answer: u32,
     },
@@ -49,27 +49,27 @@ pub(crate) enum Effect {
     },
     /// An `Item` of the protocol's service.
     Deliver(Box<dyn Any>),
-    /// A reply or delivery of a hosted protocol to its host: only lifted invariants see it.
+    /// A hosted protocol's reply or delivery to the enclosing node. Only lifted invariants see it.
     Inner(Box<Inner>),
-    /// Outputs behind this wait until the disk says that the request is durable.
+    /// Later outputs wait until this sync completes.
     Sync(SyncRequest),
     Reached(&'static str),
     Note(String),
     Crash,
-    /// The disk operations that follow begin with this number. Appended only while a
-    /// fault needs the order of disk operations and outputs.
+    /// The number of the next disk operation. Appended only while a fault needs the order of disk
+    /// operations and outputs.
     DiskAt(u64),
-    /// The host crashes here, in the middle of its step, before that operation of its disk.
+    /// The host crashes at this point of the step, before disk operation `operation`.
     Cut {
         hold: HoldId,
         operation: u64,
     },
-    /// Cancelled a timer that was not set.
+    /// Replaces the cancellation of a timer that was not set.
     Nothing,
 }
 
-/// An output of a hosted protocol, typed by who lifted the invariant that watches it. The number is
-/// the hash of the protocol's directory: several hosted protocols may have items of the same type.
+/// A type-erased output of a hosted protocol. The number is the hash of the protocol's directory,
+/// which distinguishes hosted protocols that use the same types.
 #[derive(Debug)]
 pub(crate) enum Inner {
     /// An `Item` of the hosted protocol.
@@ -78,10 +78,10 @@ pub(crate) enum Inner {
     Replied(u64, OpId, Box<dyn Any>),
 }
 
-/// The buffer that a step appends to. It keeps the values whose type is the protocol's.
+/// The effects of the running step, with their protocol-typed values.
 #[derive(Debug)]
 pub(crate) struct Effects<N: Node> {
-    pub(crate) list: Vec<Effect>,
+    pub(crate) list: Vec<RawEffect>,
     pub(crate) payloads: Payloads<N::Message>,
     pub(crate) timers: Vec<N::Timer>,
     pub(crate) answers: Vec<(OpId, Answer<Ret<N>>)>,
@@ -102,22 +102,21 @@ impl<N: Node> Effects<N> {
     #[inline]
     pub(crate) fn send(&mut self, to: NodeId, message: N::Message) {
         let message = self.keep(message);
-        self.list.push(Effect::Send { to, message });
+        self.list.push(RawEffect::Send { to, message });
     }
 
     pub(crate) fn broadcast(&mut self, message: N::Message) {
         let message = self.keep(message);
-        self.list.push(Effect::Broadcast { message });
+        self.list.push(RawEffect::Broadcast { message });
     }
 
-    /// Size and digest are filled in when the step is over: a hosted protocol's message is wrapped
-    /// first.
+    /// Size and digest are filled in after the step, once hosted messages have been wrapped.
     #[inline]
     fn keep(&mut self, message: N::Message) -> MessageInfo {
         MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }
     }
 
-    /// Keeps the tag of a timer that an effect names by its place.
+    /// Stores a timer tag and returns its index.
     #[inline]
     pub(crate) fn keep_timer(&mut self, timer: N::Timer) -> u32 {
         self.timers.push(timer);
@@ -125,7 +124,7 @@ impl<N: Node> Effects<N> {
     }
 
     pub(crate) fn reply(&mut self, id: OpId, answer: Answer<Ret<N>>) {
-        self.list.push(Effect::Reply { answer: self.answers.len() as u32 });
+        self.list.push(RawEffect::Reply { answer: self.answers.len() as u32 });
         self.answers.push((id, answer));
     }
 }

@@ -1,8 +1,8 @@
 //! Nesting: a node that hosts another protocol.
 //!
-//! The hosted protocol gets its own directory, random stream, timers and message kinds; what it
-//! replies or delivers upward is returned to the outer handler in order, not sent. One sync gate
-//! serves the whole call, because all effects land in one list.
+//! The hosted protocol gets its own directory, random stream, timers and message kinds. Its replies
+//! and deliveries are returned in order to the outer handler. Both protocols append to one effect
+//! list, so a sync by either delays the later outputs of both.
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 
 use crate::context::Context;
 use crate::disk::DiskError;
-use crate::effects::{Effect, Effects, Inner};
+use crate::effects::{Effects, Inner, RawEffect};
 use crate::id::OpId;
 use crate::node::{Answer, Item, Message, Node, Ret};
 use crate::rng::hash_name;
@@ -22,40 +22,39 @@ pub trait Hosts<S: Node>: Node {
     fn message(message: S::Message) -> Self::Message;
     /// Wraps a timer of the hosted protocol.
     fn timer(timer: S::Timer) -> Self::Timer;
-    /// The hosted protocol's message inside, if this is one.
+    /// Unwraps a message of the hosted protocol. Returns `None` for other messages.
     fn inner(message: &Self::Message) -> Option<&S::Message>;
 }
 
-/// The kinds of a hosted protocol's messages as its host lists them: `raft/append-entries`.
+/// The message kinds of `M`, prefixed with `directory`: `raft/append-entries`.
 pub fn hosted_kinds<M: Message>(directory: &str) -> Vec<Cow<'static, str>> {
     M::kinds().iter().map(|kind| Cow::Owned(format!("{directory}/{kind}"))).collect()
 }
 
-/// What a hosted protocol hands up.
+/// An output of a hosted protocol to the enclosing node.
 #[derive(Debug)]
-pub enum Upward<S: Node> {
+pub enum HostedOutput<S: Node> {
     /// It delivered an item.
     Delivered(Item<S>),
-    /// It answered an operation that its host passed to it.
+    /// It answered an operation that the enclosing node passed to it.
     Replied(OpId, Answer<Ret<S>>),
-    /// It has taken up an operation at this position; no promise.
+    /// It accepted an operation at this position. The operation may still be lost.
     Accepted(OpId, u64),
 }
 
-/// A hosted protocol: a field of its host's node.
+/// A hosted protocol, stored as a field of the enclosing node.
 #[derive(Debug)]
 pub struct Hosted<S: Node> {
     node: S,
     scratch: Effects<S>,
-    place: Place,
+    namespace: Namespace,
 }
 
-/// Where a hosted protocol lives on its host.
 #[derive(Debug)]
-struct Place {
-    /// Its directory with a slash at the end.
+struct Namespace {
+    /// Ends with a slash.
     directory: String,
-    /// The name of its random stream.
+    /// Identifies the protocol's random stream.
     nest: u64,
 }
 
@@ -74,121 +73,122 @@ impl<S: Node> Serialize for Hosted<S> {
 }
 
 impl<S: Node> Hosted<S> {
-    /// Boots the hosted protocol under `directory` (a plain name, `raft`), and returns what it
-    /// handed up while booting.
+    /// Boots the hosted protocol under `directory` (a plain name such as `raft`). Also returns the
+    /// outputs of the boot.
     pub fn boot<N: Hosts<S>>(
         ctx: &mut Context<'_, N>,
         directory: &str,
         params: &S::Params,
-    ) -> (Self, Vec<Upward<S>>) {
+    ) -> (Self, Vec<HostedOutput<S>>) {
         let directory = [ctx.directory, directory, "/"].concat();
-        let place = Place { nest: hash_name(&directory), directory };
+        let namespace = Namespace { nest: hash_name(&directory), directory };
         let mut scratch = Effects::default();
-        let (node, upward) = within(&place, &mut scratch, ctx, |ctx| S::boot(ctx, params));
-        (Hosted { node, scratch, place }, upward)
+        let (node, upward) = within(&namespace, &mut scratch, ctx, |ctx| S::boot(ctx, params));
+        (Hosted { node, scratch, namespace }, upward)
     }
 
-    /// Lets the hosted protocol handle something, and returns the closure's result with what the
-    /// protocol handed up, in order.
+    /// Runs a handler of the hosted protocol. Returns the handler's result and its outputs, in
+    /// order.
     pub fn run<N: Hosts<S>, T>(
         &mut self,
         ctx: &mut Context<'_, N>,
         handle: impl FnOnce(&mut S, &mut Context<'_, S>) -> T,
-    ) -> (T, Vec<Upward<S>>) {
-        let Hosted { node, scratch, place } = self;
-        within(place, scratch, ctx, |ctx| handle(node, ctx))
+    ) -> (T, Vec<HostedOutput<S>>) {
+        let Hosted { node, scratch, namespace } = self;
+        within(namespace, scratch, ctx, |ctx| handle(node, ctx))
     }
 
-    /// Hands a failed sync on to the hosted protocol if its files are concerned, with their paths
-    /// as it knows them, and returns what it handed up; none if the files are not its own.
+    /// Forwards a sync error to the hosted protocol, with a relative path, and returns its outputs.
+    /// Returns `None` if the file is outside the protocol's directory.
     pub fn disk_error<N: Hosts<S>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         error: &DiskError,
-    ) -> Option<Vec<Upward<S>>> {
-        let path = error.path.strip_prefix(&*self.place.directory)?;
-        // A host that is nested itself knows its files, and this directory, by relative paths.
+    ) -> Option<Vec<HostedOutput<S>>> {
+        // If the caller is hosted too, the path is already relative to its directory.
+        let path = error.path.strip_prefix(&self.namespace.directory[ctx.directory.len()..])?;
+        // A hosted protocol sees paths relative to its directory.
         let error = DiskError { path: path.into(), ..error.clone() };
         let ((), upward) = self.run(ctx, |node, ctx| node.on_disk_error(ctx, error));
         Some(upward)
     }
 }
 
-/// Calls `handle` with the context of the hosted protocol, and returns what that handed up as well.
+/// Calls `handle` with the hosted protocol's context, and collects its outputs.
 fn within<N: Hosts<S>, S: Node, T>(
-    place: &Place,
+    namespace: &Namespace,
     scratch: &mut Effects<S>,
     ctx: &mut Context<'_, N>,
     handle: impl FnOnce(&mut Context<'_, S>) -> T,
-) -> (T, Vec<Upward<S>>) {
+) -> (T, Vec<HostedOutput<S>>) {
     let result = handle(&mut Context {
         me: ctx.me,
         time: ctx.time,
         shared: ctx.shared,
         machine: ctx.machine,
         effects: scratch,
-        directory: &place.directory,
-        nest: place.nest,
+        directory: &namespace.directory,
+        nest: namespace.nest,
     });
-    (result, translate(place.nest, scratch, ctx))
+    (result, translate(namespace.nest, scratch, ctx))
 }
 
-/// Moves the effects of the hosted protocol into its host's, wrapped, in order.
+/// Wraps the hosted protocol's effects and appends them to those of the enclosing node.
 fn translate<S: Node, N: Hosts<S>>(
     nest: u64,
     scratch: &mut Effects<S>,
     ctx: &mut Context<'_, N>,
-) -> Vec<Upward<S>> {
+) -> Vec<HostedOutput<S>> {
     let mut upward = Vec::new();
     let watched = ctx.shared.watches_inner;
     let Effects { list, payloads, timers, answers } = scratch;
     let outer = &mut *ctx.effects;
     for mut effect in list.drain(..) {
         match &mut effect {
-            Effect::Send { to, message } => {
+            RawEffect::Send { to, message } => {
                 outer.send(*to, N::message(payloads.take(message.payload)));
                 continue;
             }
-            Effect::Broadcast { message } => {
+            RawEffect::Broadcast { message } => {
                 outer.broadcast(N::message(payloads.take(message.payload)));
                 continue;
             }
-            Effect::SetTimer { timer, .. }
-            | Effect::CancelTimer { timer }
-            | Effect::Work { timer, .. } => {
+            RawEffect::SetTimer { timer, .. }
+            | RawEffect::CancelTimer { timer }
+            | RawEffect::Work { timer, .. } => {
                 *timer = outer.keep_timer(N::timer(timers[*timer as usize]));
             }
-            Effect::Reply { .. } => {
+            RawEffect::Reply { .. } => {
                 let (id, answer) = answers.remove(0);
                 if watched {
                     let seen = Inner::Replied(nest, id, Box::new(answer.clone()));
-                    outer.list.push(Effect::Inner(Box::new(seen)));
+                    outer.list.push(RawEffect::Inner(Box::new(seen)));
                 }
-                upward.push(Upward::Replied(id, answer));
+                upward.push(HostedOutput::Replied(id, answer));
                 continue;
             }
-            Effect::Accepted { id, position } => {
-                upward.push(Upward::Accepted(*id, *position));
+            RawEffect::Accepted { id, position } => {
+                upward.push(HostedOutput::Accepted(*id, *position));
                 continue;
             }
-            Effect::Deliver(_) => {
-                let Effect::Deliver(item) = effect else { unreachable!("matched above") };
+            RawEffect::Deliver(_) => {
+                let RawEffect::Deliver(item) = effect else { unreachable!("matched above") };
                 let item = item.downcast::<Item<S>>().expect("an item of the hosted protocol");
                 if watched {
                     let seen = Inner::Delivered(nest, item.clone());
-                    outer.list.push(Effect::Inner(Box::new(seen)));
+                    outer.list.push(RawEffect::Inner(Box::new(seen)));
                 }
-                upward.push(Upward::Delivered(*item));
+                upward.push(HostedOutput::Delivered(*item));
                 continue;
             }
-            Effect::Inner(_)
-            | Effect::Sync(_)
-            | Effect::Reached(_)
-            | Effect::Note(_)
-            | Effect::Crash
-            | Effect::DiskAt(_)
-            | Effect::Cut { .. }
-            | Effect::Nothing => {}
+            RawEffect::Inner(_)
+            | RawEffect::Sync(_)
+            | RawEffect::Reached(_)
+            | RawEffect::Note(_)
+            | RawEffect::Crash
+            | RawEffect::DiskAt(_)
+            | RawEffect::Cut { .. }
+            | RawEffect::Nothing => {}
         }
         outer.list.push(effect);
     }

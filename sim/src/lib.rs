@@ -1,14 +1,13 @@
-//! The deterministic kernel of seedbed: protocol code on virtual hosts, in one single-threaded
-//! discrete-event simulator with a seeded network, clocks and disks.
+//! The deterministic kernel of seedbed. It runs protocol code on virtual hosts in a single-threaded
+//! discrete-event simulation of network, clocks and disks.
 //!
-//! A run is decided by its configuration and its seed, and by nothing else: the same binary gives
-//! the same [digest](Kernel::digest) on every machine, in debug and in release, with and without a
-//! trace. The kernel knows no protocol, reads no file, starts no thread, and never looks at the
-//! time of day.
+//! The configuration and the seed fully determine a run. Its [digest](Kernel::digest) is the same
+//! on every machine, in debug and release builds, and with or without a trace. The kernel depends
+//! on no protocol, reads no files, starts no threads and never reads the real clock.
 //!
 //! # An echo node
 //!
-//! Two hosts; the first says `Ping`, the other one answers, and so on for a virtual second.
+//! Two hosts exchange `Ping` and `Pong` for one simulated second.
 //!
 //! ```
 //! use std::time::Duration;
@@ -16,14 +15,14 @@
 //! use seedbed_sim::{Config, Context, Message, Never, Node, NodeId, OpId, Sim, SimTime, Stop};
 //! use serde::{Deserialize, Serialize};
 //!
-//! /// What the nodes say to each other.
+//! /// TraceEvent the nodes say to each other.
 //! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-//! enum Said {
+//! enum EchoMessage {
 //!     Ping,
 //!     Pong,
 //! }
 //!
-//! /// The node: a value with a few handlers. Its serialized state is what reports show.
+//! /// The node: a value with a few handlers. Reports show its serialized state.
 //! #[derive(Serialize)]
 //! struct Echo {
 //!     pongs: u64,
@@ -31,8 +30,8 @@
 //!
 //! impl Node for Echo {
 //!     type Service = (); // no clients
-//!     type Message = Said;
-//!     type Timer = (); // one timer, so its tag says nothing
+//!     type Message = EchoMessage;
+//!     type Timer = (); // one timer, so it needs no tag
 //!     type Params = Duration; // how long to wait before the next ping
 //!
 //!     fn boot(ctx: &mut Context<'_, Self>, wait: &Duration) -> Self {
@@ -43,13 +42,13 @@
 //!     }
 //!
 //!     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: ()) {
-//!         ctx.broadcast(Said::Ping);
+//!         ctx.broadcast(EchoMessage::Ping);
 //!     }
 //!
-//!     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, said: Said) {
-//!         match said {
-//!             Said::Ping => ctx.send(from, Said::Pong),
-//!             Said::Pong => {
+//!     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: EchoMessage) {
+//!         match message {
+//!             EchoMessage::Ping => ctx.send(from, EchoMessage::Pong),
+//!             EchoMessage::Pong => {
 //!                 self.pongs += 1;
 //!                 ctx.set_timer((), Duration::from_millis(10));
 //!             }
@@ -73,33 +72,35 @@
 //! assert_ne!(run(8).1, digest);
 //! ```
 //!
-//! Faults are put in from outside ([`Kernel::inject`], [`Kernel::heal`]) at times and conditions
-//! that were asked for ([`Kernel::wake_at`], [`Kernel::watch`]), and [`testing::Desk`] tests a node
-//! with no simulator around it.
+//! The caller controls faults with [`Kernel::inject`] and [`Kernel::heal`], and times them with
+//! [`Kernel::wake_at`] and [`Kernel::watch`]. [`testing::NodeHarness`] tests a single node without
+//! a simulator.
 //!
-//! # The nouns
+//! # Concepts
 //!
-//! - A [`Node`] is the state machine of a *host*: it does no input or output and touches the world
-//!   only through its [`Context`]. One call of a handler is a *step*, an atomic instant; what it
-//!   wants done are *effects*, applied when it returns.
-//! - A [`Message`] goes from node to node as a datagram or over an ordered stream ([`Transport`]).
-//!   [`MessageCounts`] say what became of all.
-//! - A [`Service`] is what clients may ask of a node. A client runs a [`Workload`] on a host of its
-//!   own, and what it saw is a history of [`Record`]s.
-//! - Each host has a [`disk`] that a crash may take back, and two clocks ([`clock`]); what was
-//!   written before [`Context::sync`] is durable before anything that follows leaves the host.
-//! - A disk may also fail, lie, rot, fill up or slow down: [`DiskFault`].
-//! - A [`Fault`] *holds* what it took until it is released; [`Kernel::heal`] ends every hold.
-//! - An [`Invariant`] must hold at every moment and is shown each [`Observation`]; a [`Milestone`]
-//!   is what a run is expected to reach. Both look at the world through a [`View`].
+//! - A [`Node`] is the state machine on a *host*. It does all I/O through its [`Context`]. One
+//!   handler call is an atomic *step*. The kernel applies the step's *effects* when the handler
+//!   returns.
+//! - A [`Message`] travels between nodes as a datagram or over an ordered stream ([`Transport`]).
+//!   [`MessageCounts`] counts the outcomes.
+//! - A [`Service`] defines the operations that clients can invoke. Each client runs a [`Workload`]
+//!   on its own host and adds [`Record`]s to the history.
+//! - Each host has a [`disk`] and two clocks ([`clock`]). A crash may lose unsynced writes.
+//!   [`Context::sync`] makes earlier writes durable before later outputs leave the host.
+//! - A disk may also fail, lose acknowledged writes, corrupt data, fill up or slow down:
+//!   [`DiskFault`].
+//! - A [`Fault`] *holds* its links or host until it is released. [`Kernel::heal`] releases the
+//!   holds.
+//! - An [`Invariant`] must always be true and checks each [`Observation`]. A [`Milestone`] is a
+//!   state that a run should reach. Both read the simulation through a [`View`].
 //! - A node may host another protocol: [`Hosted`], [`Hosts`], and [`lift`] for its invariants.
-//! - [`Config`] is what a run is built from; a [`Tracer`] is told all that happens.
+//! - [`Config`] has the settings of a run. A [`Tracer`] receives every event.
 //!
-//! # What is absent
+//! # Out of scope
 //!
 //! - No real network, disk, clock, thread or entropy, and no way for a node to reach one.
-//! - No selectors, schedules or drawn faults, and no verdicts: whoever drives the simulation
-//!   resolves and places faults, and judges histories.
+//! - No selectors, schedules, random faults or verdicts. The caller chooses the faults and checks
+//!   the histories.
 
 mod client;
 pub mod clock;
@@ -139,8 +140,9 @@ mod vec_map;
 mod view;
 
 pub use client::{
-    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientConfig, ClientView,
-    HistoryEvent, Next, OperationCounts, Outcome, Program, Record, Target, Workload,
+    AnyWorkload, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,
+    ClientConfig, ClientView, HistoryEvent, Next, OperationCounts, Outcome, Record, Target,
+    Workload,
 };
 pub use config::{
     Buggify, Config, Cpu, DiskConfig, HostConfig, Limits, LinkConfig, NetworkConfig, ZonesConfig,
@@ -148,33 +150,34 @@ pub use config::{
 pub use context::{Context, DiskHandle};
 pub use counters::MessageCounts;
 pub use disk::{
-    CrashModel, Cursor, DiskError, DiskFault, DiskResult, DiskView, Rate, Room, Trouble,
+    CrashModel, Cursor, DiskError, DiskFault, DiskResult, DiskView, FailureMode, Rate, SpaceLimit,
 };
 pub use distribution::Distribution;
-pub use hosted::{Hosted, Hosts, Upward, hosted_kinds};
+pub use hosted::{Hosted, HostedOutput, Hosts, hosted_kinds};
 pub use id::{HoldId, NodeId, OpId};
 pub use invariant::{
-    Broken, Check, Invariant, Observation, Watch, broken, ensure, invariant, state_invariant,
+    Broken, Check, Invariant, Observation, Subject, Watch, broken, ensure, invariant,
+    state_invariant,
 };
 pub use kernel::{
-    ClockFault, Condition, CrashPoint, Fault, Kernel, Limit, NODE_PANICKED, SharpPoint, Stop,
+    ClockFault, Condition, CrashPoint, CrashTiming, Fault, Kernel, Limit, NODE_PANICKED, Stop,
     Submission, Violation, panic_message,
 };
 pub use lift::lift;
-pub use milestone::{Held, Milestone};
+pub use milestone::{HostValue, Milestone};
 pub use network::{
     Capacity, LinkFilter, Links, MessageAction, MessageRule, NodeSet, PortsConfig, Shaping,
     StreamConfig, Transport,
 };
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service};
-pub use observer::{Observer, Seen};
+pub use observer::{Observer, ObserverEvent};
 pub use rng::{Chance, Rng};
 pub use seedbed_derive::Message;
 #[doc(hidden)]
 pub use seedbed_derive::MessageOfSeedbed;
 pub use sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_LOST};
 pub use time::{LocalTime, SimTime};
-pub use trace::{Entry, Tracer, What};
+pub use trace::{TraceEntry, TraceEvent, Tracer};
 pub use value::Value;
 pub use vec_map::{VecMap, VecSet};
 pub use view::View;

@@ -1,90 +1,95 @@
-//! The conditions of a run's milestones, asked after each step of a host.
+//! Evaluates the milestones of a run after each step.
 
 use std::collections::BTreeMap;
 
 use crate::id::NodeId;
 use crate::kernel::Core;
-use crate::milestone::{Held, Milestone, Rule};
+use crate::milestone::{HostValue, Milestone, Rule};
 use crate::node::Node;
 use crate::view::{NodeTable, View};
 
-/// The milestones of a run that are still awaited. The kernel knows when each was reached, by its
-/// place in this list.
+/// The milestones of a run. The kernel stores the times at which they were reached under the same
+/// indices.
 pub(crate) struct Milestones<N: Node> {
-    entries: Vec<Entry<N>>,
-    /// Those to be asked after each step; from `entries.len()` on, the places in `by_host`.
-    asked: Vec<u16>,
+    entries: Vec<MilestoneState<N>>,
+    /// The indices to evaluate after each step. The value `entries.len() + i` refers to
+    /// `by_host[i]`.
+    pending: Vec<u16>,
     /// The milestones for which the time of each host is kept, in the order of
     /// [`Core::host_times`].
     by_host: Vec<usize>,
 }
 
-struct Entry<N: Node> {
+struct MilestoneState<N: Node> {
     milestone: Milestone<N>,
-    /// For a milestone that concerns all hosts: what each has.
-    alike: Alike,
+    /// Used only by cluster-wide milestones.
+    digests: DigestCounts,
 }
 
 /// The digest of each host, and how many share each digest.
 #[derive(Clone, Debug, Default)]
-struct Alike {
-    of: Vec<Held>,
+struct DigestCounts {
+    of: Vec<HostValue>,
     groups: BTreeMap<u64, usize>,
     absent: usize,
 }
 
-impl Alike {
-    fn new(hosts: usize) -> Alike {
-        Alike { of: vec![Held::Nothing; hosts], ..Alike::default() }
+impl DigestCounts {
+    fn new(hosts: usize) -> DigestCounts {
+        DigestCounts { of: vec![HostValue::Nothing; hosts], ..DigestCounts::default() }
     }
 
-    /// Notes what a host has now; spare hosts do not count.
-    fn set(&mut self, host: NodeId, has: Held) {
+    /// Updates the value of a host. Spare hosts are ignored.
+    fn set(&mut self, host: NodeId, value: HostValue) {
         let Some(held) = self.of.get_mut(host.index()) else {
             return;
         };
-        if *held == has {
+        if *held == value {
             return;
         }
-        match std::mem::replace(held, has) {
-            Held::Nothing => {}
-            Held::Digest(before) => {
+        match std::mem::replace(held, value) {
+            HostValue::Nothing => {}
+            HostValue::Digest(before) => {
                 let count = self.groups.get_mut(&before).expect("counted when it was set");
                 *count -= 1;
                 if *count == 0 {
                     self.groups.remove(&before);
                 }
             }
-            Held::Absent => self.absent -= 1,
+            HostValue::Absent => self.absent -= 1,
         }
-        match has {
-            Held::Nothing => {}
-            Held::Digest(digest) => *self.groups.entry(digest).or_default() += 1,
-            Held::Absent => self.absent += 1,
+        match value {
+            HostValue::Nothing => {}
+            HostValue::Digest(digest) => *self.groups.entry(digest).or_default() += 1,
+            HostValue::Absent => self.absent += 1,
         }
     }
 
     /// The digest of all `hosts`, if they agree.
     fn common(&self, hosts: usize) -> Option<u64> {
-        // Most of the time they differ, which costs no look into the map.
+        // Fast path: the hosts usually disagree.
         if self.groups.len() != 1 {
             return None;
         }
-        let (has, count) = self.groups.first_key_value()?;
-        (*count + self.absent == hosts).then_some(*has)
+        let (value, count) = self.groups.first_key_value()?;
+        (*count + self.absent == hosts).then_some(*value)
     }
 }
 
 impl<N: Node> Milestones<N> {
-    /// `hosts` counts those that are not spare.
+    /// `hosts` excludes spares.
     pub(crate) fn new(list: Vec<Milestone<N>>, hosts: usize) -> Self {
         let entry = |milestone: Milestone<N>| {
-            let concerns_all = matches!(milestone.rule, Rule::Everywhere(_) | Rule::Alike { .. });
-            Entry { milestone, alike: Alike::new(if concerns_all { hosts } else { 0 }) }
+            let concerns_all =
+                matches!(milestone.rule, Rule::Everywhere(_) | Rule::Converged { .. });
+            MilestoneState {
+                milestone,
+                digests: DigestCounts::new(if concerns_all { hosts } else { 0 }),
+            }
         };
         let entries = list.into_iter().map(entry).collect();
-        let mut milestones = Milestones { entries, asked: Vec::new(), by_host: Vec::new() };
-        milestones.ask_all(&[]);
+        let mut milestones = Milestones { entries, pending: Vec::new(), by_host: Vec::new() };
+        milestones.reset_pending(&[]);
         milestones
     }
 
@@ -92,76 +97,75 @@ impl<N: Node> Milestones<N> {
         self.entries.iter().map(|entry| entry.milestone.name)
     }
 
-    fn ask_all(&mut self, complete: &[bool]) {
-        let is_asked =
-            |entry: &Entry<N>| !matches!(entry.milestone.rule, Rule::Reported | Rule::EachHost(_));
+    fn reset_pending(&mut self, complete: &[bool]) {
+        let is_asked = |entry: &MilestoneState<N>| {
+            !matches!(entry.milestone.rule, Rule::Reported | Rule::EachHost(_))
+        };
         let count = self.entries.len();
         let of_the_run = (0..count).filter(|index| is_asked(&self.entries[*index]));
         let is_complete = |index: &usize| complete.get(*index).copied().unwrap_or_default();
         let of_hosts = (0..self.by_host.len()).filter(|index| !is_complete(index));
-        let asked = of_the_run.chain(of_hosts.map(|index| count + index));
-        self.asked = asked.map(|index| index as u16).collect();
+        let pending = of_the_run.chain(of_hosts.map(|index| count + index));
+        self.pending = pending.map(|index| index as u16).collect();
     }
 
-    /// From now on notes when each host satisfies a milestone that single hosts can satisfy.
-    /// Returns the names of those.
+    /// Starts recording per-host times. Returns the names of the milestones that support them.
     pub(crate) fn keep_host_times(&mut self) -> Vec<&'static str> {
         let is_of_hosts = |rule: &Rule<N>| match rule {
             Rule::Everywhere(_) | Rule::EachHost(_) => true,
-            Rule::Reported | Rule::Anywhere(_) | Rule::Alike { .. } => false,
+            Rule::Reported | Rule::Anywhere(_) | Rule::Converged { .. } => false,
         };
         let entries = self.entries.iter().enumerate();
         let by_host = entries.filter(|(_, entry)| is_of_hosts(&entry.milestone.rule));
         self.by_host = by_host.map(|(index, _)| index).collect();
-        self.ask_all(&[]);
+        self.reset_pending(&[]);
         self.by_host.iter().map(|index| self.entries[*index].milestone.name).collect()
     }
 
-    /// Asks again for all milestones, after heal.
+    /// Makes all milestones pending again after the heal.
     pub(crate) fn restart(&mut self, complete: &[bool]) {
-        self.ask_all(complete);
+        self.reset_pending(complete);
         for entry in &mut self.entries {
-            entry.alike = Alike::new(entry.alike.of.len());
+            entry.digests = DigestCounts::new(entry.digests.of.len());
         }
     }
 
-    /// Asks what holds now that the state of `host` may have changed.
+    /// Evaluates the pending milestones after a step or crash of `host`.
     #[inline]
-    pub(crate) fn ask(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
-        if !self.asked.is_empty() {
-            self.ask_each(host, nodes, core);
+    pub(crate) fn evaluate(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
+        if !self.pending.is_empty() {
+            self.evaluate_pending(host, nodes, core);
         }
     }
 
-    fn ask_each(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
+    fn evaluate_pending(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
         let mut position = 0;
         let node = nodes.node(host);
-        while let Some(&index) = self.asked.get(position) {
+        while let Some(&index) = self.pending.get(position) {
             let index = usize::from(index);
             let is_done = match self.entries.get_mut(index) {
                 Some(entry) => {
                     let world = View { nodes, core: &*core, directory: "" };
                     entry.holds_after(&world, (host, node), core.up)
                 }
-                None => self.ask_host(index - self.entries.len(), host, nodes, core),
+                None => self.evaluate_for_host(index - self.entries.len(), host, nodes, core),
             };
             if !is_done {
                 position += 1;
                 continue;
             }
-            // Removed first: a milestone that is reached is not asked again.
-            self.asked.remove(position);
+            // A reached milestone is not evaluated again.
+            self.pending.remove(position);
             if index < self.entries.len() {
                 core.reach(index);
             }
         }
     }
 
-    /// Asks one host about a milestone for which the times of hosts are kept. True once every host
-    /// has its time.
+    /// Evaluates a per-host milestone for one host. Returns true once all hosts have reached it.
     #[cold]
     #[inline(never)]
-    fn ask_host(
+    fn evaluate_for_host(
         &self,
         index: usize,
         host: NodeId,
@@ -186,7 +190,7 @@ impl<N: Node> Milestones<N> {
     }
 }
 
-impl<N: Node> Entry<N> {
+impl<N: Node> MilestoneState<N> {
     /// Whether the milestone holds, now that the state of `host` may have changed. `up` counts the
     /// members that are up.
     #[inline]
@@ -201,13 +205,13 @@ impl<N: Node> Entry<N> {
             Rule::Anywhere(holds) => node.is_some_and(|node| holds(world, host, node)),
             Rule::Everywhere(holds) => {
                 let now = node.is_some_and(|node| holds(world, host, node));
-                self.alike.set(host, if now { Held::Digest(0) } else { Held::Nothing });
+                self.digests.set(host, if now { HostValue::Digest(0) } else { HostValue::Nothing });
                 // Spare hosts do not count.
-                host.index() < self.alike.of.len() && self.alike.common(up).is_some()
+                host.index() < self.digests.of.len() && self.digests.common(up).is_some()
             }
-            Rule::Alike { has, holds } => {
-                self.alike.set(host, node.map(has).unwrap_or_default());
-                self.alike.common(up).is_some_and(|common| holds(world, common))
+            Rule::Converged { value_of, holds } => {
+                self.digests.set(host, node.map(value_of).unwrap_or_default());
+                self.digests.common(up).is_some_and(|common| holds(world, common))
             }
         }
     }

@@ -12,12 +12,12 @@ use crate::kernel::Core;
 use crate::node::Answer;
 use crate::value::Value;
 
-/// All nodes of a run, with what their messages say, and all that watches them.
+/// All nodes of a run, with their message payloads, invariants and milestones.
 ///
-/// A method that runs a handler leaves the step's effects in [`Core::effects`], after it has shown
-/// the step to invariants and milestones.
+/// Methods that run a handler also check invariants and milestones. They leave the step's effects
+/// in [`Core::effects`].
 pub(crate) trait Nodes {
-    /// Boots the node of `host`, and shows that to invariants. [`Nodes::booted`] ends the step.
+    /// Boots the node of `host` and notifies the invariants. [`Nodes::booted`] ends the step.
     fn boot(&mut self, host: NodeId, core: &mut Core);
     fn booted(&mut self, host: NodeId, core: &mut Core);
     fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core);
@@ -26,12 +26,12 @@ pub(crate) trait Nodes {
     fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core);
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core);
 
-    /// The node of `host` is gone, with its memory and its timers.
+    /// Drops the node of `host` and its timers.
     fn remove(&mut self, host: NodeId);
 
-    /// Lets `more` further messages carry a payload. Returns its name from now on.
+    /// Adds `more` references to a payload and returns its new handle.
     fn share(&mut self, payload: u32, more: u32) -> u32;
-    /// A message with this payload is gone.
+    /// Drops one reference to a payload.
     fn discard(&mut self, payload: u32);
     /// The payload as bytes.
     fn encode(&self, payload: u32) -> Vec<u8>;
@@ -42,9 +42,9 @@ pub(crate) trait Nodes {
     /// The tag of a timer as text, for traces.
     fn timer_text(&self, host: NodeId, timer: u32) -> String;
 
-    /// Shows an event that is not the end of a step to those who watch for it.
+    /// Passes an event other than the end of a step to the invariants.
     fn observe(&mut self, event: Event<'_>, core: &mut Core);
-    /// From now on milestones count as reached after heal: asks again which hold.
+    /// Evaluates all milestones again at the heal.
     fn heal(&mut self, core: &mut Core);
 
     /// The encoded size of all nodes and of all payloads.
@@ -66,7 +66,7 @@ pub(crate) struct MessageInfo {
     pub(crate) digest: u64,
 }
 
-/// Something that invariants may watch; see [`crate::Observation`].
+/// A type-erased [`crate::Observation`].
 #[derive(Debug)]
 pub(crate) enum Event<'a> {
     Left { from: NodeId, to: NodeId, payload: u32 },

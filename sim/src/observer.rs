@@ -1,19 +1,19 @@
-//! Watching a run without the types of its protocol.
+//! Protocol-independent observers of a run.
 
 use std::any::Any;
 
 use crate::id::NodeId;
 
-/// Watches a run, whatever its protocol. See [`crate::Invariant`] for one that knows the nodes.
+/// Observes a run of any protocol. To inspect node state, use [`crate::Invariant`].
 pub trait Observer {
-    /// Sees one event. Returns the name of a property and why it does not hold, if it does not;
-    /// the observer is not asked again then.
-    fn observe(&mut self, seen: &Seen<'_>) -> Option<(&'static str, String)>;
+    /// Checks one event. On a violation, returns the property's name and a message. The kernel then
+    /// removes the observer.
+    fn observe(&mut self, seen: &ObserverEvent<'_>) -> Option<(&'static str, String)>;
 }
 
 /// An event that observers see.
 #[derive(Debug)]
-pub enum Seen<'a> {
+pub enum ObserverEvent<'a> {
     /// A message between two hosts leaves its sender.
     Left {
         /// The sender.
@@ -27,12 +27,12 @@ pub enum Seen<'a> {
     },
     /// A host has booted.
     Booted {
-        /// Which.
+        /// The host.
         host: NodeId,
     },
     /// A node delivered an item upward.
     Delivered {
-        /// Where.
+        /// The delivering host.
         host: NodeId,
         /// An `Item` of the protocol's service.
         item: &'a dyn Any,

@@ -1,15 +1,15 @@
-//! The messages of a run as the protocol knows them. The kernel names each by its slot.
+//! Typed message payloads. The kernel refers to them by slot.
 
 use crate::slab::Slab;
 
-/// Set in the name of a payload that several messages carry, as after a broadcast.
+/// Set in the handle of a payload that several messages share, for example after a broadcast.
 const SHARED: u32 = 1 << 31;
 
 /// The contents of messages in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Payloads<M> {
     entries: Slab<M>,
-    /// How many messages beside one carry a shared payload, by slot.
+    /// The reference count minus one of each shared payload, by slot.
     others: Vec<u32>,
 }
 
@@ -34,17 +34,17 @@ impl<M: Clone> Payloads<M> {
         self.entries.iter()
     }
 
-    /// Lets `more` further messages carry the payload. Returns its name from now on.
+    /// Adds `more` references to a payload and returns its new handle.
     pub(crate) fn share(&mut self, slot: u32, more: u32) -> u32 {
-        let place = (slot & !SHARED) as usize;
-        if self.others.len() <= place {
-            self.others.resize(place + 1, 0);
+        let index = (slot & !SHARED) as usize;
+        if self.others.len() <= index {
+            self.others.resize(index + 1, 0);
         }
-        self.others[place] = more + if slot & SHARED == 0 { 0 } else { self.others[place] };
+        self.others[index] = more + if slot & SHARED == 0 { 0 } else { self.others[index] };
         slot | SHARED
     }
 
-    /// The payload for one of the messages that carry it.
+    /// Drops one reference and returns the payload, cloned if references remain.
     #[inline]
     pub(crate) fn take(&mut self, slot: u32) -> M {
         if self.is_last(slot) {
@@ -54,14 +54,14 @@ impl<M: Clone> Payloads<M> {
         }
     }
 
-    /// One of the messages that carry the payload is gone.
+    /// Drops one reference.
     pub(crate) fn discard(&mut self, slot: u32) {
         if self.is_last(slot) {
             self.entries.remove(slot & !SHARED);
         }
     }
 
-    /// Whether no other message carries the payload; if one does, it is counted off.
+    /// Decrements the reference count and returns whether this was the last reference.
     #[inline]
     fn is_last(&mut self, slot: u32) -> bool {
         if slot & SHARED == 0 {

@@ -10,41 +10,38 @@ use crate::rng::Streams;
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
     pub(crate) streams: Streams,
-    /// The streams that the run began with, for draws on which all hosts must agree, however late
-    /// each of them makes the draw.
+    /// The streams of the original seed. They keep cluster-wide random choices consistent after a
+    /// reseed.
     pub(crate) first_streams: Streams,
-    /// The hosts that take part, in order.
+    /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
     /// The name of each role, and the role of each host by its index.
     pub(crate) role_names: Vec<String>,
     pub(crate) roles: Vec<u16>,
-    /// The error that each host's wall clock promises not to exceed; empty if all are exact.
+    /// The error bound that each host assumes for its wall clock.
     pub(crate) clock_errors: Vec<Duration>,
-    /// How often places of `buggify` say yes; never by default.
     pub(crate) buggify: Buggify,
-    /// Whether a host may know names of hosts that do not exist: true once a corrupted message has
-    /// arrived.
-    pub(crate) has_false_names: bool,
-    /// The hosts that a fault has touched, by index; empty while there is none.
+    /// True once a corrupted message may have carried invalid node ids.
+    pub(crate) may_have_invalid_ids: bool,
+    /// Whether a fault has affected each host, by index. Empty until the first fault.
     pub(crate) disturbed: Vec<bool>,
-    /// The zone of each host by index; those beyond the end are in none.
+    /// The zone of each host by index. Hosts without an entry have no zone.
     pub(crate) zones: Vec<Option<u16>>,
     /// Whether a tracer reads notes. Otherwise they are not even formatted.
     pub(crate) tracing: bool,
-    /// Whether steps record when they touch the disk: a fault needs the order.
+    /// Whether steps record the order of their disk operations, which mid-step crashes need.
     pub(crate) marks_disk: bool,
-    /// Whether an invariant of a hosted protocol watches what that replies and delivers.
+    /// Whether any invariant watches the replies or deliveries of a hosted protocol.
     pub(crate) watches_inner: bool,
 }
 
 impl Shared {
-    /// For a run without hosts yet.
     pub(crate) fn new(seed: u64, buggify: Buggify) -> Shared {
         let streams = Streams::new(seed);
         Shared { streams, first_streams: streams, buggify, ..Shared::default() }
     }
 
-    /// Adds a host, in the order of their numbers.
+    /// Hosts must be added in index order.
     pub(crate) fn add_host(
         &mut self,
         host: NodeId,

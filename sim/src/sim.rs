@@ -20,7 +20,8 @@ use crate::typed_nodes::TypedNodes;
 use crate::value::Value;
 use crate::view::View;
 
-/// A running simulation of one protocol: a [`Kernel`], and all that has the protocol's types.
+/// A running simulation of one protocol: a [`Kernel`] with typed access to its nodes and
+/// operations.
 pub struct Sim<N: Node> {
     kernel: Kernel,
     protocol: PhantomData<fn() -> N>,
@@ -57,7 +58,7 @@ impl<N: Node> Sim<N> {
 
     /// A simulation at time zero, with the params of each host.
     pub fn with_params(config: Config, params: Vec<Rc<N::Params>>) -> Self {
-        assert_eq!(params.len(), config.hosts.len(), "params for each host");
+        assert_eq!(params.len(), config.hosts.len(), "`params` must have one entry per host");
         let nodes = TypedNodes::<N>::new(params, Milestones::new(Vec::new(), 0));
         let retry = <N::Service as Service>::RETRY;
         let kernel = Kernel::new(config, N::Message::kinds(), Box::new(nodes), retry);
@@ -67,21 +68,21 @@ impl<N: Node> Sim<N> {
     }
 
     fn nodes(&self) -> &TypedNodes<N> {
-        self.kernel.nodes.as_any().downcast_ref().expect("the nodes that this was made with")
+        self.kernel.nodes.as_any().downcast_ref().expect("the nodes have type `N`")
     }
 
     fn nodes_mut(&mut self) -> &mut TypedNodes<N> {
-        self.kernel.nodes.as_any_mut().downcast_mut().expect("the nodes that this was made with")
+        self.kernel.nodes.as_any_mut().downcast_mut().expect("the nodes have type `N`")
     }
 
-    /// The same as [`Kernel::run`], so that `until` may be computed from the simulation itself:
-    /// `sim.run(sim.now() + second)`.
+    /// Calls [`Kernel::run`]. Unlike a call through `DerefMut`, this allows `sim.run(sim.now() +
+    /// second)`.
     pub fn run(&mut self, until: SimTime) -> Stop {
         self.kernel.run(until)
     }
 
-    /// Adds what must hold at every moment. Call once, before the first event. Violations of one
-    /// event are reported in the order of this list.
+    /// Sets the invariants. Call once, before the first event. Violations of one event are reported
+    /// in the order of this list.
     pub fn set_invariants(&mut self, invariants: Vec<Box<dyn Invariant<N>>>) {
         let invariants = Invariants::new(invariants);
         let core = &mut self.kernel.core;
@@ -103,8 +104,8 @@ impl<N: Node> Sim<N> {
         self.nodes_mut().milestones = milestones;
     }
 
-    /// Notes when each host first satisfies the condition of a milestone that single hosts can
-    /// satisfy. Call once, before the first event and after [`Sim::set_milestones`].
+    /// Records when each host first satisfies each per-host milestone. Call once, before the first
+    /// event and after [`Sim::set_milestones`].
     pub fn keep_host_times(&mut self) {
         let names = self.nodes_mut().milestones.keep_host_times();
         self.kernel.keep_host_times(names);
@@ -120,51 +121,48 @@ impl<N: Node> Sim<N> {
         self.kernel.add_client(Box::new(program), config, start);
     }
 
-    /// The world as it is now.
+    /// A read-only view of all nodes and disks.
     pub fn view(&self) -> View<'_, N> {
         View { nodes: &self.nodes().hosts, core: &self.kernel.core, directory: "" }
     }
 
-    /// What clients saw, in order.
+    /// The history of client operations, in order.
     pub fn history(&self) -> Vec<Record<Op<N>, Ret<N>>> {
         self.records().iter().map(|record| record.typed::<N::Service>()).collect()
     }
 
-    /// From its next boot on the node of `host` gets these params. `text` says which they are, for
-    /// the digest.
+    /// Sets the params that `host` uses from its next boot. `text` describes them for the digest.
     pub fn set_params(&mut self, host: NodeId, params: Rc<N::Params>, text: &str) {
         self.nodes_mut().hosts[host.index()].params = params;
         self.kernel.fold_params(host, text);
     }
 
-    /// Hands an operation to `host` at once, as an operator at its console would; none if it is
-    /// not up. The answer goes to no client: see [`Sim::submission`].
+    /// Passes an operation directly to `host`. Returns its number for [`Sim::submission`], or
+    /// `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Op<N>) -> Option<u64> {
         self.kernel.submit(host, Value::new(op))
     }
 
-    /// Begins an operation that is in the history, like those of clients. [`Kernel::hand_over`]
-    /// hands it to hosts until one has answered it, or [`Kernel::give_up`] ends it. `before` is
-    /// what the same operator has asked for last, if it was answered.
+    /// The typed form of [`Kernel::ask`].
     pub fn ask(&mut self, op: Op<N>, before: Option<u64>) -> u64 {
         self.kernel.ask(Value::new(op), before)
     }
 
-    /// The state of an operation that an operator submitted or asked for.
+    /// The status of an operator's operation.
     pub fn submission(&self, number: u64) -> Submission<Ret<N>> {
         let Submission { accepted, answer } = self.kernel.submission(number).clone();
         let answer = answer.map(|answer| answer.map(|ret| ret.get::<Ret<N>>().clone()));
         Submission { accepted, answer }
     }
 
-    /// Programs issue nothing new. Outstanding operations end as they will; then each client
-    /// repeats each of `finals` until it is ok.
+    /// Stops the workloads. Each client completes its pending operation, then repeats each of
+    /// `finals` until it is `ok`.
     pub fn finish_clients(&mut self, finals: Vec<(Op<N>, Target)>) {
         self.finish_clients_later(Vec::new(), Duration::ZERO, finals);
     }
 
-    /// The same in two parts: each client repeats each of `first` until it is ok, and then, `wait`
-    /// after now at the earliest, each of `finals`.
+    /// Like [`Sim::finish_clients`], in two phases. Clients run `first`, and then `finals` no
+    /// earlier than `wait` from now.
     pub fn finish_clients_later(
         &mut self,
         first: Vec<(Op<N>, Target)>,
@@ -181,7 +179,8 @@ impl<N: Node> Sim<N> {
 pub const RESTARTED: &str = "restarted";
 /// The kernel reports this milestone: a crash has lost writes that were not synced.
 pub const UNSYNCED_DATA_LOST: &str = "unsynced-data-lost";
-/// The kernel reports this milestone where hosts talk over ordered streams.
+/// The kernel reports this milestone: a stream has broken. It exists only with the stream
+/// transport.
 pub const STREAM_BROKEN: &str = "stream-broken";
 
 fn kernel_milestones<N: Node>(has_streams: bool) -> Vec<Milestone<N>> {

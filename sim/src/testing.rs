@@ -1,17 +1,17 @@
-//! A desk to put one node on: its handlers called by hand, with no simulator around it.
+//! A harness for unit tests of one node, without a simulator.
 //!
-//! A handler only appends effects, so a test of a protocol's rules needs no network, no queue and
-//! no other host: hand the node something, and look at what it wants done.
+//! Handlers only append effects, so a test needs no network, queue or other hosts. Call a handler
+//! and check the effects that it returns.
 //!
 //! ```
-//! use seedbed_sim::testing::{Desk, Effect};
+//! use seedbed_sim::testing::{Effect, NodeHarness};
 //! use seedbed_sim::{Context, Message, Never, Node, NodeId, OpId};
 //! use serde::{Deserialize, Serialize};
 //!
 //! #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Message)]
 //! struct Token(u32);
 //!
-//! /// Hands each token back, one older.
+//! /// Returns each token with its counter incremented.
 //! #[derive(Serialize)]
 //! struct Returner;
 //!
@@ -37,9 +37,9 @@
 //! }
 //!
 //! let [me, other] = [NodeId::host(0), NodeId::host(1)];
-//! let mut desk = Desk::<Returner>::new(me, 2, (), 0);
-//! assert_eq!(desk.boot(), []);
-//! let effects = desk.message(other, Token(6));
+//! let mut harness = NodeHarness::<Returner>::new(me, 2, (), 0);
+//! assert_eq!(harness.boot(), []);
+//! let effects = harness.message(other, Token(6));
 //! assert_eq!(effects, [Effect::Send { to: other, message: Token(7) }]);
 //! ```
 
@@ -50,65 +50,65 @@ use crate::clock::Clocks;
 use crate::config::Buggify;
 use crate::context::Context;
 use crate::disk::{CrashLoss, CrashModel, Disk, SyncId, SyncRequest};
-use crate::effects::{Effect as Inside, Effects};
+use crate::effects::{Effects, RawEffect};
 use crate::id::{NodeId, OpId};
 use crate::machine::{Machine, Reads};
 use crate::node::{Answer, Item, Node, Op, Ret};
 use crate::shared::Shared;
 use crate::time::SimTime;
 
-/// What a handler of the node `N` wants done.
+/// An effect of a handler of the node `N`.
 pub type EffectOf<N> = Effect<<N as Node>::Message, <N as Node>::Timer, Ret<N>, Item<N>>;
 
-/// What a handler wants done: see [`EffectOf`].
+/// An effect of a handler; see [`EffectOf`].
 #[derive(PartialEq)]
 pub enum Effect<M, T, R, I> {
     /// Send a message.
     Send {
-        /// To whom.
+        /// The receiver.
         to: NodeId,
-        /// What.
+        /// The message.
         message: M,
     },
     /// Send a message to every peer.
     Broadcast(M),
-    /// Set a timer, or set it again.
+    /// Set or reset a timer.
     SetTimer {
-        /// Which.
+        /// The timer's tag.
         timer: T,
-        /// How far ahead, on the monotonic clock.
+        /// The delay on the monotonic clock.
         after: Duration,
     },
     /// Cancel a timer.
     CancelTimer(T),
     /// Answer a client's operation.
     Reply {
-        /// Which operation.
+        /// The operation's id.
         id: OpId,
         /// The answer.
         answer: Answer<R>,
     },
-    /// Tell an operator where its operation has been taken up.
+    /// Tell an operator the position at which its operation was accepted.
     Accepted {
-        /// Which operation.
+        /// The operation's id.
         id: OpId,
         /// The position.
         position: u64,
     },
-    /// Hand an item upward.
+    /// Deliver an item to the layer above.
     Deliver(I),
-    /// Hold what follows until what was written before is durable.
+    /// Delay later outputs until earlier writes are durable.
     Sync {
-        /// Whether anything has to become durable first.
+        /// Whether any writes were not yet durable.
         waits: bool,
     },
     /// Report a milestone.
     Reached(&'static str),
-    /// Say something to the trace.
+    /// Add a note to the trace.
     Note(String),
     /// Crash.
     Crash,
-    /// Take this long; always last.
+    /// The duration of the step. Always the last effect.
     Busy(Duration),
 }
 
@@ -132,12 +132,12 @@ impl<M: Debug, T: Debug, R: Debug, I: Debug> Debug for Effect<M, T, R, I> {
     }
 }
 
-/// One host without a world: its node, its disk, its clocks and its random stream.
+/// One isolated host with its node, disk, clocks and random stream.
 ///
-/// Each call of a handler returns what the node wants done, in program order, and nothing of it
-/// happens: to let a message arrive, or a timer fire, call the handler. Disk writes do reach the
-/// disk, as always; [`Desk::complete_syncs`] makes durable what was synced.
-pub struct Desk<N: Node> {
+/// Each handler call returns its effects in program order without applying them. The test delivers
+/// messages and fires timers itself. Disk writes do reach the cache, and
+/// [`NodeHarness::complete_syncs`] makes synced writes durable.
+pub struct NodeHarness<N: Node> {
     me: NodeId,
     now: SimTime,
     shared: Shared,
@@ -149,27 +149,35 @@ pub struct Desk<N: Node> {
     sync: Option<SyncId>,
 }
 
-impl<N: Node> Debug for Desk<N> {
+impl<N: Node> Debug for NodeHarness<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let life = self.machine.incarnation;
-        f.debug_struct("Desk").field("me", &self.me).field("incarnation", &life).finish()
+        let incarnation = self.machine.incarnation;
+        f.debug_struct("NodeHarness")
+            .field("me", &self.me)
+            .field("incarnation", &incarnation)
+            .finish()
     }
 }
 
-impl<N: Node> Desk<N> {
-    /// A desk for host `me` out of `count` hosts of the role `node`. Panics if it is none of them.
+impl<N: Node> NodeHarness<N> {
+    /// Creates host `me` in a cluster of `count` hosts with the role `node`. Panics if `me` is out
+    /// of range.
     pub fn new(me: NodeId, count: u32, params: N::Params, seed: u64) -> Self {
-        Desk::with_roles(me, &vec!["node"; count as usize], params, seed)
+        NodeHarness::with_roles(me, &vec!["node"; count as usize], params, seed)
     }
 
-    /// A desk for host `me` among hosts with these roles. Panics if it is none of them.
+    /// Creates host `me` in a cluster with these roles. Panics if `me` is out of range.
     pub fn with_roles(me: NodeId, roles: &[&str], params: N::Params, seed: u64) -> Self {
-        assert!((me.number() as usize) < roles.len(), "{me} is none of the {} hosts", roles.len());
+        assert!(
+            (me.number() as usize) < roles.len(),
+            "{me} is not one of the {} hosts",
+            roles.len()
+        );
         let mut shared = Shared { tracing: true, ..Shared::new(seed, Buggify::OFF) };
         for (host, role) in (0..).map(NodeId::host).zip(roles) {
             shared.add_host(host, role, Duration::ZERO, true);
         }
-        Desk {
+        NodeHarness {
             me,
             now: SimTime::ZERO,
             shared,
@@ -181,18 +189,18 @@ impl<N: Node> Desk<N> {
         }
     }
 
-    /// Boots the node; its memory is new, its disk is what it was. Panics if it is up.
+    /// Boots the node with fresh memory and the existing disk. Panics if it is already up.
     pub fn boot(&mut self) -> Vec<EffectOf<N>> {
         assert!(self.node.is_none(), "{} is up: crash it first", self.me);
         self.machine.incarnation += 1;
-        let Desk { me, now, shared, machine, effects, params, .. } = self;
+        let NodeHarness { me, now, shared, machine, effects, params, .. } = self;
         let (me, time) = (*me, *now);
         let ctx = &mut Context { me, time, shared, machine, effects, directory: "", nest: 0 };
         self.node = Some(N::boot(ctx, params));
         self.take_effects()
     }
 
-    /// Lets a message of `from` arrive.
+    /// Delivers a message from `from`.
     pub fn message(&mut self, from: NodeId, message: N::Message) -> Vec<EffectOf<N>> {
         self.step(|node, ctx| node.on_message(ctx, from, message))
     }
@@ -202,20 +210,20 @@ impl<N: Node> Desk<N> {
         self.step(|node, ctx| node.on_disconnect(ctx, peer))
     }
 
-    /// Lets a timer fire.
+    /// Fires a timer.
     pub fn timer(&mut self, timer: N::Timer) -> Vec<EffectOf<N>> {
         self.step(|node, ctx| node.on_timer(ctx, timer))
     }
 
-    /// Lets a client's operation arrive.
+    /// Delivers a client request.
     pub fn request(&mut self, id: OpId, op: Op<N>) -> Vec<EffectOf<N>> {
         self.step(|node, ctx| node.on_request(ctx, id, op))
     }
 
-    /// Calls anything of the node as a step of its own. Panics if it is not up.
+    /// Runs `handle` as a step of the node. Panics if the node is down.
     pub fn step(&mut self, handle: impl FnOnce(&mut N, &mut Context<'_, N>)) -> Vec<EffectOf<N>> {
-        let Desk { me, now, shared, machine, effects, node, .. } = self;
-        let node = node.as_mut().expect("a node that is up: boot it first");
+        let NodeHarness { me, now, shared, machine, effects, node, .. } = self;
+        let node = node.as_mut().expect("the node is down: boot it first");
         let (me, time) = (*me, *now);
         let ctx = &mut Context { me, time, shared, machine, effects, directory: "", nest: 0 };
         handle(node, ctx);
@@ -224,7 +232,7 @@ impl<N: Node> Desk<N> {
 
     /// The node. Panics if it is not up.
     pub fn node(&self) -> &N {
-        self.node.as_ref().expect("a node that is up: boot it first")
+        self.node.as_ref().expect("the node is down: boot it first")
     }
 
     /// The disk.
@@ -232,26 +240,26 @@ impl<N: Node> Desk<N> {
         &self.machine.disk
     }
 
-    /// The disk, to be filled with what a test begins with.
+    /// Mutable access to the disk, for test setup.
     pub fn disk_mut(&mut self) -> &mut Disk {
         &mut self.machine.disk
     }
 
-    /// The device completes every sync that was asked for so far.
+    /// Completes all requested syncs.
     pub fn complete_syncs(&mut self) {
         if let Some(sync) = self.sync.take() {
             self.machine.disk.complete_sync(sync);
         }
     }
 
-    /// The host crashes: its memory is gone, and of its un-synced writes what the model takes.
+    /// Crashes the host. `model` decides which unsynced writes survive.
     pub fn crash(&mut self, model: CrashModel) -> CrashLoss {
         self.node = None;
         self.sync = None;
         self.machine.crash_disk(&self.shared.streams, self.me, model, None)
     }
 
-    /// Lets time pass on all its clocks.
+    /// Advances simulated time.
     pub fn advance(&mut self, time: Duration) {
         self.now += time;
     }
@@ -261,7 +269,7 @@ impl<N: Node> Desk<N> {
         self.now
     }
 
-    /// Its clocks.
+    /// Mutable access to the host's clocks.
     pub fn clocks_mut(&mut self) -> &mut Clocks {
         &mut self.machine.clocks
     }
@@ -269,7 +277,8 @@ impl<N: Node> Desk<N> {
     fn take_effects(&mut self) -> Vec<EffectOf<N>> {
         self.machine.reads = Reads::default();
         let list = std::mem::take(&mut self.effects.list);
-        let mut taken: Vec<_> = list.into_iter().filter_map(|effect| self.show(effect)).collect();
+        let mut taken: Vec<_> =
+            list.into_iter().filter_map(|effect| self.take_typed(effect)).collect();
         self.effects.timers.clear();
         let busy = std::mem::take(&mut self.machine.busy);
         if busy > Duration::ZERO {
@@ -278,38 +287,44 @@ impl<N: Node> Desk<N> {
         taken
     }
 
-    fn show(&mut self, effect: Inside) -> Option<EffectOf<N>> {
+    fn take_typed(&mut self, effect: RawEffect) -> Option<EffectOf<N>> {
         let tag = |timer: u32| self.effects.timers[timer as usize];
         Some(match effect {
-            Inside::Send { to, message } => {
+            RawEffect::Send { to, message } => {
                 Effect::Send { to, message: self.effects.payloads.take(message.payload) }
             }
-            Inside::Broadcast { message } => {
+            RawEffect::Broadcast { message } => {
                 Effect::Broadcast(self.effects.payloads.take(message.payload))
             }
-            Inside::SetTimer { timer, after, .. } => Effect::SetTimer { timer: tag(timer), after },
-            // The processor of the desk is as fast as can be.
-            Inside::Work { timer, time, .. } => Effect::SetTimer { timer: tag(timer), after: time },
-            Inside::CancelTimer { timer } => Effect::CancelTimer(tag(timer)),
-            Inside::Reply { .. } => {
+            RawEffect::SetTimer { timer, after, .. } => {
+                Effect::SetTimer { timer: tag(timer), after }
+            }
+            // The harness always runs at full processor speed.
+            RawEffect::Work { timer, time, .. } => {
+                Effect::SetTimer { timer: tag(timer), after: time }
+            }
+            RawEffect::CancelTimer { timer } => Effect::CancelTimer(tag(timer)),
+            RawEffect::Reply { .. } => {
                 let (id, answer) = self.effects.answers.remove(0);
                 Effect::Reply { id, answer }
             }
-            Inside::Accepted { id, position } => Effect::Accepted { id, position },
-            Inside::Deliver(item) => {
+            RawEffect::Accepted { id, position } => Effect::Accepted { id, position },
+            RawEffect::Deliver(item) => {
                 Effect::Deliver(*item.downcast().expect("an item of the protocol"))
             }
-            Inside::Sync(SyncRequest::Nothing) => Effect::Sync { waits: false },
-            Inside::Sync(SyncRequest::Joins(sync) | SyncRequest::Starts(sync)) => {
+            RawEffect::Sync(SyncRequest::Nothing) => Effect::Sync { waits: false },
+            RawEffect::Sync(SyncRequest::Joins(sync) | SyncRequest::Starts(sync)) => {
                 self.sync = self.sync.max(Some(sync));
                 Effect::Sync { waits: true }
             }
-            Inside::Reached(milestone) => Effect::Reached(milestone),
-            Inside::Note(text) => Effect::Note(text),
-            Inside::Crash => Effect::Crash,
-            // Only lifted invariants see these, and there are none here; nor are there crashes in
-            // the middle of a step.
-            Inside::Inner(_) | Inside::DiskAt(_) | Inside::Cut { .. } | Inside::Nothing => {
+            RawEffect::Reached(milestone) => Effect::Reached(milestone),
+            RawEffect::Note(text) => Effect::Note(text),
+            RawEffect::Crash => Effect::Crash,
+            // The harness has no lifted invariants and no mid-step crashes.
+            RawEffect::Inner(_)
+            | RawEffect::DiskAt(_)
+            | RawEffect::Cut { .. }
+            | RawEffect::Nothing => {
                 return None;
             }
         })

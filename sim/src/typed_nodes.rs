@@ -1,5 +1,4 @@
-//! The nodes of one protocol behind the kernel's interface: all code of a simulation that knows
-//! the protocol's types, written once.
+//! The generic adapter that implements the kernel's [`Nodes`] interface for any protocol.
 
 use std::any::Any;
 use std::rc::Rc;
@@ -9,7 +8,7 @@ use serde::Serialize;
 use crate::codec;
 use crate::context::Context;
 use crate::disk::DiskError;
-use crate::effects::{Effect, Effects, Inner};
+use crate::effects::{Effects, Inner, RawEffect};
 use crate::id::{NodeId, OpId};
 use crate::invariant::{InnerRef, Observation, Watch};
 use crate::invariants::Invariants;
@@ -18,7 +17,7 @@ use crate::milestones::Milestones;
 use crate::node::{Answer, Item, Message, Node, Op, Ret};
 use crate::nodes::{Event, MessageInfo, Nodes};
 use crate::payloads::Payloads;
-use crate::trace::{What, brief};
+use crate::trace::{TraceEvent, format_truncated};
 use crate::value::Value;
 use crate::view::{NodeTable, View};
 
@@ -31,13 +30,13 @@ pub(crate) struct TypedNodes<N: Node> {
 
 /// The part of a host that has the protocol's types.
 pub(crate) struct TypedHost<N: Node> {
-    /// None while it is down.
+    /// `None` while the host is down.
     node: Option<N>,
     timers: Vec<TimerTag<N::Timer>>,
     pub(crate) params: Rc<N::Params>,
 }
 
-/// The tag of a timer. The kernel knows the timer by the tag's place.
+/// The tag of a timer. The kernel refers to the timer by this entry's index.
 struct TimerTag<T> {
     tag: T,
     digest: u64,
@@ -61,7 +60,8 @@ impl<N: Node> TypedNodes<N> {
         }
     }
 
-    /// Runs a handler of `host`, shows the step to those who watch, and hands its effects over.
+    /// Runs a handler of `host`, checks invariants and milestones, and passes the effects to the
+    /// kernel.
     #[inline]
     fn step(
         &mut self,
@@ -77,13 +77,14 @@ impl<N: Node> TypedNodes<N> {
     fn step_over(&mut self, host: NodeId, core: &mut Core) {
         if self.invariants.watched(Watch::HANDLED) {
             let node = self.hosts[host.index()].node.as_ref();
-            if let Some(node) = node.filter(|node| self.invariants.is_news(host, node.stamp())) {
+            if let Some(node) = node.filter(|node| self.invariants.update_stamp(host, node.stamp()))
+            {
                 let seen = Observation::Handled { host, node };
                 show(&mut self.invariants, &seen, &self.hosts, core);
             }
         }
-        self.milestones.ask(host, &self.hosts, core);
-        if let [Effect::Send { message, .. }] = &mut self.effects.list[..] {
+        self.milestones.evaluate(host, &self.hosts, core);
+        if let [RawEffect::Send { message, .. }] = &mut self.effects.list[..] {
             // Most steps send one message.
             describe(&self.effects.payloads, message);
         } else if !self.effects.list.is_empty() {
@@ -92,45 +93,46 @@ impl<N: Node> TypedNodes<N> {
         std::mem::swap(&mut self.effects.list, &mut core.effects);
     }
 
-    /// Replaces what effects say in the protocol's types by what the kernel understands.
+    /// Converts the protocol-typed values of effects to the kernel's type-erased form.
     #[inline(never)]
     fn finish_effects(&mut self, host: NodeId, core: &mut Core) {
         let Effects { list, payloads, timers: tags, answers } = &mut self.effects;
         let timers = &mut self.hosts[host.index()].timers;
         for effect in list {
             match effect {
-                Effect::Send { message, .. } | Effect::Broadcast { message } => {
+                RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
                     describe(payloads, message);
                 }
-                Effect::SetTimer { timer, digest, .. } | Effect::Work { timer, digest, .. } => {
+                RawEffect::SetTimer { timer, digest, .. }
+                | RawEffect::Work { timer, digest, .. } => {
                     (*timer, *digest) = arm(timers, tags[*timer as usize]);
                 }
-                Effect::CancelTimer { timer } => {
+                RawEffect::CancelTimer { timer } => {
                     let tag = tags[*timer as usize];
                     match timers.iter().position(|known| known.armed && known.tag == tag) {
-                        Some(place) => {
-                            timers[place].armed = false;
-                            *timer = place as u32;
+                        Some(index) => {
+                            timers[index].armed = false;
+                            *timer = index as u32;
                         }
-                        None => *effect = Effect::Nothing,
+                        None => *effect = RawEffect::Nothing,
                     }
                 }
-                Effect::Reply { answer: slot } => {
+                RawEffect::Reply { answer: slot } => {
                     let (id, answer) = answers.remove(0);
                     let (digest, size) = codec::measure(&answer);
                     let answer = answer.map(Value::new);
                     *slot = core.keep_reply(ClientMessage::reply(id, answer, digest, size));
                 }
-                Effect::Accepted { .. }
-                | Effect::Deliver(_)
-                | Effect::Inner(_)
-                | Effect::Sync(_)
-                | Effect::Reached(_)
-                | Effect::Note(_)
-                | Effect::Crash
-                | Effect::DiskAt(_)
-                | Effect::Cut { .. }
-                | Effect::Nothing => {}
+                RawEffect::Accepted { .. }
+                | RawEffect::Deliver(_)
+                | RawEffect::Inner(_)
+                | RawEffect::Sync(_)
+                | RawEffect::Reached(_)
+                | RawEffect::Note(_)
+                | RawEffect::Crash
+                | RawEffect::DiskAt(_)
+                | RawEffect::Cut { .. }
+                | RawEffect::Nothing => {}
             }
         }
         tags.clear();
@@ -158,7 +160,7 @@ fn context<'a, N: Node>(
     }
 }
 
-/// Shows an observation to the invariants that watch its kind.
+/// Passes an observation to the invariants that watch its kind.
 fn show<N: Node>(
     invariants: &mut Invariants<N>,
     seen: &Observation<'_, N>,
@@ -175,7 +177,7 @@ fn show<N: Node>(
     }
 }
 
-/// Fills in what the kernel needs to know of a message.
+/// Fills in the kind, digest and size of a message.
 #[inline]
 fn describe<M: Message>(payloads: &Payloads<M>, info: &mut MessageInfo) {
     let message = payloads.get(info.payload);
@@ -183,18 +185,18 @@ fn describe<M: Message>(payloads: &Payloads<M>, info: &mut MessageInfo) {
     (info.digest, info.size) = message.measure();
 }
 
-/// The place of a timer that is set now, with the digest of its tag: its own place if it was set
-/// before, else the first that is free.
+/// Arms a timer and returns its index and the digest of its tag. An armed timer keeps its index. A
+/// new timer takes the first free one.
 fn arm<T: Copy + Eq + Serialize>(timers: &mut Vec<TimerTag<T>>, tag: T) -> (u32, u64) {
     let same = timers.iter().position(|known| known.armed && known.tag == tag);
-    let place =
+    let index =
         same.or_else(|| timers.iter().position(|known| !known.armed)).unwrap_or(timers.len());
-    match timers.get_mut(place) {
+    match timers.get_mut(index) {
         Some(known) if known.tag == tag => known.armed = true,
         Some(known) => *known = TimerTag { tag, digest: codec::digest_of(&tag), armed: true },
         None => timers.push(TimerTag { tag, digest: codec::digest_of(&tag), armed: true }),
     }
-    (place as u32, timers[place].digest)
+    (index as u32, timers[index].digest)
 }
 
 impl<N: Node> Nodes for TypedNodes<N> {
@@ -208,7 +210,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
             let seen = Observation::Booted { host, node };
             show(&mut self.invariants, &seen, &self.hosts, core);
         }
-        self.milestones.ask(host, &self.hosts, core);
+        self.milestones.evaluate(host, &self.hosts, core);
     }
 
     fn booted(&mut self, host: NodeId, core: &mut Core) {
@@ -271,7 +273,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn text(&self, payload: u32) -> String {
-        brief(format_args!("{:?}", self.effects.payloads.get(payload)))
+        format_truncated(format_args!("{:?}", self.effects.payloads.get(payload)))
     }
 
     fn timer_text(&self, host: NodeId, timer: u32) -> String {
@@ -298,8 +300,8 @@ impl<N: Node> Nodes for TypedNodes<N> {
             Event::Delivered { host, item } => {
                 let item = item.downcast_ref::<Item<N>>().expect("an item of the protocol");
                 if core.tracer.is_some() {
-                    let text = brief(format_args!("{item:?}"));
-                    core.trace(Some(host), What::Delivered, &text);
+                    let text = format_truncated(format_args!("{item:?}"));
+                    core.trace(Some(host), TraceEvent::Delivered, &text);
                 }
                 self.show(&Observation::Delivered { host, item }, core);
             }
@@ -314,7 +316,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
             Event::Crashed { host } => {
                 self.invariants.forget_stamp(host);
                 self.show(&Observation::Crashed { host }, core);
-                self.milestones.ask(host, &self.hosts, core);
+                self.milestones.evaluate(host, &self.hosts, core);
             }
         }
     }
@@ -323,7 +325,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         let complete: Vec<bool> = core.host_times.iter().map(|it| it.is_complete()).collect();
         self.milestones.restart(&complete);
         for host in core.shared.members.clone() {
-            self.milestones.ask(host, &self.hosts, core);
+            self.milestones.evaluate(host, &self.hosts, core);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Operations and what they return, where their types do not matter.
+//! Type-erased operations and return values.
 //!
 //! Clients, operators and histories handle the operations of every service alike. They hold them as
 //! [`Value`]s; the service's own code reads them back with their type.
@@ -11,16 +11,16 @@ use serde::Serialize;
 
 use crate::codec;
 
-/// An operation, or what one returned: its type is known to the service only.
+/// An operation or a return value. Only its service knows the type.
 #[derive(Clone)]
-pub struct Value(Rc<dyn Inside>);
+pub struct Value(Rc<dyn AnyValue>);
 
-trait Inside: fmt::Debug {
+trait AnyValue: fmt::Debug {
     fn as_any(&self) -> &dyn Any;
     fn measure(&self) -> (u64, u64);
 }
 
-impl<T: fmt::Debug + Serialize + 'static> Inside for T {
+impl<T: fmt::Debug + Serialize + 'static> AnyValue for T {
     fn as_any(&self) -> &dyn Any {
         self
     }
@@ -36,12 +36,12 @@ impl Value {
         Value(Rc::new(value))
     }
 
-    /// Reads it with its type. Panics if it has another type: it is of another service then.
+    /// Downcasts the value. Panics if its type is not `T`.
     pub fn get<T: 'static>(&self) -> &T {
         self.0.as_any().downcast_ref().expect("a value of this service")
     }
 
-    /// Its digest, and its bytes on the wire.
+    /// The digest and the size on the wire.
     pub(crate) fn measure(&self) -> (u64, u64) {
         self.0.measure()
     }

@@ -1,10 +1,11 @@
 //! A map and a set, each in one sorted vector.
 //!
-//! The state of a node is mostly a few dozen things by number. For those a vector is as fast as a
-//! tree, and the compiler needs a tenth of the time: half of what it took to compile a protocol was
-//! `BTreeMap`. Both have the methods of [`std::collections::BTreeMap`] and
-//! [`std::collections::BTreeSet`], and are serialized as those are. Adding something in the middle
-//! moves all that follows: for thousands of things that come in no order, take the tree.
+//! Most maps in a node have a few dozen entries. At that size a vector is as fast as a tree and
+//! compiles ten times faster. `BTreeMap` used to account for half of a protocol's compile time.
+//!
+//! The methods and serialized forms match [`std::collections::BTreeMap`] and
+//! [`std::collections::BTreeSet`]. Insertion takes linear time, so use a tree for thousands of keys
+//! in random order.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -18,7 +19,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Where a key is among sorted ones, or where it belongs.
+/// Binary search, with a fast path for the end of the slice.
 #[inline]
 fn find<T>(sorted: &[T], compare: impl Fn(&T) -> Ordering) -> Result<usize, usize> {
     match sorted.last().map(&compare) {
@@ -29,8 +30,12 @@ fn find<T>(sorted: &[T], compare: impl Fn(&T) -> Ordering) -> Result<usize, usiz
     }
 }
 
-/// The places of the keys in a range.
-fn places<T, K: Ord>(sorted: &[T], key: fn(&T) -> &K, range: &impl RangeBounds<K>) -> Range<usize> {
+/// The indices of the keys in a range.
+fn indices<T, K: Ord>(
+    sorted: &[T],
+    key: fn(&T) -> &K,
+    range: &impl RangeBounds<K>,
+) -> Range<usize> {
     let before = |bound: &K| sorted.partition_point(|it| key(it) < bound);
     let through = |bound: &K| sorted.partition_point(|it| key(it) <= bound);
     let start = match range.start_bound() {
@@ -46,14 +51,14 @@ fn places<T, K: Ord>(sorted: &[T], key: fn(&T) -> &K, range: &impl RangeBounds<K
     start..end.max(start)
 }
 
-/// Values by key, in the order of keys.
+/// A map stored as a vector sorted by key.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 
 /// Entries of a [`VecMap`], in order.
 pub type Iter<'a, K, V> = Map<slice::Iter<'a, (K, V)>, fn(&'a (K, V)) -> (&'a K, &'a V)>;
 
-/// The same, to change their values.
+/// Entries of a [`VecMap`] with mutable values, in order.
 pub type IterMut<'a, K, V> =
     Map<slice::IterMut<'a, (K, V)>, fn(&'a mut (K, V)) -> (&'a K, &'a mut V)>;
 
@@ -94,17 +99,17 @@ impl<K, V> VecMap<K, V> {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// The values, to change them.
+    /// Mutable references to the values, in key order.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// The values alone, in the order of keys.
+    /// Consumes the map and returns the values in key order.
     pub fn into_values(self) -> impl Iterator<Item = V> {
         self.0.into_iter().map(|(_, value)| value)
     }
 
-    /// The entries, to change their values.
+    /// The entries with mutable values, in order.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         self.0.iter_mut().map(|(key, value)| (&*key, value))
     }
@@ -114,12 +119,12 @@ impl<K, V> VecMap<K, V> {
         self.0.first().map(|(key, value)| (key, value))
     }
 
-    /// Takes out the entry with the lowest key.
+    /// Removes and returns the entry with the lowest key.
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         if self.0.is_empty() { None } else { Some(self.0.remove(0)) }
     }
 
-    /// Keeps the entries for which `keep` says so.
+    /// Keeps the entries for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| keep(key, value));
     }
@@ -151,16 +156,16 @@ impl<K: Ord, V> VecMap<K, V> {
         Some(&self.0[self.find(key).ok()?].1)
     }
 
-    /// The value of a key, to change it.
+    /// A mutable reference to the value of a key.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
-        let place = self.find(key).ok()?;
-        Some(&mut self.0[place].1)
+        let index = self.find(key).ok()?;
+        Some(&mut self.0[index].1)
     }
 
-    /// Whether there is such a key.
+    /// Whether the map contains `key`.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -168,69 +173,69 @@ impl<K: Ord, V> VecMap<K, V> {
         self.find(key).is_ok()
     }
 
-    /// Sets the value of a key; returns the one before.
+    /// Sets the value of a key and returns the previous value.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
-            Ok(place) => Some(std::mem::replace(&mut self.0[place].1, value)),
-            Err(place) => {
-                self.0.insert(place, (key, value));
+            Ok(index) => Some(std::mem::replace(&mut self.0[index].1, value)),
+            Err(index) => {
+                self.0.insert(index, (key, value));
                 None
             }
         }
     }
 
-    /// Takes a key out; returns its value.
+    /// Removes a key and returns its value.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
-        let place = self.find(key).ok()?;
-        Some(self.0.remove(place).1)
+        let index = self.find(key).ok()?;
+        Some(self.0.remove(index).1)
     }
 
-    /// The place of a key, whether there is one or not.
+    /// The entry for `key`, occupied or vacant.
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        let place = self.find(&key);
-        Entry { map: self, key, place }
+        let index = self.find(&key);
+        Entry { map: self, key, index }
     }
 
     /// The entries whose keys are in a range.
     pub fn range(&self, range: impl RangeBounds<K>) -> Iter<'_, K, V> {
-        let places = places(&self.0, |(key, _)| key, &range);
-        self.0[places].iter().map(|(key, value)| (key, value))
+        let indices = indices(&self.0, |(key, _)| key, &range);
+        self.0[indices].iter().map(|(key, value)| (key, value))
     }
 
-    /// The same, to change their values.
+    /// Like [`VecMap::range`], with mutable values.
     pub fn range_mut(&mut self, range: impl RangeBounds<K>) -> IterMut<'_, K, V> {
-        let places = places(&self.0, |(key, _)| key, &range);
-        self.0[places].iter_mut().map(|(key, value)| (&*key, value))
+        let indices = indices(&self.0, |(key, _)| key, &range);
+        self.0[indices].iter_mut().map(|(key, value)| (&*key, value))
     }
 }
 
-/// The place of a key in a [`VecMap`].
+/// An occupied or vacant entry of a [`VecMap`].
 #[derive(Debug)]
 pub struct Entry<'a, K, V> {
     map: &'a mut VecMap<K, V>,
     key: K,
-    place: Result<usize, usize>,
+    index: Result<usize, usize>,
 }
 
 impl<'a, K, V> Entry<'a, K, V> {
-    /// The value; if there is none yet, the one given.
+    /// Returns the value, inserting `value` if the entry is vacant.
     pub fn or_insert(self, value: V) -> &'a mut V {
         self.or_insert_with(|| value)
     }
 
-    /// The value; if there is none yet, the one made now.
+    /// Returns the value, inserting `value()` if the entry is vacant.
     pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'a mut V {
-        let place = self.place.unwrap_or_else(|place| {
-            self.map.0.insert(place, (self.key, value()));
-            place
+        let index = self.index.unwrap_or_else(|index| {
+            self.map.0.insert(index, (self.key, value()));
+            index
         });
-        &mut self.map.0[place].1
+        &mut self.map.0[index].1
     }
 
-    /// The value; if there is none yet, the default one.
+    /// Returns the value, inserting the default if the entry is vacant.
     pub fn or_default(self) -> &'a mut V
     where
         V: Default,
@@ -336,7 +341,7 @@ impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for V
     }
 }
 
-/// Different things, in order.
+/// A set stored as a sorted vector.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecSet<T>(Vec<T>);
 
@@ -357,18 +362,18 @@ impl<T> VecSet<T> {
         self.0.clear();
     }
 
-    /// Takes out the lowest.
+    /// Removes and returns the smallest value.
     pub fn pop_first(&mut self) -> Option<T> {
         if self.0.is_empty() { None } else { Some(self.0.remove(0)) }
     }
 
-    /// Keeps that for which `keep` says so.
+    /// Keeps the values for which `keep` returns true.
     pub fn retain(&mut self, keep: impl FnMut(&T) -> bool) {
         self.0.retain(keep);
     }
 }
 
-/// What is in it, in order.
+/// The values as a sorted slice.
 impl<T> Deref for VecSet<T> {
     type Target = [T];
 
@@ -378,7 +383,7 @@ impl<T> Deref for VecSet<T> {
 }
 
 impl<T: Ord> VecSet<T> {
-    /// Whether it is in the set.
+    /// Whether the set contains `value`.
     pub fn contains<Q: Ord + ?Sized>(&self, value: &Q) -> bool
     where
         T: Borrow<Q>,
@@ -386,34 +391,34 @@ impl<T: Ord> VecSet<T> {
         find(&self.0, |known| known.borrow().cmp(value)).is_ok()
     }
 
-    /// Adds it; false if it was there.
+    /// Adds a value. Returns false if it was already present.
     pub fn insert(&mut self, value: T) -> bool {
-        let place = find(&self.0, |known| known.cmp(&value));
-        place.map_err(|place| self.0.insert(place, value)).is_err()
+        let index = find(&self.0, |known| known.cmp(&value));
+        index.map_err(|index| self.0.insert(index, value)).is_err()
     }
 
-    /// Takes it out; false if it was not there.
+    /// Removes a value. Returns false if it was absent.
     pub fn remove<Q: Ord + ?Sized>(&mut self, value: &Q) -> bool
     where
         T: Borrow<Q>,
     {
-        let place = find(&self.0, |known| known.borrow().cmp(value));
-        place.map(|place| self.0.remove(place)).is_ok()
+        let index = find(&self.0, |known| known.borrow().cmp(value));
+        index.map(|index| self.0.remove(index)).is_ok()
     }
 
-    /// What is in this set and not in the other one, in order.
+    /// The values that are not in `other`, in order.
     pub fn difference<'a>(&'a self, other: &'a VecSet<T>) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|value| !other.contains(*value))
     }
 
-    /// What is in both, in order.
+    /// The values that are in both sets, in order.
     pub fn intersection<'a>(&'a self, other: &'a VecSet<T>) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|value| other.contains(*value))
     }
 
-    /// What is in a range.
+    /// The values in a range, in order.
     pub fn range(&self, range: impl RangeBounds<T>) -> slice::Iter<'_, T> {
-        self.0[places(&self.0, |value| value, &range)].iter()
+        self.0[indices(&self.0, |value| value, &range)].iter()
     }
 }
 
@@ -485,9 +490,8 @@ mod tests {
     use crate::codec::{decode, digest_of, encode};
 
     proptest! {
-        /// Whatever is done to both, they hold the same, and are written the same.
         #[test]
-        fn they_do_what_trees_do(steps: Vec<(u8, u8, u8)>, from: u8, to: u8) {
+        fn they_match_the_btree_collections(steps: Vec<(u8, u8, u8)>, from: u8, to: u8) {
             let (mut map, mut tree) = (VecMap::new(), BTreeMap::new());
             let (mut set, mut tree_set) = (VecSet::new(), BTreeSet::new());
             for (what, key, value) in steps {

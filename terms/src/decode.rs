@@ -1,9 +1,9 @@
-//! Reads JSON values as Rust types, and locates the first mistake.
+//! Decodes JSON values into Rust types, and locates the first error.
 //!
 //! [`decode`] differs from `serde_json::from_value` in two ways:
 //! - Its error has the path of the wrong value or key.
-//! - It reads a struct from an object only. `serde_json` also accepts a list, whose entries it
-//!   takes for the fields in declaration order: `"end": ["40s", "10s"]`.
+//! - It reads a struct only from an object. `serde_json` also accepts a list of the fields in
+//!   declaration order, such as `"end": ["40s", "10s"]`.
 
 use std::fmt::{self, Display};
 
@@ -13,29 +13,87 @@ use serde::de::{
     Unexpected, Visitor,
 };
 use serde::forward_to_deserialize_any;
-use serde_json::{Value, map};
+use serde_json::{Map, Value, map};
 
 use crate::path::{Path, Segment};
 
 /// Why a value cannot be read as a type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodeError {
-    /// The wrong value. For an unknown key, the path ends in that key.
+    /// The invalid value. For an unknown key, the path ends in that key.
     pub path: Path,
-    /// The mistake, in serde's words or those of the type.
-    pub message: String,
+    /// The kind of error.
+    pub kind: DecodeErrorKind,
+}
+
+/// The cause of a [`DecodeError`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DecodeErrorKind {
+    /// An unknown key of an object, and the valid keys.
+    UnknownKey(String, Vec<&'static str>),
+    /// An unknown variant name, and the valid names.
+    UnknownName(String, Vec<&'static str>),
+    /// A required key is absent.
+    MissingKey(&'static str),
+    /// An object that names a variant does not have exactly one key.
+    NotOneKey {
+        /// The expected item, such as "a fault".
+        item: &'static str,
+        /// The keys that the object has.
+        keys: Vec<String>,
+    },
+    /// A value has the wrong type, length or range.
+    Mismatch {
+        /// A description of the valid values.
+        expected: String,
+        /// A description of the actual value.
+        found: String,
+    },
+    /// A message from the type's own parser.
+    Custom(String),
+}
+
+impl From<DecodeErrorKind> for DecodeError {
+    fn from(kind: DecodeErrorKind) -> DecodeError {
+        DecodeError { path: Path::root(), kind }
+    }
+}
+
+impl Display for DecodeErrorKind {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut unknown = |noun: &str, name: &str, valid: &[&str]| {
+            write!(formatter, "unknown {noun} `{name}`")?;
+            match valid {
+                [] => Ok(()),
+                [one] => write!(formatter, "; expected `{one}`"),
+                many => write!(formatter, "; expected one of `{}`", many.join("`, `")),
+            }
+        };
+        match self {
+            Self::UnknownKey(key, valid) => unknown("key", key, valid),
+            Self::UnknownName(name, valid) => unknown("name", name, valid),
+            Self::MissingKey(key) => write!(formatter, "`{key}` is missing"),
+            Self::NotOneKey { item, keys } => {
+                write!(formatter, "{item} must have exactly one key, but has {}", keys.len())
+            }
+            Self::Mismatch { expected, found } => {
+                write!(formatter, "expected {expected}, found {found}")
+            }
+            Self::Custom(message) => formatter.write_str(message),
+        }
+    }
 }
 
 /// Reads a value as a type.
 ///
 /// # Errors
-/// The first mistake, and where it is.
+/// Returns the first error, with its path.
 pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<T, Box<DecodeError>> {
     T::deserialize(Strict(value))
 }
 
 impl DecodeError {
-    /// Adds the segment that leads to the value that was being read.
+    /// Prepends a segment to the path.
     #[cold]
     #[must_use]
     pub fn within(mut self: Box<Self>, segment: Segment) -> Box<Self> {
@@ -43,7 +101,7 @@ impl DecodeError {
         self
     }
 
-    /// Adds the key that leads to the value that was being read.
+    /// Prepends a key to the path.
     #[cold]
     #[must_use]
     pub fn within_key(self: Box<Self>, key: &str) -> Box<Self> {
@@ -56,7 +114,7 @@ impl Display for DecodeError {
         if !self.path.0.is_empty() {
             write!(formatter, "{}: ", self.path)?;
         }
-        formatter.write_str(&self.message)
+        self.kind.fmt(formatter)
     }
 }
 
@@ -64,18 +122,63 @@ impl std::error::Error for DecodeError {}
 
 impl de::Error for Box<DecodeError> {
     fn custom<M: Display>(message: M) -> Self {
-        Box::new(DecodeError { path: Path::root(), message: message.to_string() })
+        Box::new(DecodeErrorKind::Custom(message.to_string()).into())
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
         let found = match found {
             Unexpected::Unit => "null".to_owned(),
-            // In JSON's notation, `1e+20`, where serde writes all digits.
-            Unexpected::Float(float) => format!("floating point `{}`", Value::from(float)),
+            Unexpected::Bool(bool) => bool.to_string(),
+            Unexpected::Unsigned(number) => format!("the number {number}"),
+            Unexpected::Signed(number) => format!("the number {number}"),
+            // JSON notation prints `1e+20` instead of all digits.
+            Unexpected::Float(number) => format!("the number {}", Value::from(number)),
+            Unexpected::Str(text) => format!("the text {text:?}"),
+            Unexpected::Seq => "a list".to_owned(),
+            Unexpected::Map => "an object".to_owned(),
+            Unexpected::UnitVariant => "a name without a value".to_owned(),
             _ => found.to_string(),
         };
-        Self::custom(format_args!("invalid type: {found}, expected {expected}"))
+        mismatch(expected, found)
     }
+
+    fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        Self::invalid_type(found, expected)
+    }
+
+    fn invalid_length(length: usize, expected: &dyn Expected) -> Self {
+        mismatch(expected, format!("length {length}"))
+    }
+
+    fn unknown_variant(name: &str, valid: &'static [&'static str]) -> Self {
+        Box::new(DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec()).into())
+    }
+
+    fn unknown_field(key: &str, valid: &'static [&'static str]) -> Self {
+        Box::new(DecodeErrorKind::UnknownKey(key.to_owned(), valid.to_vec()).into())
+    }
+
+    fn missing_field(key: &'static str) -> Self {
+        Box::new(DecodeErrorKind::MissingKey(key).into())
+    }
+}
+
+/// serde exposes the expected type only as a name. This translates the names of Rust's standard
+/// types into JSON terms, for display only.
+fn mismatch(expected: &dyn Expected, found: String) -> Box<DecodeError> {
+    let name = expected.to_string();
+    let expected = match name.as_str() {
+        "u8" | "u16" | "u32" | "u64" | "usize" | "i8" | "i16" | "i32" | "i64" => "a whole number",
+        "a nonzero u32" | "a nonzero u64" | "a nonzero usize" => "a whole number above 0",
+        "f32" | "f64" => "a number",
+        "a boolean" => "true or false",
+        "unit" => "null",
+        "a sequence" => "a list",
+        "a tuple of size 2" => "a list of two",
+        "newtype variant" | "tuple variant" | "struct variant" => "an object",
+        other => other,
+    };
+    Box::new(DecodeErrorKind::Mismatch { expected: expected.to_owned(), found }.into())
 }
 
 /// The error for a value of the wrong JSON type.
@@ -97,16 +200,23 @@ pub fn wrong_type(found: &Value, expected: &dyn Expected) -> Box<DecodeError> {
     de::Error::invalid_type(found, expected)
 }
 
+/// The error for an object that should name one variant. `item` describes the object.
+#[cold]
+#[must_use]
+pub fn not_one_key(object: &Map<String, Value>, item: &'static str) -> Box<DecodeError> {
+    Box::new(DecodeErrorKind::NotOneKey { item, keys: object.keys().cloned().collect() }.into())
+}
+
 #[derive(Clone, Copy)]
 struct Strict<'de>(&'de Value);
 
-/// The entries of a list that are not read yet, and the index of the next one.
+/// The remaining entries of a list, and the index of the next one.
 struct Entries<'de> {
     entries: std::slice::Iter<'de, Value>,
     index: usize,
 }
 
-/// The fields of an object that are not read yet, and the one whose key was read last.
+/// The remaining fields of an object, and the field whose key was read last.
 struct Fields<'de> {
     fields: map::Iter<'de>,
     last: Option<(&'de String, &'de Value)>,
@@ -122,7 +232,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
                 let read = visitor.visit_seq(&mut entries)?;
                 match entries.entries.len() {
                     0 => Ok(read),
-                    _ => Err(de::Error::invalid_length(list.len(), &"fewer elements in array")),
+                    _ => Err(de::Error::invalid_length(list.len(), &"a shorter list")),
                 }
             }
             Value::Object(map) => {
@@ -130,7 +240,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
                 let read = visitor.visit_map(&mut fields)?;
                 match fields.fields.len() {
                     0 => Ok(read),
-                    _ => Err(de::Error::invalid_length(map.len(), &"fewer elements in map")),
+                    _ => Err(de::Error::invalid_length(map.len(), &"an object with fewer keys")),
                 }
             }
             Value::Null => visitor.visit_unit(),
@@ -165,9 +275,13 @@ impl<'de> Deserializer<'de> for Strict<'de> {
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Self::Error> {
+        self.deserialize_map(visitor)
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
             Value::Object(map) => visitor.visit_map(&mut Fields { fields: map.iter(), last: None }),
-            other => Err(wrong_type(other, &visitor)),
+            other => Err(wrong_type(other, &"an object")),
         }
     }
 
@@ -183,17 +297,14 @@ impl<'de> Deserializer<'de> for Strict<'de> {
                 let fields = &mut Fields { fields: map.iter(), last: None };
                 visitor.visit_enum(MapAccessDeserializer::new(fields))
             }
-            Value::Object(map) => Err(de::Error::custom(format_args!(
-                "this is an object with exactly one key, and it has {}",
-                map.len()
-            ))),
-            other => Err(wrong_type(other, &"string or map")),
+            Value::Object(map) => Err(not_one_key(map, "this object")),
+            other => Err(wrong_type(other, &"a name or an object")),
         }
     }
 
     forward_to_deserialize_any! {
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
-        unit_struct seq tuple tuple_struct map identifier ignored_any
+        unit_struct seq tuple tuple_struct identifier ignored_any
     }
 }
 
@@ -288,34 +399,39 @@ mod tests {
     }
 
     #[test]
-    fn errors_have_the_path_of_the_mistake() {
+    fn an_unknown_key_is_kept_verbatim() {
+        let key = "x`, expected `y";
+        let error = decode::<Limits>(&json!({ key: 1 })).expect_err("an unknown key");
+        let valid = vec!["events", "pairs", "shapes"];
+        assert_eq!(error.kind, DecodeErrorKind::UnknownKey(key.to_owned(), valid));
+    }
+
+    #[test]
+    fn errors_have_a_path() {
         for (value, expected) in [
-            (json!([5, []]), "invalid type: sequence, expected struct Limits"),
-            (json!({}), "missing field `events`"),
-            (json!({ "events": null }), "events: invalid type: null, expected u64"),
-            (
-                json!({ "events": 1e20 }),
-                "events: invalid type: floating point `1e+20`, expected u64",
-            ),
+            (json!([5, []]), "expected an object, found a list"),
+            (json!({}), "`events` is missing"),
+            (json!({ "events": null }), "events: expected a whole number, found null"),
+            (json!({ "events": 1e20 }), "events: expected a whole number, found the number 1e+20"),
             (
                 json!({ "event": 5 }),
-                "event: unknown field `event`, expected one of `events`, `pairs`, `shapes`",
+                "event: unknown key `event`; expected one of `events`, `pairs`, `shapes`",
             ),
             (
                 json!({ "events": 5, "pairs": [[1, 2], [3, "x"]] }),
-                "pairs[1][1]: invalid type: string \"x\", expected u64",
+                "pairs[1][1]: expected a whole number, found the text \"x\"",
             ),
             (
                 json!({ "events": 5, "pairs": [[1, 2, 3]] }),
-                "pairs[0]: invalid length 3, expected fewer elements in array",
+                "pairs[0]: expected a shorter list, found length 3",
             ),
             (
                 json!({ "events": 5, "shapes": { "a": { "circle": "x" } } }),
-                "shapes.a.circle: invalid type: string \"x\", expected f64",
+                "shapes.a.circle: expected a number, found the text \"x\"",
             ),
             (
                 json!({ "events": 5, "shapes": { "a": "square" } }),
-                "shapes.a: unknown variant `square`, expected `point` or `circle`",
+                "shapes.a: unknown name `square`; expected one of `point`, `circle`",
             ),
         ] {
             assert_eq!(error_of(&value), expected);

@@ -21,11 +21,11 @@ struct Encoder {
 }
 
 type Name = &'static str;
-type Encoded<T = Value> = Result<T, Error>;
+type EncodeResult<T = Value> = Result<T, Error>;
 
 impl Encoder {
     #[inline(never)]
-    fn insert(&mut self, key: Option<Name>, value: Value) -> Encoded<()> {
+    fn insert(&mut self, key: Option<Name>, value: Value) -> EncodeResult<()> {
         let key = match key.map(Value::from).or_else(|| self.items.pop()).unwrap_or_default() {
             Value::String(text) => text,
             other => other.to_string(),
@@ -35,7 +35,7 @@ impl Encoder {
     }
 
     #[inline(never)]
-    fn push(&mut self, value: Value) -> Encoded<()> {
+    fn push(&mut self, value: Value) -> EncodeResult<()> {
         self.items.push(value);
         Ok(())
     }
@@ -50,7 +50,7 @@ fn tagged(variant: Option<Name>, value: Value) -> Value {
 
 macro_rules! methods {
     ($output:ty: $($method:ident($($name:tt: $type:ty),*) => $value:expr,)+) => {
-        $(fn $method(self $(, $name: $type)*) -> Encoded<$output> { Ok($value) })+
+        $(fn $method(self $(, $name: $type)*) -> EncodeResult<$output> { Ok($value) })+
     };
     ($($method:ident($type:ty))+) => {
         methods! { Value: $($method(value: $type) => value.into(),)+ }
@@ -97,11 +97,11 @@ impl Serializer for Encoder {
             Self { variant: Some(name), ..Self::default() },
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Encoded {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
         value.serialize(self)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Encoded {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> EncodeResult {
         value.serialize(self)
     }
 
@@ -111,7 +111,7 @@ impl Serializer for Encoder {
         _: u32,
         variant: Name,
         value: &T,
-    ) -> Encoded {
+    ) -> EncodeResult {
         Ok(tagged(Some(variant), encode(value)))
     }
 }
@@ -126,14 +126,14 @@ macro_rules! compounds {
             type Ok = Value;
             type Error = Error;
 
-            $(fn $method<T>(&mut self, $($key: Name,)? value: &T) -> Encoded<()>
+            $(fn $method<T>(&mut self, $($key: Name,)? value: &T) -> EncodeResult<()>
             where
                 T: Serialize + ?Sized,
             {
                 self.$add($($at,)? encode(value))
             })+
 
-            fn end(self) -> Encoded {
+            fn end(self) -> EncodeResult {
                 Ok(tagged(self.variant, self.$parts.into()))
             }
         }

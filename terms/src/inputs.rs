@@ -1,4 +1,4 @@
-//! Files that a run is given, and what is in them.
+//! Input files and their contents.
 
 use std::fmt;
 use std::ops::Range;
@@ -8,34 +8,33 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A file that a run is given.
+/// An input file of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InputFile {
     /// Its plain name, without folders.
     pub name: String,
-    /// What is in it.
+    /// Its content.
     pub content: Content,
 }
 
-/// What is in a file, or in a part of it. In JSON a text is a string, other bytes are a list, and
-/// blank ones `{"blank": 1024}`.
+/// The content of a file, or of a part of one. In JSON it is a string for UTF-8, `{"bytes": [..]}`
+/// for other bytes, or `{"blank": 1024}`.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Content {
-    /// These bytes.
+    /// Actual bytes.
     Bytes(Arc<[u8]>),
-    /// So many bytes of which nobody knows anything but their number: they take as long to move as
-    /// others, but are never kept.
+    /// Only a length. Blank bytes take the usual time to transfer but use no memory.
     Blank(u64),
 }
 
 impl Content {
-    /// Nothing.
+    /// Empty content.
     #[must_use]
     pub fn empty() -> Content {
         Content::Bytes(Arc::from([]))
     }
 
-    /// How many bytes there are.
+    /// The length in bytes.
     #[must_use]
     pub fn len(&self) -> u64 {
         match self {
@@ -44,7 +43,7 @@ impl Content {
         }
     }
 
-    /// Whether there is nothing in it.
+    /// Whether the length is 0.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -59,7 +58,7 @@ impl Content {
         }
     }
 
-    /// What a message with this in it weighs beside its encoding.
+    /// The bytes that it adds to a message's size beyond its encoding.
     #[must_use]
     pub fn weight(&self) -> u64 {
         match self {
@@ -68,7 +67,7 @@ impl Content {
         }
     }
 
-    /// A part of it, as far as there is one.
+    /// A slice of the content. The range is clamped to the length.
     #[must_use]
     pub fn part(&self, range: Range<u64>) -> Content {
         let (start, end) = (range.start.min(self.len()), range.end.min(self.len()));
@@ -79,7 +78,7 @@ impl Content {
         }
     }
 
-    /// This and then the others. With something blank in it, all of it is.
+    /// Concatenates the parts. If any part is blank, the result is blank.
     #[must_use]
     pub fn joined(parts: &[Content]) -> Content {
         match parts {
@@ -110,17 +109,17 @@ impl fmt::Debug for Content {
     }
 }
 
-/// How hosts and disks get it.
+/// The binary form, for messages and disks.
 #[derive(Serialize, Deserialize)]
-enum Encoded {
+enum BinaryContent {
     Bytes(#[serde(with = "seedbed_sim::codec::bytes")] Arc<[u8]>),
     Blank(u64),
 }
 
-/// How people write it, where a string will not do.
+/// The JSON form of content that is not UTF-8 text.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Written {
+enum JsonContent {
     Bytes(Vec<u8>),
     Blank(u64),
 }
@@ -129,17 +128,17 @@ impl Serialize for Content {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if !serializer.is_human_readable() {
             return match self {
-                Content::Bytes(bytes) => Encoded::Bytes(Arc::clone(bytes)),
-                Content::Blank(len) => Encoded::Blank(*len),
+                Content::Bytes(bytes) => BinaryContent::Bytes(Arc::clone(bytes)),
+                Content::Blank(len) => BinaryContent::Blank(*len),
             }
             .serialize(serializer);
         }
         match self {
             Content::Bytes(bytes) => match std::str::from_utf8(bytes) {
                 Ok(text) => serializer.serialize_str(text),
-                Err(_) => Written::Bytes(bytes.to_vec()).serialize(serializer),
+                Err(_) => JsonContent::Bytes(bytes.to_vec()).serialize(serializer),
             },
-            Content::Blank(len) => Written::Blank(*len).serialize(serializer),
+            Content::Blank(len) => JsonContent::Blank(*len).serialize(serializer),
         }
     }
 }
@@ -149,9 +148,9 @@ impl<'de> Deserialize<'de> for Content {
         if deserializer.is_human_readable() {
             return deserializer.deserialize_any(Reader);
         }
-        Ok(match Encoded::deserialize(deserializer)? {
-            Encoded::Bytes(bytes) => Content::Bytes(bytes),
-            Encoded::Blank(len) => Content::Blank(len),
+        Ok(match BinaryContent::deserialize(deserializer)? {
+            BinaryContent::Bytes(bytes) => Content::Bytes(bytes),
+            BinaryContent::Blank(len) => Content::Blank(len),
         })
     }
 }
@@ -170,9 +169,9 @@ impl<'de> Visitor<'de> for Reader {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Content, A::Error> {
-        Ok(match Written::deserialize(MapAccessDeserializer::new(map))? {
-            Written::Bytes(bytes) => bytes.into(),
-            Written::Blank(len) => Content::Blank(len),
+        Ok(match JsonContent::deserialize(MapAccessDeserializer::new(map))? {
+            JsonContent::Bytes(bytes) => bytes.into(),
+            JsonContent::Blank(len) => Content::Blank(len),
         })
     }
 }
@@ -182,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_write_texts() {
+    fn content_round_trips() {
         for (content, text) in [
             (Content::from(b"abc".to_vec()), r#""abc""#),
             (Content::from(vec![255, 0]), r#"{"bytes":[255,0]}"#),
@@ -196,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_come_together_again() {
+    fn slices_concatenate() {
         let whole = Content::from(b"a short text".to_vec());
         let parts = [whole.part(0..2), whole.part(2..7), whole.part(7..99)];
         assert_eq!(parts.iter().map(Content::len).collect::<Vec<u64>>(), [2, 5, 5]);

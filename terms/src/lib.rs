@@ -1,5 +1,5 @@
-//! Types that protocols and scenario files share: the registry entry of a protocol, units, input
-//! files, which faults a protocol tolerates, and how JSON values are read.
+//! Types shared by protocols and scenario files: registry entries, units, input files, fault
+//! tolerance, and JSON decoding.
 
 pub mod decode;
 mod encode;
@@ -10,13 +10,13 @@ pub mod ranges;
 mod tolerance;
 pub mod units;
 
-pub use decode::{DecodeError, decode};
+pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use encode::encode;
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use protocol::{
-    Amends, AnyParams, AnyProtocol, AnyRun, AnyService, Asked, Availability, Bug, CLIENTS_FINISHED,
-    ClientHistory, ClientPlan, Delivered, Described, FileRange, HostPlace, OptionsError, Setup,
-    Verdict, Vocabulary,
+    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, Bug, CLIENTS_FINISHED, CleanupOps,
+    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError, Setup,
+    TargetedOp, Verdict, Vocabulary,
 };
-pub use tolerance::{Strain, Tolerance};
+pub use tolerance::{FaultClass, Tolerance};

@@ -1,4 +1,4 @@
-//! Where something is inside a JSON document: `faults[0].partition.groups`.
+//! Paths into JSON documents: `faults[0].partition.groups`.
 
 use std::fmt;
 
@@ -13,11 +13,11 @@ pub enum Segment {
     Index(usize),
 }
 
-/// Where something is inside a JSON document. The empty path is the document itself.
+/// A path into a JSON document. The empty path is the root.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Path(pub Vec<Segment>);
 
-/// Deeper than any scenario; keeps a hostile `--set` from building a tower of objects.
+/// Deeper than any scenario. Stops a malicious `--set` from nesting objects without limit.
 const SEGMENTS_MAX: usize = 64;
 
 impl Path {
@@ -27,7 +27,7 @@ impl Path {
         Path::default()
     }
 
-    /// The path one key further in.
+    /// This path with a key appended.
     #[must_use]
     pub fn key(&self, key: impl Into<String>) -> Path {
         let mut segments = self.0.clone();
@@ -35,7 +35,7 @@ impl Path {
         Path(segments)
     }
 
-    /// The path one list entry further in.
+    /// This path with an index appended.
     #[must_use]
     pub fn index(&self, index: usize) -> Path {
         let mut segments = self.0.clone();
@@ -43,26 +43,26 @@ impl Path {
         Path(segments)
     }
 
-    /// The path that holds this one; the root holds itself.
+    /// The parent path. The root is its own parent.
     #[must_use]
     pub fn parent(&self) -> Path {
         let kept = self.0.len().saturating_sub(1);
         Path(self.0[..kept].to_vec())
     }
 
-    /// This path and then another one.
+    /// This path with another appended.
     #[must_use]
     pub fn join(&self, inner: &Path) -> Path {
         Path(self.0.iter().chain(&inner.0).cloned().collect())
     }
 
-    /// Whether this is the other path or holds it.
+    /// Whether this path equals `other` or is an ancestor of it.
     #[must_use]
     pub fn holds(&self, other: &Path) -> bool {
         other.0.starts_with(&self.0)
     }
 
-    /// The last key of the path, list indexes aside.
+    /// The last key of the path, ignoring list indexes.
     #[must_use]
     pub fn last_key(&self) -> Option<&str> {
         self.0.iter().rev().find_map(|segment| match segment {
@@ -80,7 +80,7 @@ impl Path {
         })
     }
 
-    /// The value at this path, to be changed.
+    /// A mutable reference to the value at this path.
     #[must_use]
     pub fn find_mut<'a>(&self, value: &'a mut Value) -> Option<&'a mut Value> {
         self.0.iter().try_fold(value, |value, segment| match segment {
@@ -89,7 +89,7 @@ impl Path {
         })
     }
 
-    /// The longest beginning of this path that exists in a value.
+    /// The longest prefix of this path that exists in a value.
     #[must_use]
     pub fn existing(&self, value: &Value) -> Path {
         let mut length = self.0.len();
@@ -102,21 +102,22 @@ impl Path {
     /// Reads `faults[0].partition.groups`; a key with dots or brackets in it is written `["a.b"]`.
     ///
     /// # Errors
-    /// A sentence that says why the text is no path.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Path, String> {
         let mut segments = Vec::new();
         let mut rest = text;
         while !rest.is_empty() {
-            let (segment, after) = parse_segment(rest, segments.is_empty())
-                .ok_or_else(|| format!("`{text}` is no path: write `faults[0].crash.at`"))?;
+            let (segment, after) = parse_segment(rest, segments.is_empty()).ok_or_else(|| {
+                format!("invalid path `{text}`: write a path such as `faults[0].crash.at`")
+            })?;
             segments.push(segment);
             if segments.len() > SEGMENTS_MAX {
-                return Err(format!("a path has at most {SEGMENTS_MAX} parts"));
+                return Err(format!("a path can have at most {SEGMENTS_MAX} segments"));
             }
             rest = after;
         }
         if segments.is_empty() {
-            return Err("the path is empty: write `faults[0].crash.at`".to_owned());
+            return Err("the path is empty: write a path such as `faults[0].crash.at`".to_owned());
         }
         Ok(Path(segments))
     }
@@ -125,7 +126,7 @@ impl Path {
 /// Reads one segment; `None` if there is none.
 fn parse_segment(text: &str, first: bool) -> Option<(Segment, &str)> {
     if let Some(inside) = text.strip_prefix("[\"") {
-        // A JSON string: let its own reader find the end, whatever is escaped in it.
+        // Let the JSON parser find the end of the string, since it may contain escapes.
         let mut strings = serde_json::Deserializer::from_str(&text[1..]).into_iter::<String>();
         let key = strings.next()?.ok()?;
         let after = inside.get(strings.byte_offset().checked_sub(1)?..)?.strip_prefix(']')?;

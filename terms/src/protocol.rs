@@ -1,7 +1,7 @@
-//! A protocol, its service and a run of it, as scenarios see them: without types of their own.
+//! Type-erased interfaces to a protocol, its service and its runs.
 //!
-//! Protocols implement typed traits, and one adapter turns each of them into these. So the runner,
-//! the director, sweeps and reports are compiled once for all protocols.
+//! Protocols implement typed traits, and one adapter converts them to these. The runner, director,
+//! sweeps and reports are therefore compiled once for all protocols.
 
 use std::any::Any;
 use std::fmt;
@@ -10,20 +10,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_sim::{
-    ClientConfig, Config, Kernel, NodeId, Program, Record, Retry, Rng, Target, Value,
+    AnyWorkload, ClientConfig, Config, Kernel, NodeId, Record, Retry, Rng, Subject, Target, Value,
 };
 use serde_json::Value as Json;
 
-use crate::{DecodeError, InputFile, Strain, Tolerance};
+use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Tolerance};
 
-/// A name that scenario files use, and a line about it.
-pub type Described = (&'static str, &'static str);
+/// A name used in scenario files, and its one-line description.
+pub type NameAndAbout = (&'static str, &'static str);
 
-/// An operation of a service, and the host that is asked first.
-pub type Asked = (Value, Target);
+/// An operation of a service, and the host to try first.
+pub type TargetedOp = (Value, Target);
 
-/// The operations that undo what a workload has done, given the hosts that may be asked.
-pub type Amends = Box<dyn Fn(&[NodeId]) -> Vec<Asked>>;
+/// Given the available hosts, returns the operations that undo a workload's changes.
+pub type CleanupOps = Box<dyn Fn(&[NodeId]) -> Vec<TargetedOp>>;
 
 /// The history of client operations, in order.
 pub type ClientHistory = [Record<Value, Value>];
@@ -32,7 +32,7 @@ pub type ClientHistory = [Record<Value, Value>];
 pub trait AnyProtocol: Sync {
     /// Its name in scenario files, lower case with hyphens.
     fn name(&self) -> &'static str;
-    /// One line about it.
+    /// A one-line description.
     fn about(&self) -> &'static str;
     /// The JSON schema of its `params`, with their [ranges](crate::ranges).
     fn options(&self) -> Json;
@@ -45,7 +45,7 @@ pub trait AnyProtocol: Sync {
     /// Reads the `params` of a scenario; `null` stands for the defaults.
     ///
     /// # Errors
-    /// The first value of a wrong sort. [`AnyParams::check`] finds what does not fit.
+    /// Returns the first decoding error. [`AnyParams::check`] checks consistency.
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>>;
     /// Builds a simulation at time zero.
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun>;
@@ -55,18 +55,18 @@ pub trait AnyProtocol: Sync {
 #[derive(Clone, Debug, Default)]
 pub struct Vocabulary {
     /// Host roles; none if all hosts are alike.
-    pub roles: Vec<Described>,
-    /// Names for hosts by their state: `leader`.
-    pub selectors: Vec<Described>,
+    pub roles: Vec<NameAndAbout>,
+    /// Selectors that match hosts by state, such as `leader`.
+    pub selectors: Vec<NameAndAbout>,
     /// The milestones that a run may reach.
-    pub milestones: Vec<Described>,
+    pub milestones: Vec<NameAndAbout>,
     /// The invariants, which hold after every event.
-    pub invariants: Vec<Described>,
-    /// Numbers that can be measured of a run, those of the service among them.
-    pub measures: Vec<Described>,
+    pub invariants: Vec<NameAndAbout>,
+    /// The measures of a run, including those of the service.
+    pub measures: Vec<NameAndAbout>,
     /// Message kinds.
     pub kinds: Vec<String>,
-    /// Whether it keeps files, so that a scenario may give it some.
+    /// Whether it reads a scenario's `inputs`.
     pub takes_inputs: bool,
 }
 
@@ -75,7 +75,7 @@ pub struct Vocabulary {
 pub struct Bug {
     /// The value of `params.bug`.
     pub name: &'static str,
-    /// The wrong code in one sentence.
+    /// A one-sentence description of the defect.
     pub about: &'static str,
     /// The property that is expected to break first.
     pub property: &'static str,
@@ -83,8 +83,8 @@ pub struct Bug {
     pub source: &'static str,
 }
 
-/// The liveness property of every service: after heal every client gets its final operations
-/// through in time.
+/// The liveness property of every service: after the heal, every client completes its final
+/// operations in time.
 pub const CLIENTS_FINISHED: &str = "clients-finished";
 
 /// The input of a simulation.
@@ -95,39 +95,39 @@ pub struct Setup<'a> {
     pub params: Rc<dyn AnyParams>,
     /// The params of each host.
     pub host_params: Vec<Rc<dyn AnyParams>>,
-    /// Whether an invariant is judged in this run.
+    /// Whether an invariant is checked in this run.
     pub is_judged: &'a dyn Fn(&str) -> bool,
     /// Whether a measure is taken in this run.
     pub is_measured: &'a dyn Fn(&str) -> bool,
 }
 
-/// The params of a protocol, and what it promises with them.
+/// The params of a protocol, and the guarantees that depend on them.
 pub trait AnyParams {
-    /// The params with their type.
+    /// The params, for downcasting.
     fn as_any(&self) -> &dyn Any;
-    /// Whether the options fit each other.
+    /// Checks that the options are consistent.
     ///
     /// # Errors
-    /// The first that does not.
+    /// Returns the first inconsistency.
     fn check(&self) -> Result<(), OptionsError>;
     /// The faults that it tolerates.
     fn tolerance(&self, hosts: usize) -> Tolerance;
-    /// Draws hosts that suffice for progress whatever happens to the others; none if the protocol
-    /// names no such core. Each host comes with its role.
+    /// Chooses a random core: hosts that can make progress regardless of the others. Returns `None`
+    /// if the protocol defines no core. `hosts` pairs each host with its role.
     fn core(&self, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>>;
     /// The files on the disks of hosts before the first boot.
-    fn deliver(&self, inputs: &[InputFile], hosts: &[HostPlace<'_>]) -> Vec<Delivered>;
-    /// Whether a property holds even where a scenario goes beyond the tolerance in this way.
-    fn promises_beyond(&self, strain: Strain, property: &str) -> bool;
-    /// How long after heal hosts may need to come to the same state.
+    fn deliver(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile>;
+    /// Whether a property still holds when faults of this class exceed the tolerance.
+    fn promises_beyond(&self, fault_class: FaultClass, property: &str) -> bool;
+    /// The maximum time for hosts to converge after the heal.
     fn convergence_bound(&self, hosts: usize) -> Duration;
-    /// How long after that every client must have got its final operations through.
+    /// The further time within which every client must complete its final operations.
     fn liveness_bound(&self, hosts: usize) -> Duration;
 }
 
-/// A host before there is anything on it.
+/// A host's role and zone, used to place input files.
 #[derive(Clone, Copy, Debug)]
-pub struct HostPlace<'a> {
+pub struct HostInfo<'a> {
     /// The host.
     pub host: NodeId,
     /// Its role in the scenario.
@@ -136,35 +136,38 @@ pub struct HostPlace<'a> {
     pub zone: Option<u16>,
 }
 
-/// A file on the disk of a host that has never booted: the host, the file's name, its bytes.
-pub type Delivered = (NodeId, String, Arc<[u8]>);
+/// A file placed on a disk before the first boot: host, file name and bytes.
+pub type InitialFile = (NodeId, String, Arc<[u8]>);
 
 /// A range of the bytes of a file.
 pub type FileRange = (String, std::ops::Range<u64>);
 
-/// A running simulation. Its kernel does all that needs no type of the protocol.
+/// A running simulation. The kernel provides everything that does not depend on protocol types.
 pub trait AnyRun {
     /// The simulation.
     fn kernel(&self) -> &Kernel;
-    /// The simulation, to be driven.
+    /// Mutable access to the simulation.
     fn kernel_mut(&mut self) -> &mut Kernel;
-    /// Keeps when each host first satisfies a milestone. Call before the first event.
+    /// Records when each host first reaches a milestone. Call it before the first event.
     fn keep_host_times(&mut self);
-    /// The hosts that a selector of the protocol finds now, the preferred one first.
+    /// The hosts that a protocol selector matches now, best match first.
     fn select(&self, selector: &str) -> Vec<NodeId>;
-    /// The node on `host` as reports show it; none while it is down.
+    /// The state of the node on `host` as JSON. `None` while the host is down.
     fn node(&self, host: NodeId) -> Option<Json>;
     /// The size of the encoded node; 0 while it is down.
     fn memory(&self, host: NodeId) -> u64;
-    /// The counters that tell rare states of the node from common ones; none while it is down.
+    /// The counters that distinguish rare node states from common ones. Empty while the host is
+    /// down.
     fn standing(&self, host: NodeId) -> Vec<u64>;
-    /// Gives other params to `host` from its next boot on; `text` says which, for the digest.
+    /// The term of the node. `None` if it is down or its protocol has no terms.
+    fn term(&self, host: NodeId) -> Option<u64>;
+    /// Sets the params of `host` from its next boot on. `text` represents them in the digest.
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str);
-    /// Where the disk of `host` may rot within the contract; anywhere if none.
+    /// The byte ranges on `host` in which the contract allows bit rot. `None` means anywhere.
     fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>>;
-    /// The files that the run has made for its user, by name.
+    /// The output files of the run, by name.
     fn outputs(&self) -> Vec<(String, Vec<u8>)>;
-    /// The bytes that each host that is up has moved in this life, by purpose.
+    /// The bytes that each running host has transferred in its current incarnation, by purpose.
     fn flows(&self) -> Vec<(&'static str, Vec<(NodeId, u64)>)>;
     /// The measures that were taken.
     fn measures(&self) -> Vec<(&'static str, f64)>;
@@ -174,52 +177,51 @@ pub trait AnyRun {
 pub trait AnyService: Sync {
     /// Its name in scenario files.
     fn name(&self) -> &'static str;
-    /// One line about it.
+    /// A one-line description.
     fn about(&self) -> &'static str;
-    /// How clients repeat an attempt that is not answered in time.
+    /// How clients retry after a timeout.
     fn retry(&self) -> Retry;
     /// The workloads, each with the JSON schema of its options.
-    fn workloads(&self) -> Vec<(Described, Json)>;
+    fn workloads(&self) -> Vec<(NameAndAbout, Json)>;
     /// Reads the options of a workload; `None` for an unknown workload.
     fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>>;
     /// The operations that every client repeats after heal until each is `ok`.
-    fn finals(&self, members: &[NodeId]) -> Vec<Asked>;
+    fn finals(&self, members: &[NodeId]) -> Vec<TargetedOp>;
     /// The history checkers.
-    fn checks(&self) -> Vec<Described>;
+    fn checks(&self) -> Vec<NameAndAbout>;
     /// The verdicts of these checkers on a history; `None` for an unknown checker.
     fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
-    /// The numbers that a history can show.
-    fn readings(&self) -> Vec<Described>;
-    /// Reads the wanted numbers off a history.
+    /// The measures that can be computed from a history.
+    fn readings(&self) -> Vec<NameAndAbout>;
+    /// Computes the requested measures from a history.
     fn read(
         &self,
         history: &ClientHistory,
         is_wanted: &dyn Fn(&str) -> bool,
     ) -> Vec<(&'static str, f64)>;
-    /// How much of what clients asked was answered.
+    /// The availability that clients observed.
     fn availability(&self, history: &ClientHistory) -> Option<Availability>;
     /// A history as JSON Lines.
     fn history_text(&self, history: &ClientHistory) -> String;
-    /// An operation as a script writes it.
+    /// Parses an operation from a script.
     ///
     /// # Errors
-    /// If it is none of the service's.
+    /// Fails if the service has no such operation.
     fn parse_op(&self, op: &Json) -> Result<Value, OptionsError>;
-    /// An operation in the one form in which the service writes it.
+    /// An operation in its canonical JSON form.
     fn op_json(&self, op: &Value) -> Json;
     /// The result of an operation as JSON.
     fn ret_json(&self, ret: &Value) -> Json;
-    /// Whether a script's `ret` is something that operations return.
+    /// Validates the `ret` of a script step.
     ///
     /// # Errors
-    /// If it is not.
+    /// Fails if it is not a valid result of an operation.
     fn check_ret(&self, ret: &Json) -> Result<(), Box<DecodeError>>;
     /// The hosts that an operation names.
     fn hosts_named(&self, op: &Value) -> Vec<NodeId>;
-    /// For a service that agrees on a sequence: the index of a delivered item, from 1, and its
-    /// operation.
+    /// For replicated logs: the index (from 1) and operation of a delivered item.
     fn committed(&self, item: &dyn Any) -> Option<(u64, Json)>;
-    /// For the same: the index up to which a host has taken over everything at once.
+    /// For replicated logs: the index to which a host caught up in one step, as from a snapshot.
     fn caught_up(&self, item: &dyn Any) -> Option<u64>;
 }
 
@@ -229,25 +231,25 @@ pub struct ClientPlan {
     pub clients: u32,
     /// Their settings.
     pub config: ClientConfig,
-    /// Makes the program of the client of this number, counted over all workloads.
-    pub program: Box<dyn Fn(u32) -> Box<dyn Program>>,
-    /// The operations of every client after the heal, before the final ones, that undo what the
-    /// workload has done.
-    pub amends: Amends,
+    /// Creates the program for a client. Clients are numbered across all workloads.
+    pub program: Box<dyn Fn(u32) -> Box<dyn AnyWorkload>>,
+    /// The operations that undo the workload's changes. Each client runs them after the heal,
+    /// before its final operations.
+    pub cleanup: CleanupOps,
 }
 
 /// The verdict of a history checker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It holds.
+    /// The property holds.
     Pass,
-    /// It does not, and why.
-    Fail(String),
-    /// It cannot be decided, and why.
+    /// The property is violated, with an explanation.
+    Fail(String, Subject),
+    /// The checker could not decide, with the reason.
     Unknown(String),
 }
 
-/// How much of what clients asked was answered. Final operations do not count.
+/// The availability that clients observed. Final operations do not count.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Availability {
     /// The share of operations that ended `ok`, from 0 to 1.
@@ -256,19 +258,21 @@ pub struct Availability {
     pub longest_silence_ns: u64,
 }
 
-/// Options that a protocol or a workload cannot take.
+/// An error in the options of a protocol or workload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OptionsError {
-    /// Where in the options: `keys` or `sizes[2]`; empty for the whole.
+    /// The path within the options, such as `keys` or `sizes[2]`. Empty for the root.
     pub path: String,
-    /// What is wrong, and what was expected.
+    /// The error message.
     pub message: String,
+    /// The decoding error that `message` describes, if decoding failed.
+    pub cause: Option<Box<DecodeErrorKind>>,
 }
 
 impl OptionsError {
     /// An error at a path within the options.
     pub fn new(path: impl Into<String>, message: impl Into<String>) -> Self {
-        OptionsError { path: path.into(), message: message.into() }
+        OptionsError { path: path.into(), message: message.into(), cause: None }
     }
 }
 
@@ -286,6 +290,7 @@ impl std::error::Error for OptionsError {}
 
 impl From<Box<DecodeError>> for OptionsError {
     fn from(error: Box<DecodeError>) -> OptionsError {
-        OptionsError::new(error.path.to_string(), error.message)
+        let (path, message) = (error.path.to_string(), error.kind.to_string());
+        OptionsError { path, message, cause: Some(Box::new(error.kind)) }
     }
 }

@@ -1,14 +1,14 @@
 //! The valid and the usual values of options.
 //!
-//! A range is written as scenarios write values, with both ends included: `1ms..10s`. A JSON
-//! schema carries both ranges of an option as `"range": {"valid": .., "usual": ..}`.
+//! Ranges are inclusive and use the notation of scenario files: `1ms..10s`. A JSON schema stores an
+//! option's ranges as `"range": {"valid": .., "usual": ..}`.
 
 use serde_json::{Value, json};
 
 use crate::path::Path;
 use crate::units::{Bandwidth, Drift, Nanos, Rate, SignedNanos, Size, Throughput};
 
-/// The ranges of an option. They apply to every number in its value, so also to a list.
+/// The ranges of an option. For a list, they apply to each element.
 #[derive(Clone, Copy, Debug)]
 pub struct Ranges {
     /// A scenario with a value outside this range is refused.
@@ -89,7 +89,7 @@ fn outside(value: &Value, which: &str, range: &str) -> Option<String> {
     (!(low..=high).contains(&magnitude(&text)?)).then(message)
 }
 
-/// A number with any unit, in the smallest unit of its quantity.
+/// Parses a number with any unit, and converts it to the base unit.
 fn magnitude(text: &str) -> Option<f64> {
     let percent = || Some(text.strip_suffix('%')?.parse::<f64>().ok()? / 100.0);
     let whole = || {

@@ -1,9 +1,9 @@
 //! Values with units, as scenario files write them: `"10ms"`, `"1%"`, `"64KiB"`, `"50/s"`,
 //! `"20ppm"`.
 //!
-//! Every one is parsed to an integer, with no rounding that could differ between machines except
-//! the single rounding of a chance to its grid of 2^32, and every one is written back as text that
-//! parses to the same value.
+//! Values are parsed to integers, so they are identical on all machines. Only probabilities are
+//! rounded, once, to a multiple of 2^-32. Formatting a value and parsing it again gives the same
+//! value.
 
 mod bandwidth;
 mod throughput;
@@ -26,7 +26,7 @@ pub struct Nanos(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SignedNanos(pub i64);
 
-/// A chance, in parts of 2^32, so that it is exact in the kernel. Written `0.01` or `"1%"`.
+/// A probability in units of 2^-32, which the kernel uses exactly. Written `0.01` or `"1%"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Chance {
     /// Parts out of 2^32; at most 2^32, which is certainty.
@@ -44,18 +44,18 @@ pub struct Drift {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Size(pub u64);
 
-/// So many in so long. Written `"50/s"`, `"3/10ms"`.
+/// A count per duration. Written `"50/s"`, `"3/10ms"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Rate {
-    /// How many.
+    /// The number of events.
     pub count: u64,
-    /// In how long.
+    /// The duration.
     pub per: Nanos,
 }
 
 impl Rate {
-    /// The time between two operations of one of `clients` clients that share the rate:
-    /// exponential, so that together they are a Poisson process.
+    /// The interval between one client's operations when `clients` clients share the rate. It is
+    /// exponential, so the clients together form a Poisson process.
     #[must_use]
     pub fn interval(&self, clients: u32) -> Distribution {
         let mean = self.per.0.saturating_mul(u64::from(clients)) / self.count.max(1);
@@ -67,19 +67,19 @@ impl Rate {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Amount(pub u64);
 
-/// What a measure is compared with: a number, or a duration (then in nanoseconds).
+/// A value to compare a measure with: a number, or a duration in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 pub struct Quantity(pub f64);
 
-/// How a number with a unit is written: what messages call it, and its units.
+/// The units of a quantity, and its names in error messages.
 struct Notation {
     name: &'static str,
-    /// Completes "a unit of ...".
+    /// Completes "unknown ... unit".
     quantity: &'static str,
     example: &'static str,
-    /// The units that a number without one probably lacks.
+    /// The units to suggest for a bare number.
     suggested: [&'static str; 2],
-    /// Units that messages list, the largest first, with their size in whole `smallest`.
+    /// The main units, largest first, each as a multiple of `smallest`.
     units: &'static [(&'static str, u64)],
     /// Other spellings, which are read but never written.
     spellings: &'static [(&'static str, u64)],
@@ -122,7 +122,7 @@ impl Notation {
         let unit = unit.trim();
         if number.is_empty() {
             return Err(format!(
-                "`{text}` is not a {name}: write a number and a unit, as `{example}`"
+                "invalid {name} `{text}`: write a number and a unit, such as `{example}`"
             ));
         }
         if unit.is_empty() {
@@ -134,10 +134,10 @@ impl Notation {
                 self.units.iter().rev().map(|(name, _)| format!("`{name}`")).collect();
             let (last, others) = units.split_last().expect("every quantity has units");
             let others = others.join(", ");
-            return Err(format!("`{unit}` is no unit of {quantity}: use {others} or {last}"));
+            return Err(format!("unknown {quantity} unit `{unit}`: use {others} or {last}"));
         };
         scale_decimal(number, *scale, self.smallest)
-            .map_err(|why| format!("`{text}` is not a {name}: {why}"))
+            .map_err(|why| format!("invalid {name} `{text}`: {why}"))
     }
 
     /// Writes it with the largest unit that divides it: `90s`, not `1.5min`.
@@ -151,22 +151,22 @@ impl Notation {
 const CHANCE_ONE: u64 = 1 << 32;
 
 impl Nanos {
-    /// The same as a duration.
+    /// Converts it to a `Duration`.
     #[must_use]
     pub const fn duration(self) -> Duration {
         Duration::from_nanos(self.0)
     }
 
-    /// No time at all.
+    /// Zero.
     pub const ZERO: Nanos = Nanos(0);
 
-    /// So many milliseconds.
+    /// Converts from milliseconds.
     #[must_use]
     pub const fn from_millis(milliseconds: u64) -> Nanos {
         Nanos(milliseconds.saturating_mul(1_000_000))
     }
 
-    /// So many seconds.
+    /// Converts from seconds.
     #[must_use]
     pub const fn from_secs(seconds: u64) -> Nanos {
         Nanos(seconds.saturating_mul(1_000_000_000))
@@ -175,13 +175,13 @@ impl Nanos {
     /// Reads `"10ms"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Nanos, String> {
         if text == "0" {
             return Ok(Nanos::ZERO);
         }
         if text.starts_with('-') {
-            return Err(format!("`{text}` is negative: this duration is not"));
+            return Err(format!("invalid duration `{text}`: must not be negative"));
         }
         TIME.parse(text).map(Nanos)
     }
@@ -191,11 +191,11 @@ impl SignedNanos {
     /// Reads `"-5ms"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<SignedNanos, String> {
         let (negative, rest) = split_sign(text);
         let size = i64::try_from(Nanos::parse(rest)?.0)
-            .map_err(|_| format!("`{text}` is too long for a clock"))?;
+            .map_err(|_| format!("`{text}` is too large for a clock offset"))?;
         Ok(SignedNanos(if negative { -size } else { size }))
     }
 }
@@ -206,13 +206,13 @@ impl Chance {
     /// Always.
     pub const ALWAYS: Chance = Chance { parts: CHANCE_ONE };
 
-    /// Rounds a number of 0 to 1 to the grid of 2^32.
+    /// Rounds a number from 0 to 1 to a multiple of 2^-32.
     ///
     /// # Errors
-    /// A sentence that says why the number is no chance.
+    /// Returns a message if the number is out of range.
     pub fn from_ratio(ratio: f64) -> Result<Chance, String> {
         if !ratio.is_finite() || ratio < 0.0 {
-            return Err(format!("{ratio} is no chance: it lies between 0 and 1"));
+            return Err(format!("invalid probability {ratio}: must be from 0 to 1"));
         }
         if ratio > 1.0 {
             let hint = if ratio <= 100.0 {
@@ -220,7 +220,7 @@ impl Chance {
             } else {
                 String::new()
             };
-            return Err(format!("{ratio} is above 1, and a chance lies between 0 and 1{hint}"));
+            return Err(format!("invalid probability {ratio}: must be from 0 to 1{hint}"));
         }
         Ok(Chance { parts: (ratio * CHANCE_ONE as f64).round() as u64 })
     }
@@ -228,23 +228,23 @@ impl Chance {
     /// Reads `"1%"`, or the text of a number.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Chance, String> {
         let Some(percent) = text.strip_suffix('%') else {
             let ratio = parse_plain_number(text);
-            let ratio =
-                ratio.ok_or_else(|| format!("`{text}` is not a chance: write 0.05 or \"5%\""))?;
+            let ratio = ratio
+                .ok_or_else(|| format!("invalid probability `{text}`: write 0.05 or \"5%\""))?;
             return Chance::from_ratio(ratio);
         };
         let percent = parse_plain_number(percent)
-            .ok_or_else(|| format!("`{text}` is not a chance: write 0.05 or \"5%\""))?;
+            .ok_or_else(|| format!("invalid probability `{text}`: write 0.05 or \"5%\""))?;
         if percent > 100.0 {
-            return Err(format!("`{text}` is above 100%, and a chance is not"));
+            return Err(format!("invalid probability `{text}`: must be at most 100%"));
         }
         Chance::from_ratio(percent / 100.0)
     }
 
-    /// The chance as a number of 0 to 1.
+    /// The probability as a number from 0 to 1.
     #[must_use]
     pub fn ratio(self) -> f64 {
         self.parts as f64 / CHANCE_ONE as f64
@@ -255,18 +255,20 @@ impl Drift {
     /// Reads `"20ppm"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Drift, String> {
         let (negative, rest) = split_sign(text);
         let Some(number) = rest.strip_suffix("ppm") else {
-            return Err(format!("`{text}` is not a drift: write parts per million, as `20ppm`"));
+            return Err(format!(
+                "invalid drift `{text}`: write parts per million, such as `20ppm`"
+            ));
         };
         let number = number.trim_end();
         let ppm = Some(number).filter(|number| is_digits(number));
         let ppm = ppm.and_then(|number| number.parse::<i64>().ok());
         let ppm = ppm.filter(|ppm| *ppm < 1_000_000);
         let ppm = ppm.ok_or_else(|| {
-            format!("`{text}` is not a drift: a whole number below 1000000, then `ppm`")
+            format!("invalid drift `{text}`: write a whole number below 1000000, followed by `ppm`")
         })?;
         Ok(Drift { ppm: if negative { -ppm } else { ppm } })
     }
@@ -276,7 +278,7 @@ impl Size {
     /// Reads `"64KiB"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Size, String> {
         SIZE.parse(text).map(Size)
     }
@@ -286,9 +288,9 @@ impl Rate {
     /// Reads `"50/s"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Rate, String> {
-        let wrong = || format!("`{text}` is not a rate: write `50/s` or `3/10ms`");
+        let wrong = || format!("invalid rate `{text}`: write `50/s` or `3/10ms`");
         let (count, per) = text.split_once('/').ok_or_else(wrong)?;
         let count = count.trim();
         if !is_digits(count) {
@@ -302,12 +304,14 @@ impl Rate {
             Nanos::parse(&format!("1{per}"))?
         };
         if count == 0 || per == Nanos::ZERO {
-            return Err(format!("`{text}` is no rate: neither side may be zero"));
+            return Err(format!(
+                "invalid rate `{text}`: count and duration must be greater than 0"
+            ));
         }
         Ok(Rate { count, per })
     }
 
-    /// The mean time between two of them, rounded down.
+    /// The mean interval between events, rounded down.
     #[must_use]
     pub fn mean_interval(self) -> Nanos {
         Nanos(self.per.0 / self.count.max(1))
@@ -331,7 +335,7 @@ fn parse_plain_number(text: &str) -> Option<f64> {
     if !plain { None } else { text.parse::<f64>().ok().filter(|number| number.is_finite()) }
 }
 
-/// `number * scale` in integers: a decimal fraction must come out whole.
+/// Computes `number * scale` exactly. Fails unless the result is an integer.
 fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, String> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     if !is_digits(whole) || !is_digits(fraction) {
@@ -344,7 +348,7 @@ fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, Strin
     if fraction.is_empty() {
         return Ok(whole);
     }
-    let too_fine = || format!("`{number}` is finer than whole {unit_name}");
+    let too_fine = || format!("`{number}` does not give a whole number of {unit_name}");
     let power = u32::try_from(fraction.len()).ok().and_then(|digits| 10_u64.checked_pow(digits));
     let power = power.ok_or_else(too_fine)?;
     let digits = fraction.parse::<u64>().map_err(|_| too_fine())?;
@@ -354,6 +358,21 @@ fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, Strin
     }
     let part = u64::try_from(scaled / u128::from(power)).map_err(|_| too_large())?;
     whole.checked_add(part).ok_or_else(too_large)
+}
+
+impl Nanos {
+    /// The duration with at most three decimals, such as `2.852s`. `Display` is exact instead.
+    #[must_use]
+    pub fn approximate(self) -> String {
+        let (unit, thousandths) = match self.0 {
+            ..1_000 => return self.to_string(),
+            1_000..1_000_000 => ("us", self.0),
+            1_000_000..10_000_000 => ("ms", self.0 / 1_000),
+            10_000_000..1_000_000_000 => return format!("{}ms", self.0 / 1_000_000),
+            _ => ("s", self.0 / 1_000_000),
+        };
+        format!("{}{unit}", thousandths as f64 / 1e3)
+    }
 }
 
 impl fmt::Display for Nanos {
@@ -402,7 +421,7 @@ impl fmt::Display for Rate {
     }
 }
 
-/// A scalar of a JSON file. Units read it instead of having a visitor each.
+/// A JSON scalar. All units share its visitor.
 enum Scalar {
     Text(String),
     Whole(u64),
@@ -437,7 +456,7 @@ impl Scalar {
         deserializer.deserialize_any(ScalarVisitor(expected))
     }
 
-    /// Parses a string; a bare number lacks its unit, such as `ms`.
+    /// Parses a string. Rejects a bare number, and suggests `unit`.
     fn parse<T>(self, parse: fn(&str) -> Result<T, String>, unit: &str) -> Result<T, String> {
         let number = match self {
             Scalar::Text(text) => return parse(&text),
@@ -488,7 +507,7 @@ string_unit!(Throughput, "a throughput such as \"100MB/s\"", "MB/s");
 
 impl<'de> Deserialize<'de> for Chance {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let scalar = Scalar::read(deserializer, "a chance such as 0.05 or \"5%\"")?;
+        let scalar = Scalar::read(deserializer, "a probability such as 0.05 or \"5%\"")?;
         scalar.number_or(Chance::from_ratio, Chance::parse).map_err(de::Error::custom)
     }
 }

@@ -1,11 +1,11 @@
-//! What people read. `UPDATE_GOLDEN=1 cargo test` writes the files anew; review the difference.
+//! Golden tests of the output. `UPDATE_GOLDEN=1 cargo test` regenerates the files; review the diff.
 
 use std::fs;
 
-use crate::{Lab, assert_golden, repository};
+use crate::{TestDir, assert_golden, repository};
 
-/// A page of commands with what they say and how they end.
-fn page(lab: &Lab, lines: &[&str]) -> String {
+/// A transcript of commands with their output and exit codes.
+fn page(lab: &TestDir, lines: &[&str]) -> String {
     let mut page = String::new();
     for line in lines {
         let said = lab.run(line);
@@ -18,10 +18,10 @@ fn page(lab: &Lab, lines: &[&str]) -> String {
     page
 }
 
-/// Each model judges one history that is right and one that is wrong.
+/// Checks one passing and one failing history for each model.
 #[test]
 fn models() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let folder = repository("checkers/tests/data/models");
     let mut names: Vec<String> = fs::read_dir(&folder)
         .expect("the folder of histories")
@@ -48,7 +48,7 @@ const WRITE_READ: &str = "\
 
 #[test]
 fn answers() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.write("good.edn", WRITE_READ);
     lab.write("stale.edn", WRITE_READ.replace(":read, :value 1", ":read, :value nil"));
     lab.write("empty.edn", "; nothing happened\n");
@@ -78,11 +78,11 @@ fn answers() {
     let drawn = fs::read_to_string(lab.path("page.html")).expect("the page");
     assert!(drawn.starts_with("<!doctype html>") || drawn.starts_with("<!DOCTYPE html>"));
     let loads = ["src=", "href=", "url(", "@import", "fetch("];
-    assert!(loads.iter().all(|word| !drawn.contains(word)), "it needs nothing else");
+    assert!(loads.iter().all(|word| !drawn.contains(word)), "the page must be self-contained");
 }
 
-/// Compare-and-set operations that nothing distinguishes until the end, which is wrong: there is
-/// no way around trying many orders.
+/// Concurrent compare-and-set operations followed by an impossible read. The search must try many
+/// orders to reject this history.
 fn hard() -> String {
     let mut text = String::new();
     for process in 0..12 {
@@ -103,7 +103,7 @@ fn hard() -> String {
 
 #[test]
 fn mistakes() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.write("good.edn", WRITE_READ);
     lab.write("twice.edn", format!("{WRITE_READ}{WRITE_READ}").replace(":ok", ":invoke"));
     lab.write("cut.edn", &WRITE_READ[..100]);
@@ -153,7 +153,7 @@ fn mistakes() {
 
 #[test]
 fn lists() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let lines = ["judge --list", "judge --list --format json", "judge --help"];
     assert_golden("tests/judge/golden/lists.txt", &page(&lab, &lines));
 }

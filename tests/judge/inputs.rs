@@ -1,19 +1,19 @@
 //! Files that are cut off, too long or not regular.
 
-use crate::Lab;
+use crate::TestDir;
 
 #[test]
 fn a_last_value_without_a_newline_is_judged_with_a_note() {
     let text = "0 :invoke :write 12\n0 :ok :write 12\n0 :invoke :read nil\n0 :ok :read";
     for (end, has_note) in [("1", true), ("1\n", false), ("[1]", false)] {
-        let said = Lab::new().run_with("judge - --model register", &format!("{text} {end}"));
+        let said = TestDir::new().run_with("judge - --model register", &format!("{text} {end}"));
         assert_eq!((said.code, said.stdout.contains("no final newline")), (100, has_note));
     }
 }
 
 #[test]
 fn a_record_cut_inside_a_character_is_skipped() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     for text in [
         "0 :ok :write :é\n0 :ok :read :é",
         "{:type :ok :f :read}\n{:value \"é",
@@ -24,14 +24,14 @@ fn a_record_cut_inside_a_character_is_skipped() {
     ] {
         lab.write("cut", &text.as_bytes()[..text.len() - 1]);
         let said = lab.run("judge cut --model register");
-        assert!(said.code == 0 && said.stdout.contains("cut off and left out"), "{said:?}");
+        assert!(said.code == 0 && said.stdout.contains("cut off and was ignored"), "{said:?}");
     }
 }
 
 #[test]
 #[cfg(unix)]
 fn errors_for_pipes_and_long_files_suggest_stdin() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     std::fs::File::create(lab.path("long")).unwrap().set_len((1 << 30) + 1).unwrap();
     for (path, has_help) in [("long", true), ("/dev/stdin", true), (".", false)] {
         let said = lab.run(&format!("judge {path} --model register"));

@@ -1,6 +1,5 @@
-//! `seedbed judge` as a script sees it: histories in, text and exit codes out.
+//! End-to-end tests of `seedbed judge`: output and exit codes.
 
-mod chapter;
 mod golden;
 mod inputs;
 mod public;
@@ -12,29 +11,28 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// A folder of its own for a test, gone afterwards.
-pub(crate) struct Lab {
+/// A temporary working directory, removed on drop.
+pub(crate) struct TestDir {
     folder: PathBuf,
 }
 
-/// What a process said.
 #[derive(Debug)]
-pub(crate) struct Said {
+pub(crate) struct CommandOutput {
     pub(crate) code: i32,
     pub(crate) stdout: String,
     pub(crate) stderr: String,
 }
 
-static LABS: AtomicU32 = AtomicU32::new(0);
+static NEXT_DIR: AtomicU32 = AtomicU32::new(0);
 
-impl Lab {
-    pub(crate) fn new() -> Lab {
-        let number = LABS.fetch_add(1, Ordering::Relaxed);
+impl TestDir {
+    pub(crate) fn new() -> TestDir {
+        let number = NEXT_DIR.fetch_add(1, Ordering::Relaxed);
         let name = format!("seedbed-judge-{}-{number}", std::process::id());
         let folder = std::env::temp_dir().join(name);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder");
-        Lab { folder }
+        TestDir { folder }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -45,13 +43,12 @@ impl Lab {
         fs::write(self.path(name), text).expect("a file");
     }
 
-    /// Runs `seedbed` with the words of a line.
-    pub(crate) fn run(&self, line: &str) -> Said {
+    /// Runs `seedbed` with the arguments in `line`.
+    pub(crate) fn run(&self, line: &str) -> CommandOutput {
         self.run_with(line, "")
     }
 
-    /// The same with something to read from stdin.
-    pub(crate) fn run_with(&self, line: &str, stdin: &str) -> Said {
+    pub(crate) fn run_with(&self, line: &str, stdin: &str) -> CommandOutput {
         let mut child = Command::new(env!("CARGO_BIN_EXE_seedbed"))
             .args(words(line))
             .current_dir(&self.folder)
@@ -62,13 +59,13 @@ impl Lab {
             .stderr(Stdio::piped())
             .spawn()
             .expect("the command starts");
-        // A command that does not read stdin may be gone already.
+        // A command that does not read stdin may have exited already.
         let _ = child.stdin.take().expect("a pipe").write_all(stdin.as_bytes());
         said(child.wait_with_output().expect("the command ends"))
     }
 }
 
-/// Words between blanks; quotes hold words together.
+/// Splits `line` at spaces outside single quotes.
 fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quoted = false;
@@ -82,27 +79,26 @@ fn words(line: &str) -> Vec<String> {
     words
 }
 
-impl Drop for Lab {
+impl Drop for TestDir {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
-fn said(output: Output) -> Said {
+fn said(output: Output) -> CommandOutput {
     let text = |bytes: Vec<u8>| {
         let text = String::from_utf8(bytes).expect("text");
         text.replace(env!("CARGO_BIN_EXE_seedbed"), "seedbed")
     };
     let code = output.status.code().unwrap_or(-1);
-    Said { code, stdout: text(output.stdout), stderr: text(output.stderr) }
+    CommandOutput { code, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
-/// A file or folder of the repository.
+/// Resolves a path relative to the repository root.
 pub(crate) fn repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
-/// Compares with a file of the repository.
 pub(crate) fn assert_golden(path: &str, text: &str) {
     let path = repository(path);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {

@@ -1,12 +1,12 @@
-//! The public histories of porcupine's tests, through the command.
+//! Runs `judge` on Porcupine's test histories.
 
 use std::fs;
 
 use serde_json::Value;
 
-use crate::{Lab, repository};
+use crate::{TestDir, repository};
 
-/// The files with the verdict that is known, and the model.
+/// The path, expected verdict and model of each file.
 fn files() -> Vec<(String, String, &'static str)> {
     let folder = repository("checkers/tests/data/porcupine");
     let verdicts = fs::read_to_string(folder.join("verdicts.json")).expect("the verdicts");
@@ -18,7 +18,7 @@ fn files() -> Vec<(String, String, &'static str)> {
             continue;
         }
         let model = if entry["model"] == "kv" { "kv" } else { "cas-register" };
-        // One history is empty: nobody can say anything of it.
+        // An empty history has no recorded verdict and is vacuous.
         let verdict = match entry["verdict"].as_str() {
             Some("ok") => "pass",
             Some("bad") => "fail",
@@ -33,7 +33,7 @@ fn files() -> Vec<(String, String, &'static str)> {
 fn all_public_histories_get_their_verdicts() {
     let files = files();
     assert!(files.len() > 50, "there are {} histories", files.len());
-    let lab = Lab::new();
+    let lab = TestDir::new();
     for model in ["kv", "cas-register"] {
         let of_model: Vec<&(String, String, &str)> =
             files.iter().filter(|(_, _, other)| *other == model).collect();
@@ -51,10 +51,9 @@ fn all_public_histories_get_their_verdicts() {
     }
 }
 
-/// The exit code of one history at a time.
 #[test]
 fn exit_codes_follow_the_verdict() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     for (path, verdict, model) in files().into_iter().step_by(7) {
         let said = lab.run(&format!("judge {path} --model {model}"));
         let expected = match verdict.as_str() {
@@ -70,7 +69,7 @@ fn exit_codes_follow_the_verdict() {
 fn stdin_is_a_file() {
     let (path, _, model) = files().into_iter().find(|(_, verdict, _)| verdict == "fail").unwrap();
     let text = fs::read_to_string(path).expect("a history");
-    let said = Lab::new().run_with(&format!("judge - --model {model}"), &text);
+    let said = TestDir::new().run_with(&format!("judge - --model {model}"), &text);
     assert_eq!(said.code, 100, "{}", said.stderr);
     assert!(said.stdout.starts_with("FAIL -   "), "{}", said.stdout);
 }

@@ -1,7 +1,7 @@
-//! The kernel against a hand-written event loop: `cargo run --release` here.
+//! Compares the kernel with a hand-written event loop. Run `cargo run --release` in this package.
 //!
-//! Both do the same work in turn, in one process, timed by its processor time; the ratio is the
-//! median of the ratios of the rounds, because a shared machine has fast and slow phases.
+//! Both do the same work alternately in one process, measured in CPU time. The reported ratio is
+//! the median over all rounds, because the speed of a shared machine varies.
 
 mod bare;
 mod ours;
@@ -14,7 +14,7 @@ use seedbed_sim::{Config, Distribution, Node as SimNode, Sim, SimTime, Stop};
 use crate::bare::{Broadcast, Gossip, MS, Node, PingPong};
 use crate::ours::Work;
 
-/// That of `seedbed`, for both sides.
+/// Both sides use the same allocator as `seedbed`.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,4 +1,4 @@
-//! The same work as nodes of the kernel, digest and one invariant on.
+//! The baseline's workloads as kernel nodes, with the digest and one invariant enabled.
 
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ impl Node for Player {
             (Player::Broadcast { sum, .. }, Msg::Round { r, val }) => {
                 *sum = sum.wrapping_add(val ^ u64::from(r));
             }
-            _ => unreachable!("messages of other work"),
+            _ => unreachable!("the message belongs to another workload"),
         }
     }
 
@@ -102,7 +102,7 @@ impl Node for Player {
     }
 }
 
-/// A random host but this one: what a message to oneself costs is no measure of a network.
+/// Picks a random other host. A message to the sender itself would not exercise the network.
 #[inline]
 fn other(ctx: &mut Context<'_, Player>) -> NodeId {
     let hosts = ctx.members().len() as u64;
@@ -111,7 +111,6 @@ fn other(ctx: &mut Context<'_, Player>) -> NodeId {
     NodeId::host(if to < me { to as u32 } else { to as u32 + 1 })
 }
 
-/// One invariant: what was counted never goes back.
 struct Monotone(Vec<u64>);
 
 impl Invariant<Player> for Monotone {
@@ -120,7 +119,7 @@ impl Invariant<Player> for Monotone {
     }
 
     fn about(&self) -> &'static str {
-        "terms, commit indices and match indices never decrease"
+        "the message count of a host never decreases"
     }
     fn watches(&self) -> Watch {
         Watch::HANDLED
@@ -129,7 +128,7 @@ impl Invariant<Player> for Monotone {
         if let Observation::Handled { host, node: Player::PingPong(count) } = seen {
             let known = &mut self.0[host.index()];
             if count < known {
-                return broken("it went back");
+                return broken("the message count decreased");
             }
             *known = *count;
         }
@@ -137,7 +136,7 @@ impl Invariant<Player> for Monotone {
     }
 }
 
-/// A simulation of the work, as a scenario would build it.
+/// Builds the simulation the way a scenario would.
 pub fn sim(seed: u64, hosts: u32, work: Work, fixed: bool) -> Sim<Player> {
     let mut config = Config::new(seed, hosts);
     config.boot_spread = Duration::ZERO;
@@ -152,7 +151,7 @@ pub fn sim(seed: u64, hosts: u32, work: Work, fixed: bool) -> Sim<Player> {
     sim
 }
 
-/// Runs until about `messages` have been delivered; returns how many were.
+/// Runs until about `messages` messages have been delivered, and returns the exact number.
 pub fn run(mut sim: Sim<Player>, messages: u64) -> u64 {
     let mut until = SimTime::ZERO;
     while sim.delivered() < messages {

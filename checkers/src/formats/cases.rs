@@ -1,6 +1,6 @@
-//! Cases: a short history as one JSON object, operations with their intervals.
+//! The `cases` format: a short history as one JSON object, with an interval for each operation.
 //!
-//! The form in which collections of anomalies are kept, handy for writing one by hand:
+//! Collections of anomalies use this format, and it is easy to write by hand:
 //!
 //! ```text
 //! {"name": "lost-update", "workload": "list-append", "txns": [
@@ -9,29 +9,31 @@
 //! ]}
 //! ```
 //!
-//! Or, with `ops` in place of `txns`, single operations: `{"process": 0, "f": "write", "key": "x",
-//! "value": 1, "start": 0, "end": 5}`. `type` is `ok` unless it is given; an `end` of null is an
-//! operation whose end nobody saw; if any `start` is null or missing, the case has no times at
-//! all: then everything is concurrent, but for the order within a process. An array of such
-//! objects is several histories. Other keys, such as `initial` and `note`, are skipped.
+//! - For single operations, use `ops` instead of `txns`: `{"process": 0, "f": "write", "key": "x",
+//!   "value": 1, "start": 0, "end": 5}`.
+//! - `type` defaults to `ok`. A null `end` means that the outcome is unknown.
+//! - If any `start` is null or missing, all times are ignored. Only the operations within one
+//!   process are then ordered.
+//! - An array of cases holds several histories.
+//! - Other keys, such as `initial` and `note`, are ignored.
 
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use super::jepsen::{LineCounter, without_place};
-use super::untyped::{Actor, Event, Place, Untyped};
+use super::jepsen::{LineCounter, without_position};
+use super::untyped::{Actor, Event, RecordPosition, Untyped};
 use crate::history::{HistoryError, Kind};
 use crate::sorting::sort_by_key;
 
 /// One case of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Case {
-    /// What the file calls it.
+    /// The name given in the file.
     pub name: Option<String>,
-    /// What its operations are about, as the file says.
+    /// The workload named in the file.
     pub workload: Option<String>,
-    /// What happened.
+    /// The operations.
     pub history: Untyped,
 }
 
@@ -67,10 +69,10 @@ fn ok() -> Kind {
 /// Reads one case, or an array of them.
 ///
 /// # Errors
-/// If the text is no JSON, a case lacks something, or the operations of a process overlap.
+/// If the JSON is invalid, a required field is missing, or the operations of a process overlap.
 pub fn cases_of(text: &str) -> Result<Vec<Case>, HistoryError> {
     let broken = |error: serde_json::Error| {
-        let problem = format!("column {}: {}", error.column(), without_place(&error));
+        let problem = format!("column {}: {}", error.column(), without_position(&error));
         HistoryError::new(problem).on_line(error.line())
     };
     let cases: Vec<RawCase<'_>> = if text.trim_start().starts_with('[') {
@@ -86,9 +88,9 @@ fn case(raw: RawCase<'_>, lines: &mut LineCounter<'_>) -> Result<Case, HistoryEr
     let RawCase { name, workload, txns, ops } = raw;
     let mut operations = Vec::new();
     for (index, text) in txns.into_iter().chain(ops).enumerate() {
-        let place = Place { line: lines.line_of(text.get()), record: index + 1 };
+        let place = RecordPosition { line: lines.line_of(text.get()), record: index + 1 };
         let operation: RawOperation = serde_json::from_str(text.get())
-            .map_err(|error| HistoryError::new(without_place(&error)).on_line(place.line))?;
+            .map_err(|error| HistoryError::new(without_position(&error)).on_line(place.line))?;
         operations.push((operation, place));
     }
     let is_timed = operations.iter().all(|(operation, _)| operation.start.is_some());
@@ -98,16 +100,16 @@ fn case(raw: RawCase<'_>, lines: &mut LineCounter<'_>) -> Result<Case, HistoryEr
         let ends = ends.map_err(|error| error.on_line(place.line))?;
         events.extend(ends.into_iter().enumerate());
     }
-    // Of what happens at one time, an earlier operation of the file comes first.
+    // File order breaks ties between equal times.
     sort_by_key(&mut events, |(end, event)| (event.time_ns, event.place.record, *end));
     let events = events.into_iter().map(|(_, event)| event).collect();
     Ok(Case { name, workload, history: Untyped::pair_as_timed(events)? })
 }
 
-/// The two records that an operation stands for.
+/// Expands an operation into its invocation and its completion.
 fn ends_of(
     operation: RawOperation,
-    place: Place,
+    place: RecordPosition,
     is_timed: bool,
 ) -> Result<[Event; 2], HistoryError> {
     let RawOperation { process, kind, f, key, value, ops, start, end } = operation;
@@ -117,10 +119,10 @@ fn ends_of(
     };
     let actor = actor.map_or_else(|| Actor::Name(process.to_string()), Actor::Number);
     let begin = if is_timed { start.unwrap_or(0) } else { 0 };
-    // The end of an operation whose fate is unknown bounds nothing, so that any will do.
+    // Checkers ignore the end time of an `info` operation, so any value will do.
     let (kind, until) = match (kind, end) {
         (Kind::Invoke, _) => {
-            let problem = "`type` is ok, fail or info: found invoke".to_owned();
+            let problem = "`type` must be ok, fail or info: found invoke".to_owned();
             return Err(HistoryError::new(problem));
         }
         (kind, _) if !is_timed => (kind, begin),

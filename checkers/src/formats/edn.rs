@@ -1,29 +1,28 @@
 //! EDN, the notation in which Jepsen writes its histories.
 //!
-//! A reader of the whole notation (<https://github.com/edn-format/edn>): `nil`, booleans,
-//! integers, floats, strings, characters, keywords, symbols, lists, vectors, sets, maps, tagged
-//! elements, comments and `#_`. Of Clojure's own additions it takes those that its printer leaves
-//! in files: ratios, `0x1f`, `##Inf`, `#"patterns"` and `#:prefix{...}`.
+//! The reader supports all of EDN (<https://github.com/edn-format/edn>). It also accepts the
+//! extensions that Clojure's printer emits: ratios, `0x1f`, `##Inf`, `#"patterns"` and
+//! `#:prefix{...}`.
 //!
-//! Errors name line and column. Input is not trusted: nesting is limited to [`DEPTH_MAX`], and
-//! whatever the bytes are, the answer is a value or an error, never a panic.
+//! Errors include the line and column. Input is untrusted: nesting is limited to [`DEPTH_MAX`], and
+//! no input causes a panic.
 
 use std::fmt;
 
-/// How deep collections may nest. Histories nest about five deep; a reader that calls itself
-/// must end before the stack does.
+/// The maximum nesting depth, which keeps the recursive reader from overflowing the stack. Real
+/// histories nest about five levels deep.
 pub const DEPTH_MAX: usize = 128;
 
-/// A value in the notation.
+/// An EDN value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Edn {
     /// `nil`.
     Nil,
     /// `true` or `false`.
     Bool(bool),
-    /// An integer of 64 bits.
+    /// A 64-bit integer.
     Int(i64),
-    /// A number that is no such integer (a float, a ratio, a longer integer), as it is written.
+    /// Any other number (float, ratio or big integer), as text.
     Number(String),
     /// A string, or a single character.
     Text(String),
@@ -41,14 +40,14 @@ pub enum Edn {
     Tagged(String, Box<Edn>),
 }
 
-/// The text is not EDN.
+/// An EDN syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EdnError {
     /// The line, from 1.
     pub line: usize,
     /// The column in characters, from 1.
     pub column: usize,
-    /// What is wrong there.
+    /// The error message.
     pub problem: String,
 }
 
@@ -60,31 +59,30 @@ impl fmt::Display for EdnError {
 
 impl std::error::Error for EdnError {}
 
-/// Where in the text something begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Place {
+struct TextPosition {
     offset: usize,
     line: usize,
     line_start: usize,
 }
 
-/// Reads one value after the other.
+/// A streaming reader of EDN values.
 #[derive(Debug)]
 pub struct EdnReader<'a> {
     text: &'a str,
-    here: Place,
+    here: TextPosition,
 }
 
 impl<'a> EdnReader<'a> {
     /// A reader at the beginning of the text.
     pub fn new(text: &'a str) -> EdnReader<'a> {
-        EdnReader { text, here: Place { offset: 0, line: 1, line_start: 0 } }
+        EdnReader { text, here: TextPosition { offset: 0, line: 1, line_start: 0 } }
     }
 
     /// The next value with the line on which it begins, or `None` at the end of the text.
     ///
     /// # Errors
-    /// If what comes next is no value.
+    /// If the next value is malformed.
     pub fn next_value(&mut self) -> Result<Option<(usize, Edn)>, EdnError> {
         self.skip_blanks(0)?;
         if self.rest().is_empty() {
@@ -98,7 +96,7 @@ impl<'a> EdnReader<'a> {
     /// [`EdnReader::next_element`].
     ///
     /// # Errors
-    /// If what comes before is no comment.
+    /// If a value discarded with `#_` before the list is malformed.
     pub fn enter_list(&mut self) -> Result<Option<char>, EdnError> {
         self.skip_blanks(0)?;
         let close = match self.peek() {
@@ -113,7 +111,7 @@ impl<'a> EdnReader<'a> {
     /// The next element of a list that was entered, or `None` after its end.
     ///
     /// # Errors
-    /// If what comes next is neither a value nor the end of the list.
+    /// If the next element is malformed or the list is not closed.
     pub fn next_element(&mut self, close: char) -> Result<Option<(usize, Edn)>, EdnError> {
         self.skip_blanks(1)?;
         if self.peek() == Some(close) {
@@ -147,13 +145,13 @@ impl<'a> EdnReader<'a> {
         Some(next)
     }
 
-    fn error<T>(&self, place: Place, problem: impl Into<String>) -> Result<T, EdnError> {
+    fn error<T>(&self, place: TextPosition, problem: impl Into<String>) -> Result<T, EdnError> {
         let before = &self.text[place.line_start..place.offset];
         let column = before.chars().count() + 1;
         Err(EdnError { line: place.line, column, problem: problem.into() })
     }
 
-    /// Skips blanks, commas, comments and values that `#_` takes back.
+    /// Skips whitespace, commas, comments and values discarded with `#_`.
     fn skip_blanks(&mut self, depth: usize) -> Result<(), EdnError> {
         loop {
             match self.peek() {
@@ -179,7 +177,6 @@ impl<'a> EdnReader<'a> {
         }
     }
 
-    /// Reads the value that begins here.
     fn value(&mut self, depth: usize) -> Result<Edn, EdnError> {
         let start = self.here;
         if depth >= DEPTH_MAX {
@@ -200,7 +197,7 @@ impl<'a> EdnReader<'a> {
         }
     }
 
-    /// The elements between the bracket that begins here and its partner.
+    /// Reads the elements from the current opening bracket to `close`.
     fn elements(&mut self, close: char, depth: usize) -> Result<Vec<Edn>, EdnError> {
         let start = self.here;
         let open = self.advance().unwrap_or(close);
@@ -222,7 +219,7 @@ impl<'a> EdnReader<'a> {
         let start = self.here;
         let elements = self.elements('}', depth)?;
         if elements.len() % 2 == 1 {
-            return self.error(start, "a map with a key that has no value");
+            return self.error(start, "a key in this map has no value");
         }
         let mut elements = elements.into_iter();
         let mut pairs = Vec::with_capacity(elements.len() / 2);
@@ -242,13 +239,13 @@ impl<'a> EdnReader<'a> {
                 Some('"') => return Ok(text),
                 Some('\\') => text.push(self.escaped(escape)?),
                 Some(other) => text.push(other),
-                None => return self.error(start, "a string that is not closed"),
+                None => return self.error(start, "unterminated string"),
             }
         }
     }
 
-    /// What stands for itself after a backslash in a string; `start` is the backslash.
-    fn escaped(&mut self, start: Place) -> Result<char, EdnError> {
+    /// Decodes an escape sequence. `start` is the position of its backslash.
+    fn escaped(&mut self, start: TextPosition) -> Result<char, EdnError> {
         match self.advance() {
             Some('t') => Ok('\t'),
             Some('r') => Ok('\r'),
@@ -267,13 +264,13 @@ impl<'a> EdnReader<'a> {
                 }
                 Ok(char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER))
             }
-            Some(other) => self.error(start, format!("`\\{other}` is no escape in a string")),
-            None => self.error(start, "a string that is not closed"),
+            Some(other) => self.error(start, format!("invalid escape `\\{other}` in a string")),
+            None => self.error(start, "unterminated string"),
         }
     }
 
-    /// Four hexadecimal digits, and four more where the first are half of a pair.
-    fn code_unit(&mut self, start: Place) -> Result<char, EdnError> {
+    /// Decodes four hexadecimal digits, and a second escape if the two form a surrogate pair.
+    fn code_unit(&mut self, start: TextPosition) -> Result<char, EdnError> {
         let first = self.four_digits(start)?;
         if (0xd800..0xdc00).contains(&first) && self.rest().starts_with("\\u") {
             let back = self.here;
@@ -289,7 +286,7 @@ impl<'a> EdnReader<'a> {
         Ok(char::from_u32(first).unwrap_or(char::REPLACEMENT_CHARACTER))
     }
 
-    fn four_digits(&mut self, start: Place) -> Result<u32, EdnError> {
+    fn four_digits(&mut self, start: TextPosition) -> Result<u32, EdnError> {
         let mut code = 0;
         for _ in 0..4 {
             match self.peek().and_then(|next| next.to_digit(16)) {
@@ -323,13 +320,13 @@ impl<'a> EdnReader<'a> {
             single if single.chars().count() == 1 => name,
             other => match other.strip_prefix('u').and_then(hexadecimal).and_then(char::from_u32) {
                 Some(character) => character.to_string(),
-                None => return self.error(start, format!("`\\{other}` is no character")),
+                None => return self.error(start, format!("invalid character `\\{other}`")),
             },
         };
         Ok(Edn::Text(text))
     }
 
-    /// What begins with `#`.
+    /// Reads a form that starts with `#`.
     fn dispatch(&mut self, depth: usize) -> Result<Edn, EdnError> {
         let start = self.here;
         self.advance();
@@ -351,14 +348,14 @@ impl<'a> EdnReader<'a> {
                 self.skip_blanks(depth + 1)?;
                 match self.value(depth + 1)? {
                     Edn::Map(pairs) => Ok(Edn::Map(prefixed(prefix, pairs))),
-                    _ => self.error(start, format!("`#:{prefix}` is followed by no map")),
+                    _ => self.error(start, format!("expected a map after `#:{prefix}`")),
                 }
             }
             Some(next) if next.is_alphabetic() => {
                 let tag = self.token().to_owned();
                 self.skip_blanks(depth + 1)?;
                 if self.rest().is_empty() {
-                    return self.error(start, format!("the tag `#{tag}` is followed by no value"));
+                    return self.error(start, format!("expected a value after the tag `#{tag}`"));
                 }
                 let value = self.value(depth + 1)?;
                 Ok(Edn::Tagged(tag, Box::new(value)))
@@ -367,8 +364,8 @@ impl<'a> EdnReader<'a> {
         }
     }
 
-    /// A regular expression, as its text: a backslash stands for itself, but keeps a quote in.
-    fn pattern(&mut self, start: Place) -> Result<Edn, EdnError> {
+    /// Reads a regular expression verbatim. An escaped quote does not end it.
+    fn pattern(&mut self, start: TextPosition) -> Result<Edn, EdnError> {
         self.advance();
         let mut text = String::new();
         loop {
@@ -379,12 +376,12 @@ impl<'a> EdnReader<'a> {
                     text.extend(self.advance());
                 }
                 Some(other) => text.push(other),
-                None => return self.error(start, "a pattern that is not closed"),
+                None => return self.error(start, "unterminated regular expression"),
             }
         }
     }
 
-    /// The characters up to the next one that ends a number, keyword or symbol.
+    /// Consumes the characters up to the next delimiter.
     fn token(&mut self) -> &'a str {
         let rest = self.rest();
         let ends = |next: char| next.is_whitespace() || ",;()[]{}\"\\".contains(next);
@@ -399,7 +396,7 @@ impl<'a> EdnReader<'a> {
         let token = self.token();
         if let Some(name) = token.strip_prefix(':') {
             return match name.trim_start_matches(':') {
-                "" => self.error(start, "a colon without the name of a keyword"),
+                "" => self.error(start, "expected a keyword name after `:`"),
                 name => Ok(Edn::Keyword(name.to_owned())),
             };
         }
@@ -407,7 +404,7 @@ impl<'a> EdnReader<'a> {
         if unsigned.starts_with(|first: char| first.is_ascii_digit()) {
             return match number(token) {
                 Some(number) => Ok(number),
-                None => self.error(start, format!("`{token}` is no number")),
+                None => self.error(start, format!("invalid number `{token}`")),
             };
         }
         match token {
@@ -428,7 +425,7 @@ fn is_symbolic(character: char) -> bool {
     character.is_alphanumeric() || ".*+!-_?$%&=<>/:#'|".contains(character)
 }
 
-/// The keys of `#:prefix{:key value}`.
+/// Adds the namespace to the keys of `#:prefix{:key value}`.
 fn prefixed(prefix: &str, pairs: Vec<(Edn, Edn)>) -> Vec<(Edn, Edn)> {
     let name = |key| match key {
         Edn::Keyword(name) if !name.contains('/') => Edn::Keyword(format!("{prefix}/{name}")),
@@ -460,6 +457,6 @@ fn number(token: &str) -> Option<Edn> {
     }
     let decimal = token.strip_suffix('M').unwrap_or(token);
     let value: f64 = decimal.parse().ok()?;
-    // One number has one spelling, so that equal numbers are equal values.
+    // Normalize the spelling so that equal numbers compare equal.
     Some(Edn::Number(format!("{value:?}")))
 }

@@ -5,38 +5,37 @@
 //! {:type :ok,     :f :write, :value 3, :process 0, :time 19, :index 1}
 //! ```
 //!
-//! One map after the other, or one vector (in JSON an array) of them. Of a map these keys count,
-//! others are skipped:
+//! A file is a sequence of maps, or one vector (JSON array) of maps. Only these keys are read:
 //!
-//! | key | is |
+//! | key | meaning |
 //! |---|---|
 //! | `:type` | `:invoke`, `:ok`, `:fail` or `:info` |
-//! | `:process`, `:client` | who: an integer or a name; `:nemesis` is skipped |
-//! | `:f` | the operation; without it, `:txn` |
-//! | `:value` | what was asked or answered; nil if it is missing |
-//! | `:key` | a key beside the value, as the histories of porcupine have it |
-//! | `:time`, `:time_ns` | nanoseconds; if missing or going back, the order of records decides |
-//! | `:error` | anything but nil says that the operation ended with an error |
+//! | `:process`, `:client` | an integer or a name; `:nemesis` records are skipped |
+//! | `:f` | the operation name; defaults to `:txn` |
+//! | `:value` | the argument or the result; defaults to nil |
+//! | `:key` | a separate key, as in porcupine's histories |
+//! | `:time`, `:time_ns` | nanoseconds; if missing or decreasing, record order is used |
+//! | `:error` | any value but nil marks an error |
 //! | `:final?` | `true` marks a final read of a counter |
 //!
-//! Keywords and strings that name something mean the same there. Values keep the colon of a
-//! keyword, so that `:x` and `"x"` differ. Sets are read as sorted lists, maps as lists of
-//! `[key value]`, fractions as texts.
+//! Names may be keywords or strings. In values, a keyword keeps its colon, so `:x` and `"x"`
+//! differ. Sets become sorted lists, maps become lists of `[key value]`, and fractions become
+//! strings.
 
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use super::edn::{Edn, EdnError, EdnReader};
-use super::untyped::{Actor, Event, Place};
+use super::untyped::{Actor, Event, RecordPosition};
 use crate::history::{HistoryError, Kind};
 
-/// The records of a file, and the line of the last one if that is cut off, as after a kill.
+/// The records of a file, and the line number of the last record if it is truncated.
 pub type Records = (Vec<Event>, Option<usize>);
 
 /// Reads operation maps in EDN.
 ///
 /// # Errors
-/// If the text is no EDN, or a value in it is no operation.
+/// If the EDN is invalid or a value is not an operation.
 pub fn events_of_edn(text: &str) -> Result<Records, HistoryError> {
     let mut reader = EdnReader::new(text);
     let mut events = Vec::new();
@@ -60,13 +59,13 @@ pub fn events_of_edn(text: &str) -> Result<Records, HistoryError> {
         };
         let Some((line, value)) = next else { break };
         (record, last_line) = (record + 1, line);
-        let place = Place { line, record };
+        let place = RecordPosition { line, record };
         events.extend(event_of_edn(value, place).map_err(|error| error.on_line(line))?);
     }
     if close.is_some()
         && let Some((line, _)) = reader.next_value().map_err(syntax)?
     {
-        let problem = "something follows the list of operations".to_owned();
+        let problem = "unexpected data after the list of operations".to_owned();
         return Err(HistoryError::new(problem).on_line(line));
     }
     Ok((events, None))
@@ -77,7 +76,7 @@ fn syntax(error: EdnError) -> HistoryError {
     HistoryError::new(format!("column {column}: {problem}")).on_line(line)
 }
 
-fn event_of_edn(value: Edn, place: Place) -> Result<Option<Event>, HistoryError> {
+fn event_of_edn(value: Edn, place: RecordPosition) -> Result<Option<Event>, HistoryError> {
     let mut value = value;
     while let Edn::Tagged(_, inner) = value {
         value = *inner;
@@ -100,11 +99,11 @@ fn event_of_edn(value: Edn, place: Place) -> Result<Option<Event>, HistoryError>
 /// Reads operation maps in JSON.
 ///
 /// # Errors
-/// If the text is no JSON, or a value in it is no operation.
+/// If the JSON is invalid or a value is not an operation.
 pub fn events_of_json(text: &str) -> Result<Records, HistoryError> {
     let mut lines = LineCounter { text, offset: 0, line: 1 };
     let broken = |error: serde_json::Error| {
-        let problem = format!("column {}: {}", error.column(), without_place(&error));
+        let problem = format!("column {}: {}", error.column(), without_position(&error));
         HistoryError::new(problem).on_line(error.line())
     };
     let mut cut_off = None;
@@ -141,20 +140,20 @@ pub fn events_of_json(text: &str) -> Result<Records, HistoryError> {
     let mut events = Vec::new();
     for (index, raw) in records.into_iter().enumerate() {
         let line = lines.line_of(raw.get());
-        let place = Place { line, record: index + 1 };
+        let place = RecordPosition { line, record: index + 1 };
         events.extend(event_of_json(raw, place).map_err(|error| error.on_line(line))?);
     }
     Ok((events, cut_off))
 }
 
-/// What serde says of an error, but for its own idea of where it is.
-pub(super) fn without_place(error: &serde_json::Error) -> String {
+/// The message of a serde error without its position, which may be relative to a fragment.
+pub(super) fn without_position(error: &serde_json::Error) -> String {
     let text = error.to_string();
     let place = format!(" at line {} column {}", error.line(), error.column());
     text.strip_suffix(&place).unwrap_or(&text).to_owned()
 }
 
-/// Counts lines as it goes through a text once.
+/// Computes line numbers in a single pass over a text.
 pub(super) struct LineCounter<'a> {
     pub(super) text: &'a str,
     pub(super) offset: usize,
@@ -162,7 +161,7 @@ pub(super) struct LineCounter<'a> {
 }
 
 impl LineCounter<'_> {
-    /// The line on which a part of the text begins; parts come in their order.
+    /// The line on which the slice `part` starts. Slices must be passed in text order.
     pub(super) fn line_of(&mut self, part: &str) -> usize {
         let offset = part.as_ptr().addr().saturating_sub(self.text.as_ptr().addr());
         let between = self.text.get(self.offset..offset).unwrap_or_default();
@@ -172,9 +171,9 @@ impl LineCounter<'_> {
     }
 }
 
-fn event_of_json(raw: &RawValue, place: Place) -> Result<Option<Event>, HistoryError> {
+fn event_of_json(raw: &RawValue, place: RecordPosition) -> Result<Option<Event>, HistoryError> {
     let value: Json = serde_json::from_str(raw.get())
-        .map_err(|error| HistoryError::new(without_place(&error)))?;
+        .map_err(|error| HistoryError::new(without_position(&error)))?;
     let Json::Object(members) = value else {
         let problem = format!("expected an operation, an object such as {JSON_EXAMPLE}");
         return Err(HistoryError::new(problem));
@@ -191,7 +190,7 @@ fn event_of_json(raw: &RawValue, place: Place) -> Result<Option<Event>, HistoryE
 const EXAMPLE: &str = "{:type :ok, :process 0, :f :read, :value 3}";
 const JSON_EXAMPLE: &str = r#"{"type": "ok", "process": 0, "f": "read", "value": 3}"#;
 
-/// The keys that count.
+/// The recognized keys of an operation map.
 #[derive(Default)]
 struct Fields {
     kind: Option<Json>,
@@ -220,8 +219,8 @@ impl Fields {
         }
     }
 
-    /// The record, unless it is of no client.
-    fn event(self, place: Place) -> Result<Option<Event>, HistoryError> {
+    /// Builds the record. Returns `None` for the nemesis.
+    fn event(self, place: RecordPosition) -> Result<Option<Event>, HistoryError> {
         let Some(actor) = actor_of(self.process.as_ref())? else { return Ok(None) };
         let kind = match self.kind.as_ref().and_then(Json::as_str).map(bare) {
             Some("invoke") => Kind::Invoke,
@@ -230,7 +229,7 @@ impl Fields {
             Some("info") => Kind::Info,
             Some(_) | None => {
                 let found = shown(self.kind.as_ref());
-                let problem = format!("`type` is invoke, ok, fail or info: found {found}");
+                let problem = format!("`type` must be invoke, ok, fail or info: found {found}");
                 return Err(HistoryError::new(problem));
             }
         };
@@ -238,7 +237,7 @@ impl Fields {
             None | Some(Json::Null) => "txn".to_owned(),
             Some(Json::String(name)) => bare(name).to_owned(),
             Some(other) => {
-                let problem = format!("`f` is the name of an operation: found {other}");
+                let problem = format!("`f` must be the name of an operation: found {other}");
                 return Err(HistoryError::new(problem));
             }
         };
@@ -250,7 +249,7 @@ impl Fields {
     }
 }
 
-/// Who did it; `None` is the nemesis, who is no client.
+/// Parses the `process` field. Returns `None` for the nemesis.
 fn actor_of(process: Option<&Json>) -> Result<Option<Actor>, HistoryError> {
     if let Some(Json::Number(number)) = process
         && let Some(number) = number.as_u64().and_then(|number| u32::try_from(number).ok())
@@ -263,7 +262,7 @@ fn actor_of(process: Option<&Json>) -> Result<Option<Actor>, HistoryError> {
         Some(Json::String(name)) => Ok(Some(Actor::Name(bare(name).to_owned()))),
         Some(Json::Number(number)) => Ok(Some(Actor::Name(number.to_string()))),
         Some(other @ (Json::Bool(_) | Json::Array(_) | Json::Object(_))) => {
-            let problem = format!("`process` says who: a number or a name, found {other}");
+            let problem = format!("`process` must be a number or a name: found {other}");
             Err(HistoryError::new(problem))
         }
     }
@@ -278,7 +277,7 @@ fn shown(value: Option<&Json>) -> String {
     value.map_or_else(|| "nothing".to_owned(), Json::to_string)
 }
 
-/// A value as plain data: null, truth values, integers, texts and lists of such.
+/// Reduces an EDN value to nulls, booleans, integers, strings and lists.
 pub(super) fn plain(value: Edn) -> Json {
     match value {
         Edn::Nil => Json::Null,
@@ -296,7 +295,7 @@ pub(super) fn plain(value: Edn) -> Json {
     }
 }
 
-/// The same for JSON.
+/// Like [`plain`], for JSON.
 fn flat(value: Json) -> Json {
     match value {
         Json::Number(number) if number.as_i64().is_none() => Json::String(number.to_string()),
@@ -309,7 +308,7 @@ fn flat(value: Json) -> Json {
     }
 }
 
-/// Sorted by what the values look like: equal sets are equal lists.
+/// Sorts by JSON text, so that equal sets become equal lists.
 fn sorted(mut values: Vec<Json>) -> Json {
     values.sort_by_cached_key(Json::to_string);
     Json::Array(values)

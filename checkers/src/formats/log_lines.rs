@@ -1,5 +1,4 @@
-//! Lines of Jepsen's log, old and new, and of its `history.txt`, which has only what follows the
-//! name of the logger.
+//! Jepsen's old and new log formats, and `history.txt`, which omits the logger prefix.
 //!
 //! ```text
 //! INFO  jepsen.util - 0 :invoke :cas  [4 1]
@@ -7,35 +6,34 @@
 //! 1 :info :read :timed-out
 //! ```
 //!
-//! The fields are process, type, operation and value, with blanks or tabs between. A fifth field,
-//! or `:timed-out` in the place of the value, is an error. Other lines of a log, such as
-//! `INFO  jepsen.core - ...`, are skipped, and so is what the nemesis does.
+//! The fields are process, type, operation and value, separated by whitespace. A fifth field or the
+//! value `:timed-out` gives the operation's error. Nemesis records and other log lines, such as
+//! `INFO  jepsen.core - ...`, are skipped.
 
 use serde_json::Value as Json;
 
 use super::edn::EdnReader;
 use super::jepsen::{Records, plain};
-use super::untyped::{Actor, Event, Place};
+use super::untyped::{Actor, Event, RecordPosition};
 use crate::history::{HistoryError, Kind};
 
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
-/// The types of records.
 const KINDS: [(&str, Kind); 4] =
     [(":invoke", Kind::Invoke), (":ok", Kind::Ok), (":fail", Kind::Fail), (":info", Kind::Info)];
 
-/// Stands in the place of the value, and is an error.
+/// An error that Jepsen logs in place of the value.
 const TIMED_OUT: &str = ":timed-out";
 
 /// Reads a log.
 ///
 /// # Errors
-/// If a line of Jepsen's operations is no operation.
+/// If an operation line is malformed.
 pub fn events_of(text: &str) -> Result<Records, HistoryError> {
     let mut events: Vec<Event> = Vec::new();
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         let Some(record) = record_of(line) else { continue };
-        let event = event_of(record, Place { line: number, record: number });
+        let event = event_of(record, RecordPosition { line: number, record: number });
         let is_incomplete = event.is_err()
             || record.split_whitespace().nth(3).is_none()
             || record.ends_with(char::REPLACEMENT_CHARACTER);
@@ -64,7 +62,7 @@ pub(super) fn record_of(line: &str) -> Option<&str> {
     record.split_whitespace().take(3).any(|word| word.starts_with(':')).then_some(record)
 }
 
-fn event_of(record: &str, place: Place) -> Result<Option<Event>, HistoryError> {
+fn event_of(record: &str, place: RecordPosition) -> Result<Option<Event>, HistoryError> {
     let wrong = |expected: &str, found: &str| {
         HistoryError::new(format!("expected {expected}, found `{found}` in `{}`", record.trim()))
     };

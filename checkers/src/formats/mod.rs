@@ -1,30 +1,28 @@
-//! Histories from anywhere, read as one.
+//! Readers for the history files of seedbed and other tools.
 //!
-//! Everybody who tests distributed systems writes down the same thing (who asked what, when, and
-//! how it ended) in a form of their own. This module reads several:
-//!
-//! | format | is | module |
+//! | format | content | module |
 //! |---|---|---|
-//! | `json-lines` | ours, one typed record a line | [`crate::json_lines`] |
+//! | `json-lines` | seedbed's format, one typed record per line | [`crate::json_lines`] |
 //! | `jepsen-edn` | Jepsen's `history.edn`: operation maps | [`jepsen`] |
 //! | `jepsen-json` | the same maps in JSON | [`jepsen`] |
 //! | `jepsen-log` | the lines of Jepsen's log, and of its `history.txt` | [`log_lines`] |
 //! | `cases` | one JSON object with operations and their intervals | [`cases`] |
 //!
-//! The histories of porcupine's tests (`{:process 0, :type :ok, :f :get, :key "0", ...}`) are
-//! operation maps too, with a key beside the value.
+//! Porcupine's test histories (`{:process 0, :type :ok, :f :get, :key "0", ...}`) are also
+//! operation maps, with a separate key.
 //!
-//! Reading has three stages. A *reader* turns text into [`untyped::Event`]s with lines;
-//! [`untyped::Untyped::pair`] joins invocations with their ends; [`typed`] gives them the meaning
-//! of a model. Only `json-lines` has types from the start and goes straight to the end.
+//! Reading has three stages:
+//! 1. A reader parses the text into records with line numbers.
+//! 2. [`untyped::Untyped::pair`] matches invocations with completions.
+//! 3. [`typed`] converts the calls to the operations of a model.
 //!
-//! Errors name the line, what was found there and what was expected. No input makes a reader
-//! panic; the depth of nesting is bounded.
+//! `json-lines` is already typed and skips the first two stages.
 //!
-//! **What happens first.** The records of these files are in the order in which things happened.
-//! Their times are used where they never go back: equal times are concurrent. Where times are
-//! missing, all alike, or go back, the order of the records decides, as it does for Jepsen's own
-//! checkers.
+//! Errors give the line, the value found and the expected form. No input causes a panic.
+//!
+//! **Ordering.** Records are assumed to be in chronological order. Their timestamps are used if
+//! they never decrease, and equal times count as concurrent. If timestamps are missing, all equal
+//! or decreasing, record order is used instead, as in Jepsen's checkers.
 
 use std::fmt;
 use std::str::FromStr;
@@ -34,19 +32,19 @@ use serde_json::Value as Json;
 use crate::history::HistoryError;
 
 pub mod cases;
+mod compound;
 pub mod edn;
 pub mod jepsen;
 pub mod log_lines;
-mod several;
 pub mod typed;
 pub mod untyped;
 
 use untyped::Untyped;
 
-/// How a history is written down.
+/// The file format of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Format {
-    /// Our own: see [`crate::json_lines`].
+    /// Seedbed's format: see [`crate::json_lines`].
     JsonLines,
     /// Operation maps in EDN.
     JepsenEdn,
@@ -79,20 +77,22 @@ impl Format {
         }
     }
 
-    /// A line about it.
+    /// A one-line description.
     pub fn about(self) -> &'static str {
         match self {
-            Format::JsonLines => "one record a line, as `seedbed run --history` writes them",
+            Format::JsonLines => "one record per line, as written by `seedbed run --history`",
             Format::JepsenEdn => {
                 "operation maps in EDN, as in Jepsen's history.edn and in porcupine's test data"
             }
-            Format::JepsenJson => "the same operation maps in JSON: one a line, or an array",
+            Format::JepsenJson => "Jepsen's operation maps in JSON: one per line, or an array",
             Format::JepsenLog => "lines of Jepsen's log or history.txt: 0 :invoke :read nil",
-            Format::Cases => "one JSON object, or an array of them, of operations with intervals",
+            Format::Cases => {
+                "a JSON object that lists operations with intervals, or an array of these"
+            }
         }
     }
 
-    /// Looks at the beginning of a text; `None` if it looks like nothing known.
+    /// Guesses the format from the start of a text. Returns `None` if none matches.
     pub fn detect(text: &str) -> Option<Format> {
         let text = text.trim_start_matches('\u{feff}').trim_start();
         let first = text.chars().next()?;
@@ -112,13 +112,13 @@ impl Format {
                     Some(Format::JepsenEdn)
                 }
             }
-            // Other things may be logged first.
+            // Unrelated log lines may come first.
             _ => has_records().then_some(Format::JepsenLog),
         }
     }
 }
 
-/// Tells three formats of JSON apart by the keys in their first lines.
+/// Distinguishes the three JSON formats by the keys near the start of the text.
 fn detect_json(text: &str) -> Format {
     let mut head = text;
     if let Some((end, _)) = text.char_indices().nth(4096) {
@@ -149,7 +149,7 @@ impl FromStr for Format {
         let found = Format::ALL.into_iter().find(|format| format.name() == name);
         found.ok_or_else(|| {
             let names: Vec<&str> = Format::ALL.into_iter().map(Format::name).collect();
-            format!("there is no format `{name}`: there are {}", names.join(", "))
+            format!("unknown format `{name}`: use one of {}", names.join(", "))
         })
     }
 }
@@ -157,30 +157,29 @@ impl FromStr for Format {
 /// One history of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Source {
-    /// What the file calls it, where it has several.
+    /// The name of the history, in files that hold several.
     pub name: Option<String>,
-    /// How it was written down.
+    /// The file format.
     pub format: Format,
-    /// What its operations are about, where the file says so.
+    /// The workload, if the file names one.
     pub workload: Option<String>,
-    /// What the reader had to decide, in sentences.
+    /// Notes for the user about assumptions that the reader made.
     pub notes: Vec<String>,
-    /// What is known of it.
+    /// The operations.
     pub content: Content,
 }
 
-/// What is known of a history before a model gives it types.
+/// The operations of a history before they are converted to a model's types.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Content {
-    /// Our own format: types come with the text.
+    /// Unparsed text in seedbed's format.
     JsonLines(String),
-    /// Calls without a meaning.
+    /// Paired but untyped calls.
     Calls(Untyped),
 }
 
 impl Source {
-    /// The names of the operations in it, each once, in the order in which they appear. A
-    /// transaction is `txn`, whatever the file calls it.
+    /// The distinct operation names, in order of first appearance. Transactions are always `txn`.
     pub fn operation_names(&self) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
         let mut add = |name: &str| {
@@ -208,10 +207,10 @@ impl Source {
     }
 }
 
-/// Reads all histories of a text, which is in `format` if that is given.
+/// Reads all histories in a text. Detects the format unless `format` is given.
 ///
 /// # Errors
-/// If the format is unknown, or the text is not in it.
+/// If the format cannot be detected or the text is malformed.
 pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryError> {
     let text = text.trim_start_matches('\u{feff}');
     let format = match format.or_else(|| Format::detect(text)) {
@@ -222,7 +221,7 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
             let first = text.trim_start().lines().next().unwrap_or_default();
             let first: String = first.chars().take(40).collect();
             return Err(HistoryError::new(format!(
-                "this looks like no history: it begins with `{first}`; known formats are {}",
+                "unknown history format: the file begins with `{first}`; known formats are {}",
                 names.join(", ")
             )));
         }
@@ -251,7 +250,7 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
         Format::JepsenJson => jepsen::events_of_json(text)?,
         Format::JepsenLog => log_lines::events_of(text)?,
     };
-    let mut untyped = Untyped::pair(events)?.without_versions().take_apart()?;
+    let mut untyped = Untyped::pair(events)?.without_versions().split_compound_calls()?;
     if let Some(line) = cut_off {
         untyped.notes.push(cut_off_note(line));
     } else if format == Format::JepsenLog
@@ -265,7 +264,7 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
 }
 
 fn cut_off_note(line: usize) -> String {
-    format!("the last record, on line {line}, is cut off and left out")
+    format!("the last record, on line {line}, is cut off and was ignored")
 }
 
 fn source(

@@ -1,7 +1,7 @@
-//! Histories before anybody knows what they are about: who did what when, in which line.
+//! Model-independent histories: processes, operation names, values, times and line numbers.
 //!
-//! A reader of a format produces [`Event`]s; [`Untyped::pair`] joins each invocation with its end.
-//! What an operation *means* is the matter of a model: see [`crate::formats::typed`].
+//! A format reader produces records, and [`Untyped::pair`] matches each invocation with its
+//! completion. [`crate::formats::typed`] then converts the calls to a model's operations.
 
 use std::fmt;
 
@@ -11,23 +11,23 @@ use crate::history::{HistoryError, Kind};
 use crate::linearizable::Interner;
 use crate::process::Process;
 
-/// Where in a file something is.
+/// The position of a record in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct RecordPosition {
     /// The line, from 1.
     pub line: usize,
     /// The number of the record, from 1: several may be on one line.
     pub record: usize,
 }
 
-/// Who did something, as a file says it.
+/// A process as named in the file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Actor {
-    /// A number, as Jepsen's clients have.
+    /// A process number, as used by Jepsen.
     Number(u32),
     /// Any other name.
     Name(String),
-    /// The file does not say who.
+    /// The record has no `process`.
     Unnamed,
 }
 
@@ -36,7 +36,7 @@ impl fmt::Display for Actor {
         match self {
             Actor::Number(number) => write!(formatter, "process {number}"),
             Actor::Name(name) => write!(formatter, "process {name}"),
-            Actor::Unnamed => formatter.write_str("somebody without a `process`"),
+            Actor::Unnamed => formatter.write_str("a client without a `process`"),
         }
     }
 }
@@ -44,100 +44,99 @@ impl fmt::Display for Actor {
 /// One record of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// Where it is.
-    pub place: Place,
-    /// Who.
+    /// The position in the file.
+    pub place: RecordPosition,
+    /// The process.
     pub actor: Actor,
-    /// What the record says of the operation.
+    /// `invoke`, `ok`, `fail` or `info`.
     pub kind: Kind,
     /// The name of the operation.
     pub f: String,
-    /// The key that the record names apart from the value, if it does.
+    /// The separate `:key` field, if present.
     pub key: Option<Json>,
-    /// What was asked, or answered.
+    /// The argument or the result.
     pub value: Json,
-    /// When, in nanoseconds, if the record says so.
+    /// The timestamp, if present.
     pub time_ns: Option<u64>,
-    /// The error that the record names, if it does.
+    /// The error, if present.
     pub error: Option<Json>,
     /// Whether the record has `:final? true`.
     pub is_final: bool,
 }
 
-/// How a call ended.
+/// The completion of a call.
 #[derive(Clone, Debug, PartialEq)]
-pub struct End {
+pub struct Completion {
     /// `ok`, `fail` or `info`.
     pub kind: Kind,
-    /// The value that came back.
+    /// The result.
     pub value: Json,
-    /// The value as the file has it, if a key was taken off: the key may have been a part of it.
+    /// The original value, if a key was stripped from it. The key may turn out to belong to it.
     pub whole_value: Option<Json>,
-    /// The error that came with it.
+    /// The error, if present.
     pub error: Option<Json>,
-    /// When.
+    /// The completion time.
     pub time_ns: u64,
-    /// Where.
-    pub place: Place,
+    /// The position in the file.
+    pub place: RecordPosition,
 }
 
-/// An invocation with its end.
+/// An invocation with its completion.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Call {
-    /// Who asked.
+pub struct UntypedCall {
+    /// The calling process.
     pub process: Process,
     /// The name of the operation.
     pub f: String,
-    /// The key that was named apart from the value, if one was.
+    /// The separate `:key` field, if present.
     pub key: Option<Json>,
-    /// What was asked.
+    /// The value of the invocation.
     pub argument: Json,
-    /// When.
+    /// The invocation time.
     pub invoked_ns: u64,
-    /// Where.
-    pub place: Place,
-    /// The end, unless the file says nothing of it.
-    pub end: Option<End>,
-    /// Whether the invocation or the end has `:final? true`.
+    /// The position of the invocation in the file.
+    pub place: RecordPosition,
+    /// The completion, if the file has one.
+    pub end: Option<Completion>,
+    /// Whether the invocation or the completion has `:final? true`.
     pub is_final: bool,
 }
 
-/// A history of calls that nobody has given a meaning to.
+/// A history of calls that are not yet converted to a model's types.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Untyped {
-    /// In the order of the invocations.
-    pub calls: Vec<Call>,
-    /// The order of the records: a call, and whether the record is its end.
+    /// The calls, in invocation order.
+    pub calls: Vec<UntypedCall>,
+    /// For each record in file order: the index of its call, and whether it is the completion.
     pub order: Vec<(usize, bool)>,
-    /// Whether the times are of a clock; if not, they only count the records.
+    /// Whether the times are real timestamps rather than record numbers.
     pub is_timed: bool,
     /// Whether the file has no invocations, so that all operations have the same time.
     pub has_only_ends: bool,
-    /// Whether its values came with versions, which were taken off.
+    /// Whether versions were stripped from the values.
     pub had_versions: bool,
     /// Whether the polls come from Kafka consumers, which must see every message.
     pub has_consumers: bool,
-    /// What the reader had to decide, in sentences.
+    /// Notes for the user about assumptions that the reader made.
     pub notes: Vec<String>,
 }
 
-/// What an actor is doing.
+/// The state of one actor during pairing.
 #[derive(Clone, Copy, Debug)]
 struct Activity {
     process: Process,
-    /// The call that waits for its end.
+    /// The index of the outstanding call.
     open: Option<usize>,
 }
 
 impl Untyped {
-    /// Joins invocations with their ends. Where a file has only ends, operations of different
-    /// processes are taken to be concurrent.
+    /// Matches invocations with completions. If a file has only completions, operations of
+    /// different processes count as concurrent.
     ///
-    /// An actor whose operation ended `info` goes on as a new process, whether the file gives it
-    /// a new name, as Jepsen does, or not.
+    /// After an `info`, an actor continues as a new process, even if the file keeps its name.
     ///
     /// # Errors
-    /// If an actor does two things at once, or ends what it never began.
+    /// If an actor has two outstanding calls, or completes a call that it never invoked.
     pub fn pair(mut events: Vec<Event>) -> Result<Untyped, HistoryError> {
         if !events.is_empty() && events.iter().all(|event| event.kind != Kind::Invoke) {
             return Untyped::pair_ends(events);
@@ -148,7 +147,7 @@ impl Untyped {
         untyped.pair_at(events, times)
     }
 
-    /// Gives each end a beginning.
+    /// Synthesizes an invocation for each completion.
     fn pair_ends(events: Vec<Event>) -> Result<Untyped, HistoryError> {
         let mut both = Vec::with_capacity(2 * events.len());
         for (number, event) in events.into_iter().enumerate() {
@@ -163,23 +162,25 @@ impl Untyped {
         let mut untyped = Untyped::pair_as_timed(both)?;
         untyped.has_only_ends = true;
         untyped.notes.push(
-            "no operation has a beginning: those of different processes are taken to be concurrent"
+            "the file has no invocations, so operations of different processes count as \
+             concurrent"
                 .to_owned(),
         );
         Ok(untyped)
     }
 
-    /// Takes the versions off the values of registers, which etcd's tests write as
-    /// `[key [version value]]` or `[version value]`. An invocation has nil for the version.
+    /// Strips the versions from register values, which etcd's tests write as `[key [version
+    /// value]]` or `[version value]`. In an invocation, the version is nil.
     pub(super) fn without_versions(mut self) -> Untyped {
         let version = |value: &Json, path| match value.pointer(path)?.as_array()?.as_slice() {
             [version, _] => Some(version.clone()),
             _ => None,
         };
         let is_versioned = |path: &&'static str| {
-            let asks = |call: &Call| version(&call.argument, *path) == Some(Json::Null);
-            let is_nil = |call: &Call| call.argument.pointer(path) == Some(&Json::Null);
-            let answers = |end: &End| version(&end.value, *path).is_some_and(|it| it.is_u64());
+            let asks = |call: &UntypedCall| version(&call.argument, *path) == Some(Json::Null);
+            let is_nil = |call: &UntypedCall| call.argument.pointer(path) == Some(&Json::Null);
+            let answers =
+                |end: &Completion| version(&end.value, *path).is_some_and(|it| it.is_u64());
             self.calls.iter().all(|call| asks(call) || is_nil(call))
                 && self.calls.iter().any(|call| asks(call) && call.end.iter().any(answers))
         };
@@ -191,12 +192,11 @@ impl Untyped {
             }
         }
         self.had_versions = true;
-        self.notes.push("the versions beside the values are not judged".to_owned());
+        self.notes.push("the versions attached to the values are not checked".to_owned());
         self
     }
 
-    /// The same for events whose times are right as they are: equal ones are concurrent, even if
-    /// all are equal.
+    /// Like [`Untyped::pair`], but always trusts the timestamps, even if all are equal.
     ///
     /// # Errors
     /// As [`Untyped::pair`].
@@ -237,7 +237,7 @@ impl Untyped {
             (Kind::Info, None) if matches!(actor, Actor::Name(_)) => return Ok(()),
             (Kind::Ok | Kind::Fail | Kind::Info, None) => {
                 return Err(HistoryError::new(format!(
-                    "{actor} ends `{f}` (`{kind}`), but has invoked nothing that could end"
+                    "{actor} completes `{f}` (`{kind}`) without an invocation"
                 )));
             }
         };
@@ -246,18 +246,19 @@ impl Untyped {
             activity.open = Some(open);
             let process = activity.process;
             let (argument, invoked_ns) = (value, time_ns);
-            let call = Call { process, f, key, argument, invoked_ns, place, end: None, is_final };
+            let call =
+                UntypedCall { process, f, key, argument, invoked_ns, place, end: None, is_final };
             self.calls.push(call);
             return Ok(());
         }
         let call = &mut self.calls[open];
         if call.f != f {
             return Err(HistoryError::new(format!(
-                "{actor} ends `{f}`, but it invoked `{}` on line {}",
+                "{actor} completes `{f}`, but it invoked `{}` on line {}",
                 call.f, call.place.line
             )));
         }
-        call.end = Some(End { kind, value, whole_value: None, error, time_ns, place });
+        call.end = Some(Completion { kind, value, whole_value: None, error, time_ns, place });
         call.is_final |= is_final;
         activity.open = None;
         if kind == Kind::Info {
@@ -266,8 +267,8 @@ impl Untyped {
         Ok(())
     }
 
-    /// When each event happened. Files of this kind are in the order of events; their times tell
-    /// the same, or nothing.
+    /// Assigns a time to each event. Record order wins if the timestamps are missing or contradict
+    /// it.
     fn times_of(&mut self, events: &[Event]) -> Vec<u64> {
         let given: Option<Vec<u64>> = events.iter().map(|event| event.time_ns).collect();
         let by_line = || (0_u64..).take(events.len()).collect();
@@ -281,8 +282,7 @@ impl Untyped {
         };
         let line = events[back + 1].place.line;
         self.notes.push(format!(
-            "the times go back on line {line}: what happened first is taken from the order of \
-             the records"
+            "the timestamps decrease on line {line}, so the order of the records is used instead"
         ));
         let mut last = None;
         let next = |time_ns: u64| {
@@ -294,10 +294,10 @@ impl Untyped {
     }
 }
 
-/// The maximum number of concurrent operations without a `process`. Each end is compared with all.
+/// The maximum number of concurrent operations without a `process`. Pairing scans all of them.
 const UNNAMED_MAX: usize = 100;
 
-/// Gives a process to each record without one. An end belongs to the only invocation that fits it.
+/// Assigns a process to each record without one. A completion must match exactly one invocation.
 fn name_actors(events: &mut [Event]) -> Result<(), HistoryError> {
     let mut open: [Option<(&str, &Json)>; UNNAMED_MAX] = [None; _];
     for Event { actor, kind, f, value, place, .. } in events {
@@ -325,7 +325,7 @@ fn name_actors(events: &mut [Event]) -> Result<(), HistoryError> {
     Ok(())
 }
 
-/// Whether `answer` equals `asked` wherever that is not nil.
+/// Whether `answer` matches `asked`, with nil in `asked` as a wildcard.
 fn completes(answer: &Json, asked: &Json) -> bool {
     match (answer, asked) {
         (Json::Array(answer), Json::Array(asked)) if answer.len() == asked.len() => {
@@ -335,8 +335,8 @@ fn completes(answer: &Json, asked: &Json) -> bool {
     }
 }
 
-/// A process for each actor: numbers keep theirs, names like `c7` too, and others get the numbers
-/// above, in the order in which they appear.
+/// Assigns a process to each actor. Numbers and names like `c7` keep their number. Other actors get
+/// higher numbers, in order of appearance.
 fn processes_of(events: &[Event]) -> (Interner<Actor>, Vec<Activity>) {
     let mut actors: Interner<Actor> = Interner::default();
     let mut numbers: Vec<Option<u32>> = Vec::new();

@@ -1,12 +1,12 @@
-//! The levels of all families under one type.
+//! One type for all consistency and isolation levels.
 
-use crate::transactions::Level as Isolation;
-use crate::weak::{EVENTUAL_CONVERGENCE, Level as Weak};
+use crate::transactions::IsolationLevel as Isolation;
+use crate::weak::{ConsistencyLevel as Weak, EVENTUAL_CONVERGENCE};
 
-/// What is promised of a history.
+/// The guarantee that a history is checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Each operation takes effect at one moment between its invocation and its end.
+    /// Each operation takes effect at one instant between its invocation and its completion.
     Linearizable,
     /// A level of registers that is weaker than linearizability.
     Weak(Weak),
@@ -16,11 +16,11 @@ pub enum Level {
     Isolation(Isolation),
     /// The rules of the model's own checker.
     Rules,
-    /// The rules of a queue without those about its order.
+    /// The queue rules, ignoring order.
     Unordered,
-    /// The rules of a lock that is taken away from an owner who does not release it.
+    /// The lock rules, except that a holder that never releases the lock may lose it.
     Leases,
-    /// The rules of a bank whose accounts may be in debt.
+    /// The bank rules, allowing negative balances.
     Debts,
 }
 
@@ -39,23 +39,23 @@ impl Level {
         }
     }
 
-    /// A line about it.
+    /// A one-line description.
     pub fn about(self) -> &'static str {
         match self {
             Level::Linearizable => {
-                "each operation takes effect at one moment between its invocation and its end"
+                "each operation takes effect at one instant between invocation and completion"
             }
             Level::Weak(level) => about_weak(level),
             Level::EventualConvergence => "reads after the last write of their key agree",
             Level::Isolation(level) => about_isolation(level),
             Level::Rules => "the rules of the model's own checker",
-            Level::Unordered => "of a queue: the rules, but for the order",
-            Level::Leases => "of a lock: the rules, but a holder that does not release may lose it",
-            Level::Debts => "of a bank: the rules, but accounts may be in debt",
+            Level::Unordered => "the queue rules, ignoring order",
+            Level::Leases => "the lock rules, but a holder that never releases may lose the lock",
+            Level::Debts => "the bank rules, allowing negative balances",
         }
     }
 
-    /// What kind of level it is: the reference page has a table for each kind.
+    /// The table of the reference page that lists this level.
     pub(super) fn family(self) -> Family {
         match self {
             Level::Linearizable | Level::Weak(Weak::Sequential) => Family::Objects,
@@ -66,7 +66,6 @@ impl Level {
     }
 }
 
-/// Levels of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Family {
     Objects,
@@ -81,40 +80,42 @@ impl Family {
 
     pub(super) fn title(self) -> &'static str {
         match self {
-            Family::Objects => "Of objects",
-            Family::Registers => "Of registers",
-            Family::Transactions => "Of transactions",
-            Family::Rules => "Of models with rules of their own",
+            Family::Objects => "Object levels",
+            Family::Registers => "Register levels",
+            Family::Transactions => "Isolation levels",
+            Family::Rules => "Model-specific rules",
         }
     }
 
-    /// What the levels have in common, and what judging them costs.
+    /// Describes the levels of this family and the cost of checking them.
     pub(super) fn about(self) -> &'static str {
         match self {
             Family::Objects => {
-                "Any model whose operations take turns. Both are NP-complete in general. \
-                 Linearizability is judged in O(n log n) where an algorithm for unique values \
-                 applies (registers, maps with puts or appends, sets, queues, locks), and is \
-                 searched for otherwise; sequential consistency is searched for after all that is \
-                 forced. A search ends with its budget."
+                "These levels apply to any model with a sequential specification. Both are \
+                 NP-complete in general. With unique values, linearizability takes O(n log n) for \
+                 registers, maps with puts or appends, sets, queues and locks. Other cases need a \
+                 search, which stops when its budget runs out. For sequential consistency, the \
+                 checker derives all forced orderings before it searches."
             }
             Family::Registers => {
-                "Reads and writes of registers, by key or without; also of a map of which only \
-                 get, put and delete are used. Real time does not count, only the order of each \
-                 process. Polynomial if no value is written twice to a key, else a search in a \
-                 budget."
+                "These levels apply to reads and writes of registers, with or without keys, and \
+                 to maps that use only get, put and delete. They consider the order within each \
+                 process and ignore real time. The check is polynomial if no value is written \
+                 twice to a key. Otherwise it is a search with a budget."
             }
             Family::Transactions => {
-                "The levels of Adya's thesis, of Elle, and of Biswas and Enea. `session-` and \
-                 `strong-session-` levels respect the order of each process, `strong-` and \
-                 `strict-` levels real time as well. O(n) where the order of the versions is \
-                 known, as it is for lists that are read; else a search in a budget."
+                "These levels come from Adya's thesis, from Elle, and from Biswas and Enea. The \
+                 `session-` and `strong-session-` levels respect the order within each process. \
+                 The `strong-` and `strict-` levels also respect real time. The check takes O(n) \
+                 if the version order is known, as with lists. Otherwise it is a search with a \
+                 budget."
             }
             Family::Rules => {
-                "What must be true whatever the interleaving was, in one pass of O(n log n), with \
-                 numbers: a set's lost, stale and never-read elements, a queue's lost, duplicated \
-                 and reordered values, a counter's bounds, a lock held twice, a bank's total. \
-                 What fails is certainly wrong; what passes may still not be linearizable."
+                "These rules must hold in every interleaving. One O(n log n) pass counts \
+                 anomalies: lost, stale and unread set elements; lost, duplicated and reordered \
+                 queue values; counter reads out of bounds; locks held twice; wrong bank totals. \
+                 A failure is always a real violation, but a pass does not prove \
+                 linearizability."
             }
         }
     }
@@ -122,15 +123,15 @@ impl Family {
 
 fn about_weak(level: Weak) -> &'static str {
     match level {
-        Weak::Sequential => "one order of all operations, in which each process keeps its own",
+        Weak::Sequential => "one total order of all operations respects the order of each process",
         Weak::CausalMemory => "each process sees an order of the writes that respects causality",
-        Weak::CausalConvergence => "all see one order of the writes, which respects causality",
-        Weak::Causal => "no read returns what was overwritten in its causal past",
-        Weak::Pram => "each process sees the writes of each other one in their order",
-        Weak::ReadYourWrites => "a process sees what it wrote",
-        Weak::MonotonicReads => "what a process reads does not go back",
-        Weak::MonotonicWrites => "the writes of each process are seen in their order",
-        Weak::WritesFollowReads => "a write is seen after what its writer had read",
+        Weak::CausalConvergence => "all processes see the same causal order of writes",
+        Weak::Causal => "no read returns a value that was overwritten in its causal past",
+        Weak::Pram => "each process sees the writes of any other process in program order",
+        Weak::ReadYourWrites => "a process sees its own writes",
+        Weak::MonotonicReads => "a process never reads an older value after a newer one",
+        Weak::MonotonicWrites => "the writes of each process become visible in program order",
+        Weak::WritesFollowReads => "a write is ordered after the writes that its process had read",
     }
 }
 
@@ -140,16 +141,16 @@ fn about_isolation(level: Isolation) -> &'static str {
         Isolation::StrongSessionReadUncommitted => "PL-1 that respects sessions",
         Isolation::StrongReadUncommitted => "PL-1 that respects real time",
         Isolation::ReadCommitted => {
-            "PL-2: no aborted, no intermediate reads, no circular information flow (G1)"
+            "PL-2: no aborted reads, intermediate reads or circular information flow (G1)"
         }
         Isolation::StrongSessionReadCommitted => "PL-2 that respects sessions",
         Isolation::StrongReadCommitted => "PL-2 that respects real time",
         Isolation::CursorStability => "PL-2, and no update is lost",
-        Isolation::MonotonicAtomicView => "what a transaction has seen of another does not vanish",
-        Isolation::ReadAtomic => "all of a transaction is seen, or nothing",
-        Isolation::Causal => "what is seen includes all that led to it",
+        Isolation::MonotonicAtomicView => "once a transaction is observed, its writes stay visible",
+        Isolation::ReadAtomic => "a transaction's writes are visible together or not at all",
+        Isolation::Causal => "a transaction is visible only with all its causal predecessors",
         Isolation::SessionCausal => "causal, with the order of each session",
-        Isolation::Prefix => "everybody reads from a prefix of one order of commits",
+        Isolation::Prefix => "every transaction reads from a prefix of one commit order",
         Isolation::SessionPrefix => "prefix, with the order of each session",
         Isolation::ConsistentView => "PL-2+: no cycle with exactly one anti-dependency (G-single)",
         Isolation::ParallelSnapshotIsolation => "PL-2+ that respects sessions",
@@ -159,6 +160,6 @@ fn about_isolation(level: Isolation) -> &'static str {
         Isolation::RepeatableRead => "PL-2.99: no cycle of dependencies on items (G2-item)",
         Isolation::Serializable => "PL-3: as if transactions had run one after the other (G2)",
         Isolation::StrongSessionSerializable => "serializable, with the order of each session",
-        Isolation::StrictSerializable => "serializable, with real time",
+        Isolation::StrictSerializable => "serializable in an order that respects real time",
     }
 }

@@ -1,4 +1,4 @@
-//! Any history, any model, any level: what the command `seedbed judge` does, as functions.
+//! The library behind `seedbed judge`: checks a history against a model at a given level.
 //!
 //! ```
 //! use seedbed_checkers::{Verdict, formats, judge};
@@ -17,7 +17,7 @@
 //! assert_eq!(judgement.evidence_lines.last(), Some(&(4, Some(5))));
 //! ```
 //!
-//! [`MODELS`] lists the models; each has levels, of which the first is meant if none is named.
+//! [`MODELS`] lists the models. The first level of each model is its default.
 
 use std::fmt;
 
@@ -29,7 +29,7 @@ use crate::timeline::Timeline;
 use crate::value::Value;
 use crate::verdict::Verdict;
 
-mod doubts;
+mod ambiguity;
 mod levels;
 mod models;
 mod multi_register;
@@ -46,24 +46,23 @@ pub use stores::{
     KvHistory, VersionedKvHistory, linearizable_kv, linearizable_versioned_kv, session_guarantees,
 };
 
-/// What is asked of a history.
+/// The parameters of a check.
 #[derive(Clone, Debug)]
 pub struct Question {
-    /// What it is a history of.
+    /// The model that the history should follow.
     pub model: &'static ModelKind,
-    /// What is promised.
+    /// The guarantee to check.
     pub level: Level,
-    /// What an object holds before anybody has touched it, or its keys that are missing.
+    /// The initial value of the object, or the value of a missing key.
     pub initial: Option<Value>,
-    /// What a search may cost.
+    /// The limits of the search.
     pub budget: Budget,
-    /// From when on everything should have settled, for [`Level::EventualConvergence`].
+    /// The time from which reads must agree, for [`Level::EventualConvergence`].
     pub quiet_ns: u64,
 }
 
 impl Question {
-    /// The usual question about a model: its first level, nothing there at first, and the usual
-    /// budget.
+    /// The default check of a model: its first level, no initial value and the default budget.
     pub fn of(model: &'static ModelKind) -> Question {
         let level = model.levels().into_iter().next().unwrap_or(Level::Rules);
         let budget = Budget::default();
@@ -71,19 +70,19 @@ impl Question {
     }
 }
 
-/// How many operations ended in which way.
+/// The number of operations with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Took place.
+    /// Operations that succeeded.
     pub ok: usize,
-    /// Did not.
+    /// Operations that had no effect.
     pub fail: usize,
-    /// Nobody knows.
+    /// Operations with an unknown outcome.
     pub info: usize,
 }
 
 impl Counts {
-    /// All of them.
+    /// The number of all operations.
     pub fn total(self) -> usize {
         self.ok + self.fail + self.info
     }
@@ -97,49 +96,48 @@ impl std::ops::AddAssign for Counts {
     }
 }
 
-/// What came of it.
+/// The result of a check.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Judgement {
     /// The verdict.
     pub verdict: Verdict,
-    /// For each operation of the verdict's explanation the lines of its invocation and of its
-    /// end, if the file has one.
+    /// The invocation and completion lines of each operation in the verdict's explanation.
     pub evidence_lines: Vec<(usize, Option<usize>)>,
-    /// The operations of the history.
+    /// The number of operations with each outcome.
     pub counts: Counts,
-    /// What the search has cost; `None` where nothing is searched.
+    /// The cost of the search, or `None` if the check does not search.
     pub spent: Option<Spent>,
-    /// What was measured beside the verdict, by name: numbers, or lists of names.
+    /// Additional results by name. Each is a number or a list of names.
     pub measures: serde_json::Map<String, serde_json::Value>,
-    /// The operations that contradict each other as a picture, where there is one.
+    /// A timeline of the conflicting operations, if available.
     pub timeline: Option<Timeline>,
-    /// What the verdict depends on, in sentences.
+    /// Assumptions and hints for the user.
     pub notes: Vec<String>,
 }
 
-/// Judges a history. Where a file may mean two things, only what is wrong in both is a violation.
+/// Checks a history. An ambiguous file fails only if it fails under every interpretation.
 ///
 /// # Errors
-/// If an operation or an answer is none of the model's, with its line.
+/// If an operation or a result does not fit the model.
 ///
 /// # Panics
-/// If the level is none of the model's.
+/// If the model does not support the level.
 pub fn judge(source: &Source, question: &Question) -> Result<Judgement, HistoryError> {
     let (model, level) = (question.model, question.level);
     assert!(model.levels().contains(&level), "{} has no level {}", model.name, level.name());
     let judgement = (question.model.judge)(source, question)?;
     match &judgement.verdict {
-        Verdict::Fail(_) => doubts::second_opinion(source, question, judgement),
-        Verdict::Pass if doubts::has_no_answer(source) => {
+        Verdict::Fail(_) => ambiguity::recheck_failure(source, question, judgement),
+        Verdict::Pass if ambiguity::has_no_answer(source) => {
             let Counts { ok, fail, info } = judgement.counts;
             Ok(Judgement { counts: Counts { ok: 0, fail: ok + fail, info }, ..judgement })
         }
-        Verdict::Pass => doubts::check_process_order(source, question, judgement),
+        Verdict::Pass => ambiguity::check_process_order(source, question, judgement),
         Verdict::Unknown(_) => Ok(judgement),
     }
 }
 
-/// The lines of each operation's invocation and end, and whether the times are of a clock.
+/// Each operation's invocation and completion lines, and whether the times are real timestamps.
 type Lines<'a> = (&'a [(usize, Option<usize>)], bool);
 
 impl Judgement {

@@ -1,4 +1,4 @@
-//! The models, in a table.
+//! The table of models.
 
 use super::levels::Level;
 use super::{Judgement, Question, objects, scanned, transactional};
@@ -8,46 +8,45 @@ use crate::history::HistoryError;
 use crate::log::LogOp;
 use crate::models::{CounterOp, KvOp, LockOp, QueueOp, RegisterOp, SetOp, StackOp, VersionedKvOp};
 use crate::scans::{BankOp, MessageOp};
-use crate::transactions::{Level as Isolation, TransactionOp};
+use crate::transactions::{IsolationLevel as Isolation, TransactionOp};
 use crate::value::Value;
-use crate::weak::Level as Weak;
+use crate::weak::ConsistencyLevel as Weak;
 
-/// What an object may hold before anybody has touched it.
+/// The kind of initial value that a model accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Initial {
-    /// Any value; nil unless something else is said.
+    /// Any value. The default is nil.
     Value,
-    /// An integer; 0 of a counter, and of a bank what its first read shows, unless something else
-    /// is said.
+    /// An integer. The default is 0 for a counter, and the total of the first read for a bank.
     Number,
-    /// Nothing can be said: the model knows.
+    /// The initial state is not configurable.
     Fixed,
 }
 
-/// What a history may be a history of.
+/// A model that `seedbed judge` can check histories against.
 #[derive(Debug)]
 pub struct ModelKind {
     /// Its name on the command line.
     pub name: &'static str,
-    /// A line about it.
+    /// A one-line description.
     pub about: &'static str,
-    /// The operations by their names in the formats of others, with what their values are.
+    /// The operation names in other tools' formats, each with a description of its value.
     pub operations: &'static [(&'static str, &'static str)],
-    /// A short history in our own [`crate::json_lines`], which uses every operation.
+    /// A short [`crate::json_lines`] history that uses every operation.
     pub example: &'static str,
-    /// What [`Question::initial`] may be.
+    /// The allowed values of [`Question::initial`].
     pub initial: Initial,
     levels: fn() -> Vec<Level>,
     pub(super) judge: fn(&Source, &Question) -> Result<Judgement, HistoryError>,
 }
 
 impl ModelKind {
-    /// The model of a name.
+    /// Looks up a model by name.
     pub fn named(name: &str) -> Option<&'static ModelKind> {
         MODELS.iter().find(|model| model.name == name)
     }
 
-    /// Whether it has an operation of this name, in the formats of others or in our own.
+    /// Whether the model has an operation of this name in any format.
     pub fn knows(&self, operation: &str) -> bool {
         let mut names = self.operations.iter().flat_map(|(names, _)| names.split(", "));
         names.any(|name| name == operation)
@@ -55,13 +54,13 @@ impl ModelKind {
             || self.example.contains(&format!(r#""op":{{"{operation}""#))
     }
 
-    /// The levels at which it can be judged; the first is the usual one.
+    /// The supported levels. The first is the default.
     pub fn levels(&self) -> Vec<Level> {
         (self.levels)()
     }
 
-    /// The level of a name, in any case of letters. Isolation levels are known by the names of
-    /// Adya's thesis and of Elle, too.
+    /// Looks up a level by name, ignoring case. Also accepts Adya's and Elle's names for isolation
+    /// levels.
     pub fn level(&self, name: &str) -> Option<Level> {
         let levels = self.levels();
         let same = |level: &&Level| level.name().eq_ignore_ascii_case(name);
@@ -101,7 +100,7 @@ pub static MODELS: &[ModelKind] = &[
     },
     ModelKind {
         name: "versioned-kv",
-        about: "a map whose put names the version that must be there",
+        about: "a map whose puts are conditional on a version",
         operations: VersionedKvOp::<Value, Value>::NAMES,
         example: include_str!("examples/versioned-kv.jsonl"),
         initial: Initial::Fixed,
@@ -191,7 +190,7 @@ pub static MODELS: &[ModelKind] = &[
     },
     ModelKind {
         name: "bank",
-        about: "accounts with transfers between them, whose total stays",
+        about: "accounts with transfers that preserve the total",
         operations: BankOp::<Value>::NAMES,
         example: include_str!("examples/bank.jsonl"),
         initial: Initial::Number,
@@ -200,7 +199,7 @@ pub static MODELS: &[ModelKind] = &[
     },
     ModelKind {
         name: "unique-ids",
-        about: "identifiers, each of which is given once",
+        about: "a generator of unique identifiers",
         operations: IdOp::NAMES,
         example: include_str!("examples/unique-ids.jsonl"),
         initial: Initial::Fixed,
@@ -218,7 +217,7 @@ fn others() -> Vec<Level> {
     vec![Level::Linearizable, Level::Weak(Weak::Sequential)]
 }
 
-/// Strict serializability is what Jepsen asks of transactions, too, if nothing else is said.
+/// Strict serializability comes first because it is also Jepsen's default.
 fn isolation() -> Vec<Level> {
     Isolation::ALL.into_iter().rev().map(Level::Isolation).collect()
 }

@@ -1,6 +1,6 @@
 //! Knossos' multi-register: each transaction is one operation on a map of registers.
 //!
-//! The map is linearizable exactly if the transactions are strictly serializable. Unlike the
+//! The map is linearizable if and only if the transactions are strictly serializable. Unlike the
 //! dependency graph, this search does not need unique values.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Judgement, Level, Question, objects};
 use crate::formats::typed::Typed;
 use crate::models::{Model, Step};
-use crate::transactions::{Completed, Level as Isolation, MicroOp, Seen, TransactionOp};
+use crate::transactions::{Completed, IsolationLevel as Isolation, MicroOp, Seen, TransactionOp};
 use crate::value::Value;
 use crate::verdict::Verdict;
 

@@ -1,4 +1,4 @@
-//! Objects that clients share: how their histories are read and judged.
+//! Reads and checks histories of shared objects.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
@@ -9,7 +9,7 @@ use crate::formats::typed::{Operations, Translate, Typed, is_keyed, typed};
 use crate::formats::untyped::Untyped;
 use crate::formats::{Content, Source};
 use crate::history::{HistoryError, Kind};
-use crate::linearizable::{Portions, Report, check_portions};
+use crate::linearizable::{Report, SplitHistory, check_split};
 use crate::models::{
     Counter, Keyed, KeyedOp, Kv, Lock, LockOp, Model, Queue, Register, Set, Stack, VersionedKv,
 };
@@ -31,7 +31,7 @@ pub(super) fn versioned_kv(
     source: &Source,
     question: &Question,
 ) -> Result<Judgement, HistoryError> {
-    // Whose writes ask for no version.
+    // In these histories, writes are not conditional on a version.
     if matches!(&source.content, Content::Calls(untyped) if untyped.had_versions) {
         return register(source, question);
     }
@@ -50,7 +50,7 @@ pub(super) fn set(source: &Source, question: &Question) -> Result<Judgement, His
     if question.level == Level::Rules {
         return scanned::of_set(source);
     }
-    // Of a single set each element is a part of its own, and so it is no set among many.
+    // A single set is partitioned by element. Wrapping it in `Keyed` would lose that.
     if !is_keyed(source) {
         return Ok(object(&typed(source)?, question, &Set::<Value>::new()));
     }
@@ -86,8 +86,8 @@ pub(super) fn lock(source: &Source, question: &Question) -> Result<Judgement, Hi
     Ok(judgement)
 }
 
-/// The history of one object as that of a single key, or of one for each key if the operations name
-/// keys: so each model is searched by code that is compiled once.
+/// Reads any history as keyed, with one key for a single object. The search is then compiled only
+/// once per model.
 fn one_or_many<O>(source: &Source) -> Result<Typed<KeyedOp<Value, O>, O::Ret>, HistoryError>
 where
     O: Translate + DeserializeOwned,
@@ -101,18 +101,18 @@ pub(super) fn object<M: Model>(
     question: &Question,
     model: &M,
 ) -> Judgement {
-    let parts = Portions::of(model, &typed.history);
+    let parts = SplitHistory::of(model, &typed.history);
     judge_parts(&parts, (&typed.lines, typed.is_timed), question)
 }
 
-/// Has no type parameter, and is compiled once.
-fn judge_parts(parts: &Portions<'_>, lines: Lines<'_>, question: &Question) -> Judgement {
+/// Not generic, so that it is compiled only once.
+fn judge_parts(parts: &SplitHistory<'_>, lines: Lines<'_>, question: &Question) -> Judgement {
     let history = parts.history;
     if matches!(question.level, Level::Weak(_)) {
         let verdict = weak::judge_parts(parts, question.budget);
         return Judgement::of(history, lines, verdict, None);
     }
-    let Report { verdict, spent, violation } = check_portions(parts, question.budget);
+    let Report { verdict, spent, violation } = check_split(parts, question.budget);
     let timeline = violation.map(|violation| violation.timeline_of(history));
     Judgement { timeline, ..Judgement::of(history, lines, verdict, Some(spent)) }
 }
@@ -138,8 +138,8 @@ fn registers<M: Registers>(
     Ok(Judgement::about(typed, verdict, None))
 }
 
-/// What a read of a missing key returns: nil, or the empty text where the reads of the history
-/// return that, and never nil.
+/// Infers the value of a missing key. It is the empty string if some read returns that and none
+/// returns nil. Otherwise it is nil.
 fn missing_value(source: &Source) -> Value {
     let Content::Calls(Untyped { calls, .. }) = &source.content else { return Value::Nil };
     let mut answers = calls

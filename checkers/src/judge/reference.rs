@@ -1,4 +1,4 @@
-//! The reference page, made from the tables.
+//! Generates the reference page from the tables of models, levels and formats.
 
 use std::fmt::Write as _;
 
@@ -6,10 +6,12 @@ use super::levels::Family;
 use super::models::{Initial, MODELS, ModelKind};
 use crate::formats::Format;
 
-/// `docs/reference/models.md`: models, levels and formats, as the code knows them.
+/// Returns the content of `docs/reference/models.md`.
 pub fn reference_page() -> String {
     let mut page = String::from(HEAD);
-    page.push_str("\n## Models\n\n| model | is | levels, the usual one first |\n|---|---|---|\n");
+    page.push_str(
+        "\n## Models\n\n| model | description | levels (default first) |\n|---|---|---|\n",
+    );
     for model in MODELS {
         let levels = levels_in_words(model);
         let _ = writeln!(page, "| `{}` | {} | {levels} |", model.name, model.about);
@@ -17,7 +19,7 @@ pub fn reference_page() -> String {
     page.push_str("\n## Levels\n");
     for family in Family::ALL {
         let (title, about) = (family.title(), family.about());
-        let _ = writeln!(page, "\n### {title}\n\n{about}\n\n| level | demands |\n|---|---|");
+        let _ = writeln!(page, "\n### {title}\n\n{about}\n\n| level | guarantee |\n|---|---|");
         let mut told = Vec::new();
         for level in MODELS.iter().flat_map(ModelKind::levels) {
             if level.family() == family && !told.contains(&level) {
@@ -26,7 +28,7 @@ pub fn reference_page() -> String {
             }
         }
     }
-    page.push_str("\n## Formats\n\n| format | is |\n|---|---|\n");
+    page.push_str("\n## Formats\n\n| format | description |\n|---|---|\n");
     for format in Format::ALL {
         let _ = writeln!(page, "| `{format}` | {} |", format.about());
     }
@@ -34,10 +36,12 @@ pub fn reference_page() -> String {
     for model in MODELS {
         let _ = writeln!(page, "\n### {}\n\n{}.", model.name, capital(model.about));
         match model.initial {
-            Initial::Value => page.push_str(" `--initial` is what it holds at first; else nil.\n"),
+            Initial::Value => {
+                page.push_str(" `--initial` sets the initial value (default: nil).\n")
+            }
             Initial::Number => page.push_str(
-                " `--initial` is what it holds at first; else 0, or of a bank what its first read \
-                 shows.\n",
+                " `--initial` sets the initial total (default: 0 for a counter, the first read \
+                 for a bank).\n",
             ),
             Initial::Fixed => {}
         }
@@ -59,10 +63,10 @@ fn levels_in_words(model: &ModelKind) -> String {
     match of(Family::Registers).collect::<Vec<_>>()[..] {
         [] => {}
         [only] => words.push(format!("`{}`", only.name())),
-        _ => words.push("those [of registers](#of-registers)".to_owned()),
+        _ => words.push("all [register levels](#register-levels)".to_owned()),
     }
     if let Some(first) = of(Family::Transactions).next() {
-        words.push(format!("`{}`, all [of transactions](#of-transactions)", first.name()));
+        words.push(format!("`{}`, all [isolation levels](#isolation-levels)", first.name()));
     }
     words.join(", ")
 }
@@ -75,14 +79,15 @@ fn capital(text: &str) -> String {
 const HEAD: &str = "\
 # Models, levels and formats
 
-What `seedbed judge` knows. This page is made from the code: `UPDATE_GOLDEN=1 cargo test -p
-seedbed-checkers --test all` writes it. How to use it all is in [judge.md](../judge.md).
+This page lists the models, levels and formats of `seedbed judge`. For usage, see
+[judge.md](../judge.md). To regenerate the page, run
+`UPDATE_GOLDEN=1 cargo test -p seedbed-checkers --test all`.
 ";
 
 const OPERATIONS: &str = "
 ## Operations
 
-What each model's operations are called in `jepsen-edn`, `jepsen-json` and `jepsen-log`, and what
-they look like in `json-lines`. An operation that ended `fail` never took place, unless the table of
-[judge.md](../judge.md#what-an-end-means) says that this is an answer.
+Each section lists a model's operations in `jepsen-edn`, `jepsen-json` and `jepsen-log`, followed
+by an example in `json-lines`. An operation that ends in `fail` had no effect. Some failures count
+as results instead: see [judge.md](../judge.md#completion-types).
 ";

@@ -1,4 +1,4 @@
-//! Models that are judged by rules of their own, in one pass, with numbers.
+//! Checks model-specific rules in one pass, and reports their statistics.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use super::levels::Level;
 use super::{Counts, Judgement, Question};
 use crate::formats::typed::{IdOp, Operations, Translate, Typed, is_keyed, typed};
-use crate::formats::untyped::Call;
+use crate::formats::untyped::UntypedCall;
 use crate::formats::{Content, Source};
 use crate::history::{History, HistoryError, Kind, Outcome};
 use crate::log::{LogOp, LogRet, log_consistent};
@@ -24,7 +24,6 @@ use crate::verdict::Verdict;
 
 type Answer = Result<Judgement, HistoryError>;
 
-/// What a scan found, with its numbers.
 fn judgement<O, R, S>(typed: &Typed<O, R>, scan: Scan<S>) -> Judgement
 where
     O: fmt::Display,
@@ -38,7 +37,7 @@ where
     judgement
 }
 
-/// Scans one object, or each of many if the operations name keys.
+/// Scans the history, separately for each key if it has keys.
 fn scan<O, S: Serialize>(source: &Source, scan: impl Fn(&History<O, O::Ret>) -> Scan<S>) -> Answer
 where
     O: Translate + DeserializeOwned + fmt::Display,
@@ -61,15 +60,15 @@ fn scan_each(source: &Source, scan: &dyn Fn(Operations<'_>) -> Answer) -> Answer
         let mut found = scan(part)?;
         counts += found.counts;
         if let Verdict::Fail(explanation) = &mut found.verdict {
-            explanation.summary = format!("of key {key}: {}", explanation.summary);
+            explanation.summary = format!("key {key}: {}", explanation.summary);
         }
         let is_worse = |worst: &Judgement| found.verdict.severity() > worst.verdict.severity();
         if worst.as_ref().is_none_or(is_worse) {
             worst = Some(found);
         }
     }
-    // The numbers are of the key that is worst; the counts of all.
-    let worst = worst.expect("a history whose operations name keys has operations");
+    // The measures describe the worst key, while the counts cover all keys.
+    let worst = worst.expect("a keyed history is not empty");
     Ok(Judgement { counts, ..worst })
 }
 
@@ -119,7 +118,7 @@ pub(super) fn of_messages(source: &Source, _question: &Question) -> Answer {
 }
 
 /// The keys and offsets that a poll returned, if it ended in `info`.
-fn unconfirmed_offsets(call: &Call) -> Option<impl Iterator<Item = (Value, u64)>> {
+fn unconfirmed_offsets(call: &UntypedCall) -> Option<impl Iterator<Item = (Value, u64)>> {
     let messages = call.end.as_ref().filter(|end| end.kind == Kind::Info)?.value.as_array()?;
     let key: Value = serde_json::from_value(call.key.clone()?).ok()?;
     Some(messages.iter().filter_map(move |message| Some((key.clone(), message[0].as_u64()?))))
@@ -129,8 +128,7 @@ pub(super) fn of_ids(source: &Source, _question: &Question) -> Answer {
     scan::<IdOp, _>(source, unique_ids)
 }
 
-/// What a bank holds, and in how many accounts, is what the first read says, unless the question
-/// says what it holds.
+/// The first read gives the number of accounts. It also gives the total, unless `initial` is set.
 pub(super) fn of_bank(source: &Source, question: &Question) -> Answer {
     let typed: Typed<BankOp<Value>, BankRet<Value>> = typed(source)?;
     let mut reads =

@@ -1,5 +1,4 @@
-//! Histories of key/value stores, in the types that files have: what judges them is compiled once,
-//! here, and not again wherever a store is.
+//! Non-generic checks of key/value histories, so that callers do not compile the checkers again.
 
 use crate::budget::Budget;
 use crate::history::History;
@@ -7,7 +6,7 @@ use crate::linearizable::linearizable;
 use crate::models::{Kv, KvOp, KvRet, VersionedKv, VersionedKvOp, VersionedKvRet};
 use crate::value::Value;
 use crate::verdict::Verdict;
-use crate::weak::{Level, consistent};
+use crate::weak::{ConsistencyLevel, consistent};
 
 /// A history of a [`Kv`] whose missing keys read as nil.
 pub type KvHistory = History<KvOp<Value, Value>, KvRet<Value>>;
@@ -16,25 +15,25 @@ pub type KvHistory = History<KvOp<Value, Value>, KvRet<Value>>;
 pub type VersionedKvHistory = History<VersionedKvOp<Value, Value>, VersionedKvRet<Value>>;
 
 /// The session guarantees of Terry et al. (1994).
-const SESSION_GUARANTEES: [Level; 4] = [
-    Level::ReadYourWrites,
-    Level::MonotonicReads,
-    Level::MonotonicWrites,
-    Level::WritesFollowReads,
+const SESSION_GUARANTEES: [ConsistencyLevel; 4] = [
+    ConsistencyLevel::ReadYourWrites,
+    ConsistencyLevel::MonotonicReads,
+    ConsistencyLevel::MonotonicWrites,
+    ConsistencyLevel::WritesFollowReads,
 ];
 
-/// Whether a store looks like one copy.
+/// Checks that a key/value history is linearizable.
 pub fn linearizable_kv(history: &KvHistory, budget: Budget) -> Verdict {
     linearizable(&Kv::new(Value::Nil), history, budget)
 }
 
-/// Whether a store with versions looks like one copy.
+/// Checks that a versioned key/value history is linearizable.
 pub fn linearizable_versioned_kv(history: &VersionedKvHistory, budget: Budget) -> Verdict {
     linearizable(&VersionedKv::new(), history, budget)
 }
 
-/// Whether every process sees what it did and saw before, if nothing else. Unknown if values are
-/// appended to, or compared and set.
+/// Checks the four session guarantees. The verdict is unknown if the history has appends or
+/// compare-and-sets.
 pub fn session_guarantees(history: &KvHistory, budget: Budget) -> Verdict {
     let model = Kv::new(Value::Nil);
     SESSION_GUARANTEES.iter().map(|level| consistent(*level, &model, history, budget)).collect()

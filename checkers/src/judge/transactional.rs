@@ -1,4 +1,4 @@
-//! Transactions: how their histories are read and judged.
+//! Reads and checks transactional histories.
 
 use super::levels::Level;
 use super::{Judgement, Question, multi_register};
@@ -27,7 +27,7 @@ pub(super) fn transactions(
     };
     let Budget { steps, states } = question.budget;
     let budget =
-        transactions::Budget { steps, bytes: states.saturating_mul(Budget::BYTES_A_STATE) };
+        transactions::SearchBudget { steps, bytes: states.saturating_mul(Budget::BYTES_PER_STATE) };
     let options = Options { budget, ..Options::default() };
     let mut verdict = check(level, &typed.history, &options);
     let answers = typed.history.records().filter_map(|record| record.ret);
@@ -39,7 +39,7 @@ pub(super) fn transactions(
             return Ok(Judgement::about(&typed, verdict, None));
         }
         let reason = "a transaction writes the initial value; values must be unique for each key";
-        verdict = Verdict::Unknown(reason.to_owned());
+        verdict = Verdict::unknown(reason.to_owned());
     }
     if matches!(verdict, Verdict::Unknown(_))
         && let Some(judgement) = multi_register::search(&typed, question)
@@ -48,11 +48,11 @@ pub(super) fn transactions(
     }
     let mut judgement = Judgement::about(&typed, verdict, None);
     if matches!(judgement.verdict, Verdict::Fail(_)) {
-        // What else is wrong costs a search at each level: a tenth of the budget is enough.
-        let less = transactions::Budget { steps: budget.steps / 10, bytes: budget.bytes };
+        // Listing the other anomalies takes one search per level, so use a tenth of the budget.
+        let less = transactions::SearchBudget { steps: budget.steps / 10, bytes: budget.bytes };
         let report = report(&typed.history, &Options { budget: less, ..Options::default() });
         let kinds = report.anomalies.iter().map(|anomaly| anomaly.kind.to_string());
-        let strongest = report.strongest().into_iter().map(transactions::Level::name);
+        let strongest = report.strongest().into_iter().map(transactions::IsolationLevel::name);
         judgement.measures.insert("anomalies".to_owned(), kinds.collect());
         judgement.measures.insert("keeps".to_owned(), strongest.collect());
     }
@@ -61,8 +61,8 @@ pub(super) fn transactions(
 
 type Transactions = History<TransactionOp<Value, Value>, Completed<Value, Value>>;
 
-/// The history of registers that hold `initial` at first: a read of that saw nothing, unless
-/// somebody wrote it.
+/// Rewrites reads of `initial` as reads of an unwritten key, unless a transaction writes that value
+/// to the key.
 fn with_initial(history: &Transactions, initial: &Value) -> Result<Transactions, HistoryError> {
     let micro_ops = history.operations().iter().flat_map(|operation| operation.op.micro_ops());
     let written: Vec<&Value> = micro_ops
@@ -77,7 +77,7 @@ fn with_initial(history: &Transactions, initial: &Value) -> Result<Transactions,
     })
 }
 
-/// Replaces or removes the micro-operations of all answers.
+/// Replaces or removes micro-operations in all results.
 fn map_answers(
     history: &Transactions,
     map: &impl Fn(&MicroOp<Value, Value>) -> Option<MicroOp<Value, Value>>,

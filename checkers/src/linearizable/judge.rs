@@ -1,28 +1,28 @@
-//! Whether all parts of a history are linearizable.
+//! Checks all parts of a history in round-robin turns.
 
 use super::polynomial::{Contradiction, Decision};
 use super::rules::Rules;
-use super::search::{Found, Search};
+use super::search::{Search, SearchResult};
 use super::subhistory::Subhistory;
 use crate::budget::{Budget, Spent};
 
-/// What came of judging some parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Judgement {
-    /// Every part is linearizable.
+pub(super) enum PartsVerdict {
     Linearizable,
-    /// This part, by its place, is not; a polynomial algorithm says why.
+    /// The index of a non-linearizable part, with the reason if a polynomial algorithm found it.
     Violated(usize, Option<Contradiction>),
-    /// The budget was spent before an answer was found.
     Unknown,
 }
 
-/// How many steps each part may take in the first turn, and how many times as many in the next.
+/// The step limit of each part in the first turn, and its growth factor per turn.
 const FIRST_TURN: u64 = 256;
 const TURN_GROWTH: u64 = 8;
 
-/// Judges the parts of a history.
-pub(super) fn judge(parts: &[&Subhistory<'_>], budget: Budget, rules: Rules) -> (Judgement, Spent) {
+pub(super) fn judge(
+    parts: &[&Subhistory<'_>],
+    budget: Budget,
+    rules: Rules,
+) -> (PartsVerdict, Spent) {
     let mut spent = Spent::default();
     let mut searches = Vec::new();
     for (place, calls) in parts.iter().enumerate() {
@@ -31,7 +31,7 @@ pub(super) fn judge(parts: &[&Subhistory<'_>], budget: Budget, rules: Rules) -> 
         match decision {
             Some(Decision::Linearizable) => {}
             Some(Decision::Violated(contradiction)) => {
-                return (Judgement::Violated(place, Some(contradiction)), spent);
+                return (PartsVerdict::Violated(place, Some(contradiction)), spent);
             }
             None => searches.push((place, None)),
         }
@@ -49,14 +49,14 @@ pub(super) fn judge(parts: &[&Subhistory<'_>], budget: Budget, rules: Rules) -> 
             );
             spent += search.spent().since(before);
             match found {
-                Some(Found::Order) => {}
-                Some(Found::NoOrder) => return (Judgement::Violated(place, None), spent),
-                None if spent.beyond(budget).is_some() => return (Judgement::Unknown, spent),
+                Some(SearchResult::Order) => {}
+                Some(SearchResult::NoOrder) => return (PartsVerdict::Violated(place, None), spent),
+                None if spent.beyond(budget).is_some() => return (PartsVerdict::Unknown, spent),
                 None => left.push((place, Some(search))),
             }
         }
         searches = left;
         turn = turn.saturating_mul(TURN_GROWTH);
     }
-    (Judgement::Linearizable, spent)
+    (PartsVerdict::Linearizable, spent)
 }

@@ -1,29 +1,26 @@
-//! Which configurations of the search have been seen.
+//! The set of configurations that the search has visited.
 //!
-//! A configuration is the set of completed calls that have taken place, the state, and how many
-//! pending calls of each class have been used. Sets and states are known by fingerprints of 128
-//! bits: each call, and each state, has a key, and a set has the exclusive-or of its keys, so that
-//! one step costs two operations (Zobrist hashing). Two different configurations among a billion
-//! share a fingerprint with a chance of 10^-21; the keys are fixed, so every machine would err
-//! alike.
+//! A configuration consists of the linearized completed calls, the state, and the number of used
+//! pending calls per class. Its fingerprint is the XOR of one 128-bit key per call and state
+//! (Zobrist hashing), so a step costs two operations. Among a billion configurations, the
+//! probability of a collision is 10^-21. The keys are fixed, so even a collision is reproducible.
 
 use crate::hashing::mix;
 
-use super::table::{Interner, Numbers};
+use super::table::{FingerprintMap, Interner};
 
-/// A key of 128 bits for thing number `index` of some sort.
+/// The Zobrist key of `index` in the namespace `sort`.
 pub(super) fn key(sort: u64, index: u64) -> u128 {
     let seed = mix(index ^ (sort << 56));
     let (low, high) = (mix(seed ^ 0x5851_F42D_4C95_7F2D), mix(seed ^ 0x1405_7B7E_F767_814F));
     u128::from(high) << 64 | u128::from(low)
 }
 
-/// How many pending calls of each class have been used, of classes with any: sorted by class.
+/// Pairs of a class and its non-zero number of used pending calls, sorted by class.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Uses(Vec<(u32, u32)>);
 
 impl Uses {
-    /// Counts one more of a class.
     pub fn add(&mut self, class: u32) {
         match self.0.binary_search_by_key(&class, |entry| entry.0) {
             Ok(place) => self.0[place].1 += 1,
@@ -31,10 +28,9 @@ impl Uses {
         }
     }
 
-    /// Counts one less of a class that has been used.
     pub fn remove(&mut self, class: u32) {
         let place = self.0.binary_search_by_key(&class, |entry| entry.0);
-        let place = place.expect("what is taken back has been used");
+        let place = place.expect("only a used class is removed");
         self.0[place].1 -= 1;
         if self.0[place].1 == 0 {
             self.0.remove(place);
@@ -52,25 +48,21 @@ impl Uses {
     }
 }
 
-/// The configurations seen.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memo {
-    seen: Numbers<u128>,
-    /// With how many of each class used. Lists under one fingerprint are linked by places plus
-    /// one.
+    seen: FingerprintMap<u128>,
+    /// Each fingerprint has a linked list of these counts. Links are 1-based indices.
     uses: Interner<Uses>,
     links: Vec<(u32, u32)>,
 }
 
 impl Memo {
-    /// Notes a configuration without pending calls, or with their use in its fingerprint. Says
-    /// whether it is new.
+    /// Adds a configuration that its fingerprint identifies fully. Returns true if it is new.
     pub fn add(&mut self, fingerprint: u128) -> bool {
         self.seen.entry(fingerprint).0
     }
 
-    /// Notes a configuration with these pending calls used. Says no if the same has been seen
-    /// with as many of each used, or fewer.
+    /// Adds a configuration. Returns false if it was already visited with a subset of `used`.
     pub fn add_used(&mut self, fingerprint: u128, used: &Uses) -> bool {
         let (_, first) = self.seen.entry(fingerprint);
         let mut link = *first;
@@ -84,11 +76,10 @@ impl Memo {
         }
         let uses = self.uses.intern(used.clone());
         self.links.push((uses, *first));
-        *first = u32::try_from(self.links.len()).expect("the budget of states is smaller");
+        *first = u32::try_from(self.links.len()).expect("the state budget is below 2^32");
         true
     }
 
-    /// How many configurations are stored.
     pub fn len(&self) -> usize {
         self.seen.len().max(self.links.len())
     }

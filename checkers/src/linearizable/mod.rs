@@ -1,63 +1,61 @@
-//! Linearizability: did every operation take place at one instant between its invocation and its
-//! end?
+//! Linearizability: every operation takes effect at one instant between its invocation and its
+//! completion.
 //!
-//! A history is linearizable (Herlihy & Wing 1990) if its operations can be put in an order in
-//! which an object that is used by one client at a time gives the same answers, and in which an
-//! operation that ended before another was invoked comes first. [`check_linearizable`] decides
-//! that for any [`Model`]; the question is NP-complete, so it does so within a [`Budget`].
+//! A history is linearizable (Herlihy & Wing 1990) if some sequential order of its operations gives
+//! the same results and respects real time. [`check_linearizable`] decides this for any [`Model`].
+//! The problem is NP-complete, so the search has a [`Budget`].
 //!
 //! # Which operations count
 //!
-//! Completed operations (`ok`) must be in the order. One that failed never took place. One whose
-//! end nobody knows (`info`, or still open) may be anywhere after its invocation, or nowhere.
-//! Intervals are closed: operations that share an instant are concurrent.
+//! The order must contain every `ok` operation and no failed one. A *pending* operation (`info`, or
+//! not completed) may appear anywhere after its invocation, or not at all. Intervals are closed:
+//! operations that share an instant are concurrent.
 //!
 //! # The algorithm
 //!
-//! 1. **Parts.** If every operation is about one key, each key is judged by itself.
+//! 1. **Parts.** If every operation accesses a single key, each key is checked separately.
 //! 2. **Polynomial cases** ([`Decision`]): where every value is written once, no search is needed.
-//! 3. **Search** (Wing & Gong 1993, with the memory of Lowe 2017): put some operation first that
-//!    no other one precedes, apply it, go on; where nothing is possible go back, and never enter
-//!    the same configuration twice. The invocations and ends that have not taken place are in a
-//!    list, so that what may come next is what is before the first end.
+//! 3. **Search** (Wing & Gong 1993, with the memoization of Lowe 2017). Apply an operation that no
+//!    remaining operation precedes, and repeat. Backtrack at a dead end, and never visit a
+//!    configuration twice. A list holds the remaining invocations and completions in time order.
+//!    The candidates are the invocations before the first completion.
 //!
-//! Eight rules keep the search small ([`Rules`]). Each is an argument about exchanging operations
-//! in an order: whatever order is skipped, another one remains.
+//! Eight rules prune the search ([`Rules`]). A rule skips a valid order only if another valid order
+//! remains.
 //!
 //! - *Turns.* All parts advance together, 256 steps first, then 2048, and so on.
-//! - *Read-only first.* What never changes a state and fits now takes place now: in any order that
-//!   has it later, it can be moved here. That an operation leaves *this* state as it is does not
-//!   suffice: a write of the present value may be needed later.
-//! - *Pending classes.* Of pending operations that ask the same, the earliest is used first, and
-//!   only if it changes the state.
-//! - *Dominance.* A configuration is not entered if the same one has been entered with fewer
-//!   pending operations used: what is left there includes what is left here.
-//! - *Twins.* Of completed operations that ask the same and are answered the same, that which ends
-//!   first takes place first; and one that completed before one that is pending.
-//! - *Look-ahead.* A configuration is left if some answer that must come cannot be reached from its
-//!   state by what may take place before it ([`Model::can_reach`]).
-//! - *Precedences.* Of a queue, two values that were dequeued one after the other have been
-//!   enqueued so ([`Model::precedences`]); an order that has them otherwise is not begun.
-//! - *Polynomial cases*, as said.
+//! - *Read-only first.* A read-only operation is applied as soon as its result matches the state.
+//!   It must be read-only in *every* state: a write of the current value may be needed later.
+//! - *Pending classes.* Identical pending operations are used in invocation order, and only if they
+//!   change the state.
+//! - *Dominance.* A configuration is skipped if it was already visited with fewer pending
+//!   operations used. That visit had all the same options.
+//! - *Twins.* Operations with the same request and result are applied in completion order. A
+//!   completed operation goes before an identical pending one.
+//! - *Look-ahead.* A configuration is abandoned if an upcoming result is unreachable from its state
+//!   ([`Model::can_reach`]).
+//! - *Precedences.* The search respects orderings that the results imply ([`Model::precedences`]).
+//!   For example, values must be enqueued in the order in which they were dequeued.
+//! - *Polynomial cases.* See above.
 //!
 //! # How this differs from the papers
 //!
-//! Configurations are known by fingerprints of 128 bits that change by one operation a step, and
-//! states by numbers, where Lowe copies a set of bits. Pending operations are no part of the set:
-//! they are counted by class. Nothing is done in parallel.
+//! Lowe copies a bit set for each configuration. This search updates a 128-bit fingerprint and
+//! interns states. It counts pending operations per class instead of adding them to the set. It is
+//! single-threaded.
 //!
-//! # What is left out
+//! # Limitations
 //!
-//! Specifications that allow several next states. Models answer for that by taking the answer into
-//! account: a `maybe` of [`crate::models::VersionedKv`] is one step, not two.
+//! Non-deterministic specifications are not supported. A model can use the result to choose the
+//! next state: a `maybe` of [`crate::models::VersionedKv`] has one successor.
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, History};
 use crate::models::Model;
 use crate::verdict::{Evidence, Explanation, Verdict};
 
-mod course;
 mod judge;
+mod linearization;
 mod memo;
 mod part;
 mod polynomial;
@@ -76,26 +74,26 @@ pub use rules::Rules;
 pub use subhistory::Subhistory;
 pub use violation::{MAX_PREFIXES, Prefix, Remaining, Violation};
 
-use judge::Judgement;
-use subhistory::{CallTimes, Portion};
-pub(crate) use subhistory::{INITIAL, Portions, States};
+use judge::PartsVerdict;
+use subhistory::{CallTimes, HistoryPart};
+pub(crate) use subhistory::{INITIAL, SplitHistory, States};
 pub(crate) use table::Interner;
 
-/// The name under which scenarios and reports know this checker.
+/// The name of this checker in scenarios and reports.
 pub const NAME: &str = "linearizable";
 
-/// What [`check_linearizable`] found.
+/// The result of [`check_linearizable`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     /// Pass, fail or unknown.
     pub verdict: Verdict,
-    /// What the verdict took, without the explanation.
+    /// The cost of the verdict, excluding the explanation.
     pub spent: Spent,
-    /// With `fail`: why.
+    /// The evidence, if the verdict is `fail`.
     pub violation: Option<Violation>,
 }
 
-/// Judges a history: whether it is linearizable, and if not, why.
+/// Checks whether a history is linearizable.
 pub fn linearizable<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
@@ -110,38 +108,38 @@ const EXPLANATION: u64 = 32;
 /// The smallest budget of an explanation: a few milliseconds.
 const EXPLANATION_MIN: u64 = 100_000;
 
-/// Judges a history, and says what it took and what was found.
+/// Like [`linearizable`], but also returns the cost and the structured evidence.
 ///
-/// The explanation of a violation may spend as much again as the verdict may, but no more than is
-/// in proportion to what the verdict took: what is left of the history then may not be minimal, and
-/// says so.
+/// Explaining a violation has a separate budget, proportional to the cost of the verdict and at
+/// most `budget`. If it runs out, [`Violation::is_minimal`] is false.
 pub fn check_linearizable<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
     budget: Budget,
 ) -> Report {
-    check_portions(&Portions::of(model, history), budget)
+    check_split(&SplitHistory::of(model, history), budget)
 }
 
 /// [`check_linearizable`] for the parts of a history.
-pub(crate) fn check_portions(parts: &Portions<'_>, budget: Budget) -> Report {
-    let (judgement, spent) = judge_portions(parts, budget, Rules::ALL);
+pub(crate) fn check_split(parts: &SplitHistory<'_>, budget: Budget) -> Report {
+    let (judgement, spent) = judge_split(parts, budget, Rules::ALL);
     match judgement {
-        Judgement::Linearizable => Report { verdict: Verdict::Pass, spent, violation: None },
-        Judgement::Unknown => {
-            let limit = spent.beyond(budget).unwrap_or_else(|| "the budget is spent".to_owned());
-            let verdict = Verdict::Unknown(format!("linearizable: {limit}"));
+        PartsVerdict::Linearizable => Report { verdict: Verdict::Pass, spent, violation: None },
+        PartsVerdict::Unknown => {
+            let limit =
+                spent.beyond(budget).unwrap_or_else(|| "the budget is exhausted".to_owned());
+            let verdict = Verdict::out_of_budget(format!("linearizable: {limit}"));
             Report { verdict, spent, violation: None }
         }
-        Judgement::Violated(place, contradiction) => {
+        PartsVerdict::Violated(place, contradiction) => {
             let steps = spent.steps.saturating_mul(EXPLANATION).max(EXPLANATION_MIN);
             let steps = steps.min(budget.steps);
             let budget = Budget { steps, ..budget };
-            let violation = violation::explain(&parts.portions[place], budget, Rules::ALL);
+            let violation = violation::explain(&parts.parts[place], budget, Rules::ALL);
             let summary = violation.summary_of(parts.history);
             let explanation = match contradiction {
                 Some(Contradiction { calls, why }) if violation.operations.len() > shrink::LONG => {
-                    let ids = &mut calls.iter().map(|&call| parts.portions[place].ids[call]);
+                    let ids = &mut calls.iter().map(|&call| parts.parts[place].ids[call]);
                     Explanation::of(NAME, why, parts.history, ids)
                 }
                 Some(Contradiction { why, .. }) => {
@@ -154,39 +152,37 @@ pub(crate) fn check_portions(parts: &Portions<'_>, budget: Budget) -> Report {
     }
 }
 
-/// Whether a history is linearizable by some of the rules only, without an explanation; `None` if
-/// the budget was spent. For measuring what rules are worth, and for testing that they change no
-/// verdict.
+/// Checks a history with only the given `rules`, without an explanation. Returns `None` if the
+/// budget runs out. Tests and benchmarks use this to evaluate each rule.
 pub fn is_linearizable<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,
     budget: Budget,
     rules: Rules,
 ) -> (Option<bool>, Spent) {
-    let (judgement, spent) = judge_portions(&Portions::of(model, history), budget, rules);
+    let (judgement, spent) = judge_split(&SplitHistory::of(model, history), budget, rules);
     let is_linearizable = match judgement {
-        Judgement::Linearizable => Some(true),
-        Judgement::Violated(..) => Some(false),
-        Judgement::Unknown => None,
+        PartsVerdict::Linearizable => Some(true),
+        PartsVerdict::Violated(..) => Some(false),
+        PartsVerdict::Unknown => None,
     };
     (is_linearizable, spent)
 }
 
-/// Whether a history would be linearizable if its operations had other times: for each, in the
-/// order of [`History::operations`], when it was invoked and until when it can have taken place.
-/// False as well if the budget was spent.
+/// Whether the history is linearizable with the intervals `times`, which are indexed like
+/// [`History::operations`]. Returns false if the budget runs out.
 pub(crate) fn is_linearizable_at(
-    parts: &Portions<'_>,
+    parts: &SplitHistory<'_>,
     times: &[(u64, u64)],
     budget: Budget,
 ) -> bool {
     let calls: Vec<Subhistory<'_>> =
-        parts.portions.iter().map(|portion| at_times(portion, times)).collect();
+        parts.parts.iter().map(|portion| at_times(portion, times)).collect();
     let calls: Vec<&Subhistory<'_>> = calls.iter().collect();
-    judge::judge(&calls, budget, Rules::ALL).0 == Judgement::Linearizable
+    judge::judge(&calls, budget, Rules::ALL).0 == PartsVerdict::Linearizable
 }
 
-fn at_times<'a>(portion: &Portion<'a>, times: &[(u64, u64)]) -> Subhistory<'a> {
+fn at_times<'a>(portion: &HistoryPart<'a>, times: &[(u64, u64)]) -> Subhistory<'a> {
     let spans = portion.calls.0.spans();
     portion.calls.0.changed(&|place| {
         let (invoked_ns, until_ns) = times[portion.ids[place].index()];
@@ -194,8 +190,8 @@ fn at_times<'a>(portion: &Portion<'a>, times: &[(u64, u64)]) -> Subhistory<'a> {
     })
 }
 
-fn judge_portions(parts: &Portions<'_>, budget: Budget, rules: Rules) -> (Judgement, Spent) {
-    let calls: Vec<&Subhistory<'_>> = parts.portions.iter().map(|part| &part.calls).collect();
+fn judge_split(parts: &SplitHistory<'_>, budget: Budget, rules: Rules) -> (PartsVerdict, Spent) {
+    let calls: Vec<&Subhistory<'_>> = parts.parts.iter().map(|part| &part.calls).collect();
     judge::judge(&calls, budget, rules)
 }
 
@@ -204,8 +200,8 @@ fn explanation(history: &dyn AnyHistory, violation: &Violation, summary: String)
         .operations
         .iter()
         .map(|&Remaining { id, is_whole }| {
-            let note = if is_whole { "" } else { " (its end does not matter)" };
-            Evidence { id, line: format!("{}{note}", history.any(id)) }
+            let note = if is_whole { "" } else { " (its result does not matter)" };
+            Evidence::new(history, id, format!("{}{note}", history.any(id)))
         })
         .collect();
     Explanation { clause: NAME.to_owned(), summary, operations }

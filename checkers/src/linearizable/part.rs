@@ -2,114 +2,112 @@
 
 use crate::sorting::{sort_by_words, sort_words};
 
-use super::course::index;
+use super::linearization::index;
 use super::rules::Rules;
 
-/// No node, no twin, no class.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// What was asked with what was answered: calls of one kind are alike to the model.
+/// A distinct pair of request and result. The model cannot distinguish calls of one kind.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct KindOfCall {
+pub(crate) struct CallKind {
     pub is_read_only: bool,
     pub is_observation: bool,
     pub marks: u64,
-    /// The number of the operation, whatever was answered.
+    /// The ID of the request, regardless of the result.
     pub op: u32,
 }
 
-/// Pending operations that ask the same, by invocation.
+/// Pending calls with the same request, in invocation order.
 #[derive(Clone, Debug)]
-pub(crate) struct Class {
+pub(crate) struct PendingClass {
     pub kind: u32,
-    /// The calls, as places among all, with their ranks.
+    /// Pairs of call index and rank.
     pub members: Vec<(u32, u32)>,
 }
 
-/// A call as its place in time, whatever it asks.
 #[derive(Clone, Copy, Debug)]
-struct Span {
+struct TimedCall {
     invoked_ns: u64,
-    /// `None` of a pending call that nobody saw.
+    /// `None` for a pending call whose effect was not observed.
     until_ns: Option<u64>,
     kind: u32,
 }
 
-/// The calls of one part of a history, by numbers.
+/// An index of the calls of one part of a history.
 ///
-/// Completed calls, and pending ones that were seen, are numbered by invocation. Call number `i`
-/// has two *nodes*, its invocation `2i + 1` and its end `2i + 2`; node 0 is the head of the list of
-/// nodes. The *rank* of a node is its place in time; at equal times invocations come before ends,
-/// for intervals are closed.
+/// Completed calls and observed pending calls are numbered in invocation order. Call `i` has two
+/// *nodes*: its invocation `2i + 1` and its completion `2i + 2`. Node 0 is the list head. The
+/// *rank* of a node is its position in time. Intervals are closed, so invocations rank before
+/// completions at the same time.
 #[derive(Clone, Debug)]
-pub(crate) struct Part {
-    /// The completed calls by number, as places among all.
+pub(crate) struct CallIndex {
+    /// Maps the number of a completed call to its index among all calls.
     pub completed: Vec<u32>,
-    /// The kind of each completed call.
     pub kind_of: Vec<u32>,
-    pub kinds: Vec<KindOfCall>,
+    pub kinds: Vec<CallKind>,
     /// One call of each kind.
     pub examples: Vec<u32>,
-    pub classes: Vec<Class>,
-    /// The pending calls by rank, each with the marks of it and all before.
+    pub classes: Vec<PendingClass>,
+    /// The rank of each pending call, with the cumulative marks up to that call.
     pending_marks: Vec<(u32, u64)>,
-    /// Ranks of nodes.
     pub ranks: Vec<u32>,
-    /// Nodes in time.
+    /// The nodes in time order.
     pub nodes: Vec<u32>,
-    /// For each completed call, how many others must take place before it, beyond those that ended
-    /// before it was invoked.
+    /// For each completed call, the number of concurrent calls that must precede it.
     pub awaited: Vec<u32>,
-    /// For each completed call, where in `followers` those begin that wait for it. One longer.
+    /// The offset of each completed call in `followers`, plus a final end offset.
     pub followers_from: Vec<u32>,
-    /// Calls that wait for others.
     pub followers: Vec<u32>,
-    /// For each completed call, the one of its kind that ends just before it.
+    /// For each completed call, the previous call of its kind in completion order.
     pub twins: Vec<u32>,
 }
 
-/// Takes the calls of a part one by one.
 #[derive(Default)]
-pub(crate) struct PartBuilder {
-    spans: Vec<Span>,
-    kinds: Vec<KindOfCall>,
+pub(crate) struct CallIndexBuilder {
+    spans: Vec<TimedCall>,
+    kinds: Vec<CallKind>,
     examples: Vec<u32>,
 }
 
-impl PartBuilder {
+impl CallIndexBuilder {
     /// Adds a call of a kind. `until_ns` is `None` for a pending call without an observed result.
-    /// True if it is the first call of its kind: then [`PartBuilder::describe`] must follow.
+    /// True if it is the first call of its kind: then [`CallIndexBuilder::describe`] must follow.
     pub fn add(&mut self, kind: u32, invoked_ns: u64, until_ns: Option<u64>) -> bool {
         let is_new = kind as usize == self.kinds.len();
         if is_new {
             self.examples.push(index(self.spans.len()));
         }
-        self.spans.push(Span { invoked_ns, until_ns, kind });
+        self.spans.push(TimedCall { invoked_ns, until_ns, kind });
         is_new
     }
 
-    /// Says what the model knows of the last call's kind.
-    pub fn describe(&mut self, kind: KindOfCall) {
+    /// Sets the model's hints for the kind that was just added.
+    pub fn describe(&mut self, kind: CallKind) {
         self.kinds.push(kind);
     }
 
-    /// `precedences` are pairs of places: see [`crate::Model::precedences`].
-    pub fn build(self, precedences: Vec<(usize, usize)>, rules: Rules) -> Part {
-        let mut part = Part::new(&self.spans, self.kinds, self.examples, rules);
-        part.respect(precedences, self.spans.len());
+    /// `precedences` are pairs of call indices: see [`crate::Model::precedences`].
+    pub fn build(self, precedences: Vec<(usize, usize)>, rules: Rules) -> CallIndex {
+        let mut part = CallIndex::new(&self.spans, self.kinds, self.examples, rules);
+        part.add_precedences(precedences, self.spans.len());
         part
     }
 }
 
-impl Part {
-    fn new(spans: &[Span], kinds: Vec<KindOfCall>, examples: Vec<u32>, rules: Rules) -> Part {
+impl CallIndex {
+    fn new(
+        spans: &[TimedCall],
+        kinds: Vec<CallKind>,
+        examples: Vec<u32>,
+        rules: Rules,
+    ) -> CallIndex {
         let mut by_invocation: Vec<u32> = (0..index(spans.len())).collect();
         sort_by_words(&mut by_invocation, |&place| (spans[place as usize].invoked_ns, 0));
         let (completed, mut pending): (Vec<u32>, Vec<u32>) =
             by_invocation.into_iter().partition(|&place| spans[place as usize].until_ns.is_some());
-        // What is pending and changes nothing need not have taken place.
+        // A pending read-only call constrains nothing.
         pending.retain(|&place| !kinds[spans[place as usize].kind as usize].is_read_only);
-        let mut part = Part {
+        let mut part = CallIndex {
             kind_of: completed.iter().map(|&place| spans[place as usize].kind).collect(),
             completed,
             kinds,
@@ -128,8 +126,7 @@ impl Part {
         part
     }
 
-    /// Notes which completed calls wait for which, given by their places.
-    fn respect(&mut self, precedences: Vec<(usize, usize)>, calls: usize) {
+    fn add_precedences(&mut self, precedences: Vec<(usize, usize)>, calls: usize) {
         let count = self.completed.len();
         let mut number_of = vec![NONE; calls];
         for (number, &place) in (0..).zip(&self.completed) {
@@ -157,13 +154,12 @@ impl Part {
         }
     }
 
-    /// The completed calls that wait for this one.
     pub fn followers(&self, number: usize) -> std::ops::Range<usize> {
         self.followers_from[number] as usize..self.followers_from[number + 1] as usize
     }
 
     /// Orders all events in time, and puts pending calls into their classes.
-    fn rank(&mut self, spans: &[Span], pending: &[u32], rules: Rules) {
+    fn rank(&mut self, spans: &[TimedCall], pending: &[u32], rules: Rules) {
         // Events are (time, 1 for an end, node or pending call).
         let count = self.completed.len();
         let mut events: Vec<(u64, u64, u32)> = Vec::with_capacity(count * 2 + pending.len());
@@ -190,8 +186,8 @@ impl Part {
             let kind = spans[place as usize].kind;
             let class = &mut class_of[kind as usize];
             if *class == NONE || !rules.pending_classes {
-                *class = u32::try_from(self.classes.len()).expect("there are fewer than calls");
-                self.classes.push(Class { kind, members: Vec::new() });
+                *class = u32::try_from(self.classes.len()).expect("fewer classes than calls");
+                self.classes.push(PendingClass { kind, members: Vec::new() });
             }
             self.classes[*class as usize].members.push((place, rank));
             let marks_before = self.pending_marks.last().map_or(0, |last| last.1);
@@ -213,7 +209,7 @@ impl Part {
             if is_end {
                 let last = &mut last_of_kind[self.kind_of[number] as usize];
                 self.twins[number] = *last;
-                *last = u32::try_from(number).expect("nodes are numbered by 32 bits");
+                *last = u32::try_from(number).expect("node numbers fit in u32");
             }
         }
     }

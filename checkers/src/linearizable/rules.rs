@@ -1,28 +1,24 @@
 //! The rules that keep the search small.
 
-/// Which rules the search follows. All are on by default, and none changes a verdict: they are
-/// switched off one by one to show just that, and what each is worth.
+/// The pruning rules of the search. All are enabled by default, and none changes a verdict. Tests
+/// disable them one by one to verify this and to measure their benefit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// The parts of a history take turns, with growing numbers of steps, so that one part that is
-    /// quickly seen to be wrong ends it all.
+    /// Search the parts in turns with growing step limits, so an easy violation is found early.
     pub take_turns: bool,
-    /// An operation that never changes a state takes place as soon as it may: at once, and without
-    /// looking back.
+    /// Apply a read-only operation as soon as possible, and never reconsider it.
     pub read_only_first: bool,
-    /// Pending operations that ask the same are one class, used in the order of their invocations.
+    /// Group identical pending operations into a class, and use them in invocation order.
     pub pending_classes: bool,
-    /// What has been tried without some pending operations is not tried with them: a state stands
-    /// for those that were reached from it by using up more.
+    /// Skip a configuration that was already visited with fewer pending operations used.
     pub dominance: bool,
-    /// Of equal operations, the one that ends first takes place first.
+    /// Apply identical operations in completion order.
     pub twins: bool,
-    /// A state from which a coming answer cannot be reached is given up.
+    /// Abandon a state from which an upcoming result is unreachable.
     pub look_ahead: bool,
-    /// What the answers say about the order of concurrent operations, and about what pending ones
-    /// cannot have done, is respected.
+    /// Use the results to order concurrent operations and to restrict pending ones.
     pub precedences: bool,
-    /// Polynomial algorithms decide histories of their form.
+    /// Use a polynomial algorithm where one applies.
     pub polynomial: bool,
 }
 

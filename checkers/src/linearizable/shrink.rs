@@ -1,68 +1,63 @@
-//! From a part that is not linearizable to few of its operations that are not, either.
+//! Shrinks a non-linearizable part to a small counterexample.
 //!
-//! Taking an operation out of a history can make a correct one wrong: a read whose write is gone
-//! has read what nobody wrote. So that what is left proves something about the whole, only such
-//! changes are made as leave every linearizable history linearizable:
+//! Removing an arbitrary operation can create a violation, such as a read without its write. The
+//! counterexample must prove that the full history is wrong. So every reduction preserves
+//! linearizability:
 //!
-//! - **Cut the end off**: forget all that was invoked after some instant, and how calls ended that
-//!   ended after it. An order of the whole, up to there, is one of the rest.
+//! - **Cut off the end.** Drop the calls invoked after some instant, and make the calls that span
+//!   it pending. A prefix of the original linearization is still valid.
 //! - **Cut the start off** at a blind write, the *anchor*: remove the calls that ended before it,
 //!   and make concurrent calls pending. The state after the anchor does not depend on either.
-//! - **Take out what only reads**: nothing depends on it.
-//! - **Take out overwritten writes**: no call can have read them, as another write was over before
-//!   the next read began.
-//! - **Take out everything about some values**, where the model says that the rest does not depend
-//!   on them ([`Model::values`]).
-//! - **Forget an end**: let a completed call be pending. Whatever order there was is still one,
-//!   for a pending call may take place where it did.
+//! - **Remove read-only calls.** No other call depends on them.
+//! - **Remove overwritten writes.** Another write completed before the next read began, so no call
+//!   can have read them.
+//! - **Remove all calls on some values**, if the other calls do not depend on them
+//!   ([`Model::values`]).
+//! - **Make a completed call pending.** It can still take effect at the same point.
 //!
-//! They are tried in that order, many at once first, and then fewer (Zeller & Hildebrandt 2002,
-//! delta debugging), until none leaves the part wrong, or the budget is spent. A change whose
-//! result takes more than its share to judge is not made; what is left may not be minimal then.
+//! The shrinker tries large batches first, then smaller ones (delta debugging, Zeller & Hildebrandt
+//! 2002). It stops when no reduction keeps the violation or the budget runs out. A trial that
+//! exceeds its share of the budget is skipped, so the result may not be minimal.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use super::judge::{Judgement, judge};
+use super::judge::{PartsVerdict, judge};
 use super::rules::Rules;
 use super::subhistory::{CallTimes, Span, Subhistory};
 use super::table::Interner;
 use crate::budget::{Budget, Spent};
 use crate::sorting::sort_by_words;
 
-/// One trial may take this part of the budget: one that cannot be judged must not cost all others.
+/// A trial may use `1 / SHARE` of the budget, so one hard trial cannot starve the others.
 pub(super) const SHARE: u64 = 16;
 
 /// A history of at most this many calls is easy to read, and keeps its start.
 const SHORT: usize = 8;
 
-/// Longer evidence keeps its ends, because each pending call can double the cost of a trial.
+/// Longer evidence keeps its completions: each pending call can double the cost of a trial.
 pub(super) const LONG: usize = 64;
 
-/// What is left of a call.
+/// The part of a call that the counterexample keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Left {
-    /// Nothing.
+pub(super) enum Retained {
     Nothing,
-    /// That it was invoked, and may have taken place.
+    /// Only the invocation: the call is pending.
     Begin,
-    /// All.
     Whole,
 }
 
 /// A smaller history that is not linearizable.
 pub(super) struct Shrunk {
-    /// What is left of each call.
-    pub left: Vec<Left>,
-    /// Whether nothing more can be taken away; not known of a part that was too hard to judge.
+    pub left: Vec<Retained>,
+    /// True if no further reduction keeps the violation. False if a trial ran out of budget.
     pub is_minimal: bool,
     pub spent: Spent,
 }
 
-/// Shrinks a part that is not linearizable.
 pub(super) fn shrink(calls: &Subhistory<'_>, budget: Budget, rules: Rules) -> Shrunk {
     let spans = calls.0.spans();
-    let begin = |span: &Span| if span.is_answered { Left::Whole } else { Left::Begin };
+    let begin = |span: &Span| if span.is_answered { Retained::Whole } else { Retained::Begin };
     let left = spans.iter().map(begin).collect();
     let spent = Spent::default();
     Shrinker { calls, rules, spans, left, budget, spent, anchor: None, is_minimal: true }.shrink()
@@ -72,29 +67,29 @@ struct Shrinker<'s, 'a> {
     calls: &'s Subhistory<'a>,
     rules: Rules,
     spans: Vec<Span>,
-    left: Vec<Left>,
+    left: Vec<Retained>,
     budget: Budget,
     spent: Spent,
     /// The write at which the start was cut off. It stays, to show the state at that time.
     anchor: Option<usize>,
-    /// Whether every trial since the last that changed something has been judged.
+    /// Whether every trial in the current round reached a verdict.
     is_minimal: bool,
 }
 
 impl Shrinker<'_, '_> {
     fn shrink(mut self) -> Shrunk {
-        self.forget_useless();
+        self.remove_pending_reads();
         self.cut();
         self.cut_start();
-        self.take_out_overwritten();
+        self.remove_overwritten();
         loop {
             let before = self.left.clone();
             self.is_minimal = true;
             self.cut();
-            self.take_out_reads();
-            self.take_out_overwritten();
-            self.take_out_values();
-            self.forget_ends();
+            self.remove_reads();
+            self.remove_overwritten();
+            self.remove_values();
+            self.make_pending();
             if self.left == before {
                 self.restore_source();
                 let Shrinker { left, budget, spent, is_minimal, .. } = self;
@@ -104,13 +99,14 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    /// Changes what is left, if it still is not linearizable then.
-    fn try_change(&mut self, change: impl Fn(usize) -> Left) -> bool {
+    /// Applies `change` if the violation remains.
+    fn try_change(&mut self, change: impl Fn(usize) -> Retained) -> bool {
         if self.spent.beyond(self.budget).is_some() {
             return false;
         }
-        let change = |place| if self.anchor == Some(place) { Left::Whole } else { change(place) };
-        let left: Vec<Left> =
+        let change =
+            |place| if self.anchor == Some(place) { Retained::Whole } else { change(place) };
+        let left: Vec<Retained> =
             self.left.iter().enumerate().map(|(place, left)| change(place).min(*left)).collect();
         if left == self.left {
             return true;
@@ -119,42 +115,42 @@ impl Shrinker<'_, '_> {
         let (judgement, spent) = judge(&[&remaining], self.share(), self.rules);
         self.spent.steps += spent.steps;
         self.spent.states = self.spent.states.max(spent.states);
-        self.is_minimal &= !matches!(judgement, Judgement::Unknown);
-        let is_wrong = matches!(judgement, Judgement::Violated(..));
+        self.is_minimal &= !matches!(judgement, PartsVerdict::Unknown);
+        let is_wrong = matches!(judgement, PartsVerdict::Violated(..));
         if is_wrong {
             self.left = left;
-            self.forget_useless();
+            self.remove_pending_reads();
         }
         is_wrong
     }
 
-    /// What one trial may spend. What it stores is free again when it is over.
+    /// The budget of one trial. Stored states are freed after each trial, so only steps add up.
     fn share(&self) -> Budget {
         let steps = self.budget.steps.saturating_sub(self.spent.steps);
         Budget { steps: (self.budget.steps / SHARE).min(steps), ..self.budget }
     }
 
-    /// A pending call that only reads has no consequence.
-    fn forget_useless(&mut self) {
+    /// Drops pending read-only calls, which constrain nothing.
+    fn remove_pending_reads(&mut self) {
         for (left, span) in self.left.iter_mut().zip(&self.spans) {
-            if *left == Left::Begin && span.is_read_if_pending {
-                *left = Left::Nothing;
+            if *left == Retained::Begin && span.is_read_if_pending {
+                *left = Retained::Nothing;
             }
         }
     }
 
-    /// Cuts off all that came after the earliest instant that suffices.
+    /// Bisects for the shortest prefix that contains the violation.
     fn cut(&mut self) {
         let mut ends: Vec<u64> = self
             .left
             .iter()
             .zip(&self.spans)
-            .filter(|(left, _)| **left == Left::Whole)
+            .filter(|(left, _)| **left == Retained::Whole)
             .map(|(_, span)| span.until_ns)
             .collect();
         ends.sort_unstable();
         ends.dedup();
-        // It is wrong if cut after `ends[high]`, and not known to be if before `ends[low]`.
+        // Invariant: a cut after `ends[high]` keeps the violation. Cuts before `ends[low]` did not.
         let (mut low, mut high) = (0, ends.len().saturating_sub(1));
         // One trial suffices if the history already ends with the violation.
         let mut middle = high.saturating_sub(1);
@@ -170,9 +166,8 @@ impl Shrinker<'_, '_> {
         self.cut_after(ends.get(high).copied().unwrap_or(u64::MAX));
     }
 
-    /// The calls that are left with their ends.
     fn whole(&self) -> impl DoubleEndedIterator<Item = usize> {
-        (0..self.left.len()).filter(|&place| self.left[place] == Left::Whole)
+        (0..self.left.len()).filter(|&place| self.left[place] == Retained::Whole)
     }
 
     /// Tries anchors at growing distances from the end, so that most trials are short.
@@ -186,11 +181,11 @@ impl Shrinker<'_, '_> {
         while let Some(&anchor) = writes.get(distance) {
             let Span { invoked_ns, until_ns, .. } = self.spans[anchor];
             let cut = |span: &Span| match span {
-                _ if span.until_ns < invoked_ns => Left::Nothing,
-                _ if span.invoked_ns <= until_ns => Left::Begin,
-                _ => Left::Whole,
+                _ if span.until_ns < invoked_ns => Retained::Nothing,
+                _ if span.invoked_ns <= until_ns => Retained::Begin,
+                _ => Retained::Whole,
             };
-            let left: Vec<Left> = self.spans.iter().map(cut).collect();
+            let left: Vec<Retained> = self.spans.iter().map(cut).collect();
             self.anchor = Some(anchor);
             if self.try_change(|place| left[place]) {
                 return;
@@ -211,18 +206,18 @@ impl Shrinker<'_, '_> {
                 && self.calls.0.values(place, true).as_ref() == Some(&values)
         });
         if let Some(source) = source {
-            self.left[source] = Left::Whole;
+            self.left[source] = Retained::Whole;
         }
     }
 
     fn cut_after(&mut self, at_ns: u64) -> bool {
         let cut = |span: &Span| left_at(span.invoked_ns, span.until_ns, at_ns);
-        let left: Vec<Left> = self.spans.iter().map(cut).collect();
+        let left: Vec<Retained> = self.spans.iter().map(cut).collect();
         self.try_change(|place| left[place])
     }
 
-    /// Takes out values, together with those that some call connects them with.
-    fn take_out_values(&mut self) {
+    /// Removes the calls on some values. Values that share a call are removed together.
+    fn remove_values(&mut self) {
         let Some(groups) = self.groups() else { return };
         let mut group_of = vec![usize::MAX; self.spans.len()];
         for (group, places) in groups.iter().enumerate() {
@@ -231,13 +226,13 @@ impl Shrinker<'_, '_> {
             }
         }
         self.halve(groups.len(), |tried, place| match group_of[place] {
-            usize::MAX => Left::Whole,
-            group if tried.contains(&group) => Left::Nothing,
-            _ => Left::Whole,
+            usize::MAX => Retained::Whole,
+            group if tried.contains(&group) => Retained::Nothing,
+            _ => Retained::Whole,
         });
     }
 
-    /// The calls that are left by what they are about; `None` if some call may be about anything.
+    /// Groups the remaining calls by value. `None` if a call may depend on any value.
     fn groups(&self) -> Option<Vec<Vec<usize>>> {
         let mut values: Interner<u64> = Interner::default();
         // Union-find: values of one group have the same root, which is its own parent.
@@ -249,8 +244,9 @@ impl Shrinker<'_, '_> {
             value
         };
         let mut first_values = Vec::new();
-        for (place, left) in self.left.iter().enumerate().filter(|(_, l)| **l != Left::Nothing) {
-            let about = self.calls.0.values(place, *left == Left::Whole)?;
+        for (place, left) in self.left.iter().enumerate().filter(|(_, l)| **l != Retained::Nothing)
+        {
+            let about = self.calls.0.values(place, *left == Retained::Whole)?;
             let mut first = None;
             for value in about {
                 let value = values.intern(value);
@@ -268,20 +264,19 @@ impl Shrinker<'_, '_> {
             groups[root_of(&parents, value) as usize].push(place);
         }
         groups.retain(|group| !group.is_empty());
-        // Each call is in one group.
         sort_by_words(&mut groups, |group| (group[0] as u64, 0));
         Some(groups)
     }
 
-    /// Takes out writes that were overwritten before the next read began. The last write of each
-    /// value that is read stays: it says where that value is from.
-    fn take_out_overwritten(&mut self) {
-        let calls = || (0..self.left.len()).filter(|&place| self.left[place] != Left::Nothing);
+    /// Removes writes that were overwritten before the next read began. Keeps the last write of
+    /// each value that is read, to show its origin.
+    fn remove_overwritten(&mut self) {
+        let calls = || (0..self.left.len()).filter(|&place| self.left[place] != Retained::Nothing);
         let is_write = |place: &usize| self.spans[*place].is_blind_write;
         let mut writes: Vec<usize> =
-            calls().filter(is_write).filter(|&place| self.left[place] == Left::Whole).collect();
+            calls().filter(is_write).filter(|&place| self.left[place] == Retained::Whole).collect();
         sort_by_words(&mut writes, |&place| (self.spans[place].invoked_ns, place as u64));
-        // For each of them, when the first of it and those behind it was over.
+        // Suffix minimum of the completion times.
         let mut over_ns: Vec<u64> =
             writes.iter().map(|&place| self.spans[place].until_ns).collect();
         for place in (1..over_ns.len()).rev() {
@@ -289,10 +284,10 @@ impl Shrinker<'_, '_> {
         }
         let mut looks: Vec<usize> = calls().filter(|place| !is_write(place)).collect();
         sort_by_words(&mut looks, |&place| (self.spans[place].invoked_ns, place as u64));
-        // For each of them, when the last of it and those before it was over.
+        // Prefix maximum of the completion times.
         let mut looked_ns: Vec<u64> = Vec::with_capacity(looks.len());
         for &place in &looks {
-            let is_whole = self.left[place] == Left::Whole;
+            let is_whole = self.left[place] == Retained::Whole;
             let until_ns = if is_whole { self.spans[place].until_ns } else { u64::MAX };
             looked_ns.push(looked_ns.last().map_or(until_ns, |last| until_ns.max(*last)));
         }
@@ -319,41 +314,36 @@ impl Shrinker<'_, '_> {
             });
             taken[write] = !is_source && is_unseen(&self.spans[write]);
         }
-        self.try_change(|place| if taken[place] { Left::Nothing } else { Left::Whole });
+        self.try_change(|place| if taken[place] { Retained::Nothing } else { Retained::Whole });
     }
 
-    /// Takes out what only reads.
-    fn take_out_reads(&mut self) {
+    fn remove_reads(&mut self) {
         let is_read: Vec<bool> = self.spans.iter().map(|span| span.is_read).collect();
-        self.reduce(|place| is_read[place], Left::Nothing);
+        self.reduce(|place| is_read[place], Retained::Nothing);
     }
 
-    /// Forgets how calls ended.
-    fn forget_ends(&mut self) {
+    fn make_pending(&mut self) {
         if self.whole().count() <= LONG {
-            self.reduce(|_| true, Left::Begin);
+            self.reduce(|_| true, Retained::Begin);
         } else {
             self.is_minimal = false;
         }
     }
 
-    /// Leaves only so much of those whole calls that are `meant`.
-    fn reduce(&mut self, meant: impl Fn(usize) -> bool, to: Left) {
+    /// Tries to reduce the completed calls that `meant` selects to `to`.
+    fn reduce(&mut self, meant: impl Fn(usize) -> bool, to: Retained) {
         let whole: Vec<usize> = self.whole().filter(|&place| meant(place)).collect();
         let mut number_of = vec![usize::MAX; self.spans.len()];
         for (number, &place) in whole.iter().enumerate() {
             number_of[place] = number;
         }
-        self.halve(
-            whole.len(),
-            |tried, place| {
-                if tried.contains(&number_of[place]) { to } else { Left::Whole }
-            },
-        );
+        self.halve(whole.len(), |tried, place| {
+            if tried.contains(&number_of[place]) { to } else { Retained::Whole }
+        });
     }
 
-    /// Tries to do without ranges of `count` things, from large to small.
-    fn halve(&mut self, count: usize, change: impl Fn(&Range<usize>, usize) -> Left) {
+    /// Tries `change` on ranges of `0..count`, and halves each range that fails.
+    fn halve(&mut self, count: usize, change: impl Fn(&Range<usize>, usize) -> Retained) {
         let mut ranges = VecDeque::from([count / 2..count, 0..count / 2]);
         while let Some(tried) = ranges.pop_front() {
             if !self.try_change(|place| change(&tried, place)) && tried.len() > 1 {
@@ -365,29 +355,30 @@ impl Shrinker<'_, '_> {
     }
 }
 
-/// What is left of a call if the history is cut off after an instant.
-fn left_at(invoked_ns: u64, until_ns: u64, at_ns: u64) -> Left {
+/// The part of a call that remains if the history is cut off after `at_ns`.
+fn left_at(invoked_ns: u64, until_ns: u64, at_ns: u64) -> Retained {
     if invoked_ns > at_ns {
-        Left::Nothing
+        Retained::Nothing
     } else if until_ns > at_ns {
-        Left::Begin
+        Retained::Begin
     } else {
-        Left::Whole
+        Retained::Whole
     }
 }
 
-/// The calls of which something is left.
 pub(super) fn remaining<'a>(
     calls: &Subhistory<'a>,
     spans: &[Span],
-    left: &[Left],
+    left: &[Retained],
 ) -> Subhistory<'a> {
     calls.0.changed(&|place| {
         let Span { invoked_ns, until_ns, is_answered, .. } = spans[place];
         match left[place] {
-            Left::Nothing => None,
-            Left::Begin => Some(CallTimes { invoked_ns, until_ns: u64::MAX, is_answered: false }),
-            Left::Whole => Some(CallTimes { invoked_ns, until_ns, is_answered }),
+            Retained::Nothing => None,
+            Retained::Begin => {
+                Some(CallTimes { invoked_ns, until_ns: u64::MAX, is_answered: false })
+            }
+            Retained::Whole => Some(CallTimes { invoked_ns, until_ns, is_answered }),
         }
     })
 }

@@ -1,14 +1,14 @@
-//! The calls of one part of a history, without their types.
+//! A type-erased view of the calls of one part of a history.
 //!
-//! The search, the judge and the explanation use these traits. So they are compiled once, and not
-//! once for each model. Calls are known by their places, states by numbers.
+//! The search and the shrinker use these traits, so they are compiled once instead of once per
+//! model. Calls and states are identified by index.
 
 use std::fmt;
 
 use crate::history::{AnyHistory, History, OperationId, Outcome};
 use crate::models::{Call, Model, Others, Step};
 
-use super::part::{KindOfCall, Part, PartBuilder};
+use super::part::{CallIndex, CallIndexBuilder, CallKind};
 use super::polynomial::Decision;
 use super::rules::Rules;
 use super::table::Interner;
@@ -23,7 +23,7 @@ impl fmt::Debug for Subhistory<'_> {
 }
 
 impl<'a> Subhistory<'a> {
-    /// The calls of one part, as this model sees them.
+    /// Binds the calls of one part to their model.
     pub fn new<M: Model>(model: &'a M, calls: Vec<Call<'a, M::Op, M::Ret>>) -> Subhistory<'a> {
         Subhistory(Box::new(TypedCalls { model, calls }))
     }
@@ -33,12 +33,12 @@ impl<'a> Subhistory<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Span {
     pub invoked_ns: u64,
-    /// `u64::MAX` without an answer.
+    /// `u64::MAX` for a pending call.
     pub until_ns: u64,
     pub is_answered: bool,
-    /// Whether it changes nothing, answered as it was.
+    /// Whether the call is read-only, given its result.
     pub is_read: bool,
-    /// Whether it changes nothing, whatever it is answered.
+    /// Whether the call is read-only with any result.
     pub is_read_if_pending: bool,
     /// See [`Model::is_blind_write`].
     pub is_blind_write: bool,
@@ -53,10 +53,8 @@ pub(crate) struct CallTimes {
 }
 
 pub(crate) trait Calls<'a> {
-    /// The number of calls.
     fn len(&self) -> usize;
 
-    /// Each call's times, and what the model says of it.
     fn spans(&self) -> Vec<Span>;
 
     /// A copy with other times. `None` removes a call.
@@ -68,31 +66,28 @@ pub(crate) trait Calls<'a> {
     /// See [`Model::values`].
     fn values(&self, place: usize, is_answered: bool) -> Option<Vec<u64>>;
 
-    /// The calls by numbers, and the states in which a search puts them.
-    fn lay_out(&self, rules: Rules) -> (Part, Box<dyn States + '_>);
+    /// Builds the call index and the state table for a search.
+    fn prepare_search(&self, rules: Rules) -> (CallIndex, Box<dyn States + '_>);
 
     /// The states of a search that uses no hints.
     fn states(&self) -> Box<dyn States + '_>;
 }
 
-/// The number of the state in which a part begins.
+/// The ID of the initial state.
 pub(crate) const INITIAL: u32 = 0;
 
-/// The states that calls lead to. Each state has a number.
+/// The interned states of a model.
 pub(crate) trait States {
-    /// The number of states seen.
     fn len(&self) -> usize;
 
-    /// Whether a call may take place in a state.
     fn allows(&self, state: u32, place: u32) -> bool;
 
-    /// The state that a call leads to, if it may take place.
+    /// The state after the call at `place`; `None` if the model rejects the call.
     fn after(&mut self, state: u32, place: u32) -> Option<u32>;
 
     /// See [`Model::can_reach`].
     fn can_reach(&self, state: u32, marks: u64, others: Option<&[u32]>, place: u32) -> bool;
 
-    /// The state in words.
     fn show(&self, state: u32) -> String;
 }
 
@@ -138,7 +133,7 @@ impl<'a, M: Model> Calls<'a> for TypedCalls<'a, M> {
         self.model.values(call.op, call.ret.filter(|_| is_answered))
     }
 
-    fn lay_out(&self, rules: Rules) -> (Part, Box<dyn States + '_>) {
+    fn prepare_search(&self, rules: Rules) -> (CallIndex, Box<dyn States + '_>) {
         let (model, mut calls) = (self.model, self.calls.clone());
         // A pending call whose effect was observed ended before its observer did.
         let seen = if rules.precedences { model.seen_pending(&calls) } else { Vec::new() };
@@ -147,13 +142,13 @@ impl<'a, M: Model> Calls<'a> for TypedCalls<'a, M> {
         }
         let mut ops: Interner<&M::Op> = Interner::default();
         let mut kinds: Interner<(&M::Op, Option<&M::Ret>)> = Interner::default();
-        let mut part = PartBuilder::default();
+        let mut part = CallIndexBuilder::default();
         for call in &calls {
             let has_end = call.ret.is_some() || call.until_ns != u64::MAX;
             let kind = kinds.intern((call.op, call.ret));
             if part.add(kind, call.invoked_ns, has_end.then_some(call.until_ns)) {
                 let is_read_only = model.is_read_only(call.op, call.ret);
-                part.describe(KindOfCall {
+                part.describe(CallKind {
                     is_read_only,
                     is_observation: call.ret.is_some_and(|ret| model.is_observation(call.op, ret)),
                     marks: if is_read_only { 0 } else { model.marks(call.op, call.ret) },
@@ -173,7 +168,7 @@ impl<'a, M: Model> Calls<'a> for TypedCalls<'a, M> {
 
 struct TypedStates<'a, M: Model> {
     model: &'a M,
-    /// The same, with what the answers say, if the model can make use of that.
+    /// See [`Model::informed`].
     informed: Option<M>,
     calls: Vec<Call<'a, M::Op, M::Ret>>,
     states: Interner<M::State>,
@@ -223,23 +218,23 @@ impl<M: Model> States for TypedStates<'_, M> {
     }
 }
 
-/// The operations of one part of a history: all that are about one key.
-pub(crate) struct Portion<'a> {
-    /// `None` if the history cannot be taken apart.
+/// One part of a history: all operations on one key.
+pub(crate) struct HistoryPart<'a> {
+    /// `None` if the history cannot be split by key.
     pub key: Option<Box<dyn fmt::Debug + 'a>>,
-    /// The operations that may have taken place.
+    /// The operations that did not fail.
     pub ids: Vec<OperationId>,
     pub calls: Subhistory<'a>,
 }
 
 /// The parts of a history, in the order of their first operations.
-pub(crate) struct Portions<'a> {
+pub(crate) struct SplitHistory<'a> {
     pub history: &'a dyn AnyHistory,
-    pub portions: Vec<Portion<'a>>,
+    pub parts: Vec<HistoryPart<'a>>,
 }
 
-impl<'a> Portions<'a> {
-    pub fn of<M: Model>(model: &'a M, history: &'a History<M::Op, M::Ret>) -> Portions<'a> {
+impl<'a> SplitHistory<'a> {
+    pub fn of<M: Model>(model: &'a M, history: &'a History<M::Op, M::Ret>) -> SplitHistory<'a> {
         let operations =
             || history.iter().filter(|(_, operation)| !matches!(operation.outcome, Outcome::Fail));
         let mut keys: Interner<M::Key> = Interner::default();
@@ -272,8 +267,8 @@ impl<'a> Portions<'a> {
         let mut keys = if is_split { keys.into_values() } else { Vec::new() }.into_iter();
         let portion = |(ids, calls)| {
             let key = keys.next().map(|key| Box::new(key) as Box<dyn fmt::Debug + 'a>);
-            Portion { key, ids, calls: model.subhistory(calls) }
+            HistoryPart { key, ids, calls: model.subhistory(calls) }
         };
-        Portions { history, portions: ids.into_iter().zip(calls).map(portion).collect() }
+        SplitHistory { history, parts: ids.into_iter().zip(calls).map(portion).collect() }
     }
 }

@@ -1,10 +1,10 @@
-//! Hash tables with fixed hashes: for membership only, so that nothing depends on their order.
+//! Deterministic hash tables. They support only lookups, so nothing depends on hash order.
 
 use std::hash::Hash;
 
 use crate::hashing::hash_of;
 
-/// Gives equal values one number, in the order in which they are first seen.
+/// Assigns consecutive IDs to distinct values, in order of first appearance.
 #[derive(Clone, Debug)]
 pub(crate) struct Interner<T> {
     values: Vec<T>,
@@ -18,7 +18,6 @@ impl<T> Default for Interner<T> {
 }
 
 impl<T: Eq + Hash> Interner<T> {
-    /// The value's number, which is new if the value is.
     pub fn intern(&mut self, value: T) -> u32 {
         let hash = hash_of(&value);
         match self.index.find(hash, |number| self.values[number as usize] == value) {
@@ -30,22 +29,18 @@ impl<T: Eq + Hash> Interner<T> {
         }
     }
 
-    /// The number of a value that was seen.
     pub fn find(&self, value: &T) -> Option<u32> {
         self.index.find(hash_of(value), |number| self.values[number as usize] == *value).ok()
     }
 
-    /// The value of this number.
     pub fn value(&self, number: u32) -> &T {
         &self.values[number as usize]
     }
 
-    /// All values, in the order of their numbers.
     pub fn into_values(self) -> Vec<T> {
         self.values
     }
 
-    /// How many different values were seen.
     pub fn len(&self) -> usize {
         self.values.len()
     }
@@ -68,7 +63,7 @@ impl HashIndex {
 
     /// The number of the value that `is_same` accepts.
     /// # Errors
-    /// The slot for a new value, if the table has none like it.
+    /// The free slot to insert into, if no value matches.
     #[inline]
     fn find(&self, hash: u64, is_same: impl Fn(u32) -> bool) -> Result<u32, usize> {
         let (mask, half) = (self.slots.len() - 1, hash << 32);
@@ -100,18 +95,16 @@ impl HashIndex {
     }
 }
 
-/// Keys that are their own hashes: their bits are spread, and 0 comes up with no more chance than
-/// any other.
-pub(crate) trait Spread: Copy + Eq {
+/// Keys that are already uniformly distributed and need no further hashing.
+pub(crate) trait Prehashed: Copy + Eq {
     /// Marks a free slot.
     const ZERO: Self;
-    /// Shares its place with zero, which is not stored.
+    /// Stands in for the key zero, which cannot be stored.
     const ONE: Self;
-    /// The low bits.
     fn low(self) -> usize;
 }
 
-impl Spread for u128 {
+impl Prehashed for u128 {
     const ZERO: u128 = 0;
     const ONE: u128 = 1;
 
@@ -120,7 +113,7 @@ impl Spread for u128 {
     }
 }
 
-impl Spread for u64 {
+impl Prehashed for u64 {
     const ZERO: u64 = 0;
     const ONE: u64 = 1;
 
@@ -129,22 +122,21 @@ impl Spread for u64 {
     }
 }
 
-/// Maps keys to numbers.
 #[derive(Clone, Debug)]
-pub(crate) struct Numbers<K> {
+pub(crate) struct FingerprintMap<K> {
     keys: Vec<K>,
     numbers: Vec<u32>,
     len: usize,
 }
 
-impl<K: Spread> Default for Numbers<K> {
-    fn default() -> Numbers<K> {
-        Numbers { keys: vec![K::ZERO; 16], numbers: vec![0; 16], len: 0 }
+impl<K: Prehashed> Default for FingerprintMap<K> {
+    fn default() -> FingerprintMap<K> {
+        FingerprintMap { keys: vec![K::ZERO; 16], numbers: vec![0; 16], len: 0 }
     }
 }
 
-impl<K: Spread> Numbers<K> {
-    /// The number under `key`, and whether it is new: then it is 0.
+impl<K: Prehashed> FingerprintMap<K> {
+    /// Returns whether `key` is new, and its value. A new value is 0.
     pub fn entry(&mut self, key: K) -> (bool, &mut u32) {
         let key = if key == K::ZERO { K::ONE } else { key };
         if (self.len + 1) * 4 > self.keys.len() * 3 {
@@ -159,7 +151,6 @@ impl<K: Spread> Numbers<K> {
         (is_new, &mut self.numbers[slot])
     }
 
-    /// How many keys are stored.
     pub fn len(&self) -> usize {
         self.len
     }

@@ -1,59 +1,59 @@
-//! Why a history is not linearizable, so that a person can see it.
+//! Human-readable evidence that a history is not linearizable.
 
 use std::fmt;
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, AnyOperation, History, OperationId, Outcome};
 use crate::sorting::sort_by_words;
+use crate::text::counted;
 use crate::timeline::{Bar, Mark, Timeline};
 
 use super::rules::Rules;
 use super::search::Search;
-use super::shrink::{LONG, Left, SHARE, Shrunk, remaining, shrink};
-use super::subhistory::{Portion, Subhistory};
+use super::shrink::{LONG, Retained, SHARE, Shrunk, remaining, shrink};
+use super::subhistory::{HistoryPart, Subhistory};
 
 /// Evidence that a history is not linearizable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The key of the part that is wrong, if the history has parts.
+    /// The key of the non-linearizable part, if the history is split by key.
     pub key: Option<String>,
-    /// A sub-history that is not linearizable either, and proves that the whole is not.
+    /// A non-linearizable sub-history, which proves that the full history is not linearizable.
     pub operations: Vec<Remaining>,
-    /// Orders of as many completed operations of the sub-history as possible, and what cannot
-    /// follow. At most [`MAX_PREFIXES`] of them; none for a long sub-history.
+    /// Up to [`MAX_PREFIXES`] longest partial linearizations of the sub-history. Empty if the
+    /// sub-history is long.
     pub prefixes: Vec<Prefix>,
-    /// Whether nothing more can be taken away, as far as the rules for that go.
+    /// True if no reduction can shrink the sub-history further.
     pub is_minimal: bool,
-    /// What finding all this took.
+    /// The cost of finding this evidence.
     pub spent: Spent,
 }
 
 /// An operation of a sub-history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remaining {
-    /// Which one.
+    /// The ID of the operation.
     pub id: OperationId,
-    /// Whether its end matters. If not it counts as pending: the sub-history is wrong whatever its
-    /// answer was, and whenever, if at all, it took place.
+    /// Whether the completion matters. If false, the operation counts as pending: the violation
+    /// does not depend on its result or on whether it took effect.
     pub is_whole: bool,
 }
 
-/// Operations in an order that explains their answers, which cannot be continued.
+/// A partial linearization that cannot be extended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prefix {
-    /// The operations that took place, in order.
+    /// The linearized operations, in order.
     pub order: Vec<OperationId>,
-    /// The state they left, in words.
+    /// The resulting state, as text.
     pub state: String,
-    /// What had to take place next, for everything that has not ended later did; and could not.
+    /// The operation that must come next in real time, but whose result does not match the state.
     pub blocked: OperationId,
 }
 
 /// How many prefixes are kept.
 pub const MAX_PREFIXES: usize = 4;
 
-/// Explains why a part is not linearizable.
-pub(super) fn explain(portion: &Portion<'_>, budget: Budget, rules: Rules) -> Violation {
+pub(super) fn explain(portion: &HistoryPart<'_>, budget: Budget, rules: Rules) -> Violation {
     let Shrunk { left, is_minimal, mut spent } = shrink(&portion.calls, budget, rules);
     let spans = portion.calls.0.spans();
     let ids: Vec<OperationId> = remaining_ids(portion, &left).collect();
@@ -61,33 +61,35 @@ pub(super) fn explain(portion: &Portion<'_>, budget: Budget, rules: Rules) -> Vi
         true => prefixes(&remaining(&portion.calls, &spans, &left), &ids, budget, &mut spent),
         false => Vec::new(),
     };
-    let whole = left.iter().filter(|left| **left != Left::Nothing);
+    let whole = left.iter().filter(|left| **left != Retained::Nothing);
     let operations = remaining_ids(portion, &left)
         .zip(whole)
-        .map(|(id, left)| Remaining { id, is_whole: *left == Left::Whole })
+        .map(|(id, left)| Remaining { id, is_whole: *left == Retained::Whole })
         .collect();
     let key = portion.key.as_ref().map(|key| format!("{key:?}"));
     Violation { key, operations, prefixes, is_minimal, spent }
 }
 
-/// The operations that are left, whole or as pending ones.
-fn remaining_ids(portion: &Portion<'_>, left: &[Left]) -> impl Iterator<Item = OperationId> {
-    portion.ids.iter().zip(left).filter(|(_, left)| **left != Left::Nothing).map(|(id, _)| *id)
+fn remaining_ids(
+    portion: &HistoryPart<'_>,
+    left: &[Retained],
+) -> impl Iterator<Item = OperationId> {
+    portion.ids.iter().zip(left).filter(|(_, left)| **left != Retained::Nothing).map(|(id, _)| *id)
 }
 
-/// The longest orders of some calls, as far as the budget goes.
+/// The longest partial linearizations found within the budget.
 fn prefixes(
     calls: &Subhistory<'_>,
     ids: &[OperationId],
     budget: Budget,
     spent: &mut Spent,
 ) -> Vec<Prefix> {
-    // These rules give up early what cannot end well, and so would hide how far it goes.
+    // These two rules prune dead ends early, which would hide the longest prefixes.
     let rules = Rules { look_ahead: false, precedences: false, ..Rules::ALL };
     let mut search = Search::new(calls, rules).keep_dead_ends(MAX_PREFIXES);
     search.run(budget.steps / SHARE, budget.states);
     *spent += search.spent();
-    // All have as many completed operations; the fewer pending ones, the easier to read.
+    // All have the same number of completed calls. Fewer pending calls are easier to read.
     let mut dead_ends = std::mem::take(&mut search.dead_ends);
     sort_by_words(&mut dead_ends, |dead_end| (dead_end.order.len() as u64, 0));
     dead_ends
@@ -101,20 +103,21 @@ fn prefixes(
 }
 
 impl Violation {
-    /// What is wrong, in one sentence.
+    /// Describes the violation in one sentence.
     pub fn summary<O: fmt::Display, R: fmt::Display>(&self, history: &History<O, R>) -> String {
         self.summary_of(history)
     }
 
     pub(super) fn summary_of(&self, history: &dyn AnyHistory) -> String {
         let whole = self.operations.iter().filter(|operation| operation.is_whole).count();
-        // A key without a name is the only one.
+        let whole = counted(whole, "operation");
+        // A history of a single object uses the key `null`.
         let key = self.key.as_ref().filter(|key| *key != "null");
         let about = key.map_or(String::new(), |key| format!(" on key {key}"));
-        let mut text = format!("no order explains the answers of {whole} operations{about}");
+        let mut text = format!("cannot linearize {whole}{about}");
         if let Some(prefix) = self.prefixes.first() {
             text += &format!(
-                ": at best the state is {} when `{}` must take place",
+                ": the longest valid order ends in state {}, where `{}` is impossible",
                 prefix.state,
                 without_times(&history.any(prefix.blocked))
             );
@@ -125,7 +128,7 @@ impl Violation {
         text
     }
 
-    /// The sub-history as a picture.
+    /// The sub-history as a timeline.
     pub fn timeline<O: fmt::Display, R: fmt::Display>(&self, history: &History<O, R>) -> Timeline {
         self.timeline_of(history)
     }
@@ -160,15 +163,15 @@ impl Violation {
         let mut notes = Vec::new();
         if let Some(prefix) = prefix {
             notes.push(format!(
-                "After the numbered operations the state is {}. The blocked one has to take place \
-                 before anything that has not, and cannot.",
+                "After the numbered operations the state is {}. The blocked operation must come \
+                 next, but its result is impossible in that state.",
                 prefix.state
             ));
         }
         if self.operations.iter().any(|operation| !operation.is_whole) {
             notes.push(
-                "Operations without an end may take place at any time after their beginning, or \
-                 never: no choice helps."
+                "Pending operations can take effect at any time after their invocation, or \
+                 never. The violation remains in every case."
                     .to_owned(),
             );
         }
@@ -176,7 +179,6 @@ impl Violation {
     }
 }
 
-/// An operation with its answer, without times.
 fn without_times(operation: &AnyOperation<'_>) -> String {
     match operation.outcome {
         Outcome::Ok(ret) => format!("{}: {ret}", operation.op),

@@ -2,22 +2,22 @@
 
 use crate::value::Value;
 
-/// Values that can grow at their end.
+/// A value that supports appending.
 pub trait Append: Sized {
     /// This value with `suffix` at its end; `None` if one cannot be appended to the other.
     fn appended(&self, suffix: &Self) -> Option<Self>;
 
-    /// Whether appending may turn `self` into `longer`: true if they are equal.
+    /// Whether zero or more appends can turn `self` into `longer`.
     fn is_prefix_of(&self, longer: &Self) -> bool;
 
-    /// How long the value is, in whatever appending adds up.
+    /// The length of the value. Appending adds lengths.
     fn length(&self) -> usize;
 
-    /// Whether `longer`, from its place `at` on, goes on as if this had been appended there. It
-    /// may say yes in error, but never no.
+    /// Whether `longer` contains `self` at offset `at`. False positives are allowed; false
+    /// negatives are not.
     fn is_found_at(&self, longer: &Self, at: usize) -> bool;
 
-    /// The bytes of the value, if appending joins them and they determine the value.
+    /// The bytes of the value, if they identify it and appending concatenates them.
     fn bytes(&self) -> Option<&[u8]> {
         None
     }
@@ -45,7 +45,7 @@ impl Append for String {
     }
 }
 
-/// Nothing can be appended to numbers: for stores that only replace their values.
+/// Implements [`Append`] for integers, so stores can hold them. Every append is rejected.
 macro_rules! never_appended {
     ($($number:ty)*) => {
         $(impl Append for $number {
@@ -88,7 +88,7 @@ impl<V: Clone + PartialEq> Append for Vec<V> {
     }
 }
 
-/// What is appended to nothing is all there is.
+/// Appending to `None` gives the suffix.
 impl<V: Append + Clone + PartialEq> Append for Option<V> {
     fn appended(&self, suffix: &Option<V>) -> Option<Option<V>> {
         match (self, suffix) {
@@ -118,9 +118,8 @@ impl<V: Append + Clone + PartialEq> Append for Option<V> {
     }
 }
 
-/// Texts are joined, and so are lists; anything else is appended to a list as its last element.
-/// Nil is empty: what is appended to it stays if it is a text or list, and becomes a list of one
-/// otherwise.
+/// Two strings or two lists are concatenated. Any other value appended to a list becomes its last
+/// element. Nil acts as an empty string if the suffix is a string, and as an empty list otherwise.
 impl Append for Value {
     fn appended(&self, suffix: &Value) -> Option<Value> {
         match (self, suffix) {
@@ -169,7 +168,7 @@ impl Append for Value {
         }
     }
 
-    /// Nil has the bytes of the empty text: a caller must tell them apart where both occur.
+    /// Nil and the empty string have the same bytes. The caller must distinguish them.
     fn bytes(&self) -> Option<&[u8]> {
         match self {
             Value::Nil => Some(&[]),
@@ -179,11 +178,11 @@ impl Append for Value {
     }
 }
 
-/// How many appends [`can_be_completed`] tries before it gives up and says yes.
-const MOST_TRIES: u32 = 256;
+/// After this number of attempts, [`can_be_completed`] returns true.
+const MAX_TRIES: u32 = 256;
 
-/// Whether `seen`, from its place `at` on, can be put together of some of `pieces`, each once. It
-/// may say yes in error, but never no.
+/// Whether `seen[at..]` is a concatenation of some `pieces`, each used at most once. False
+/// positives are possible; false negatives are not.
 pub(super) fn can_be_completed<V: Append>(seen: &V, at: usize, pieces: &[&V]) -> bool {
     fn complete<V: Append>(
         seen: &V,
@@ -207,6 +206,6 @@ pub(super) fn can_be_completed<V: Append>(seen: &V, at: usize, pieces: &[&V]) ->
             is_complete
         })
     }
-    let mut tries = MOST_TRIES;
+    let mut tries = MAX_TRIES;
     complete(seen, at, pieces, &mut vec![false; pieces.len()], &mut tries)
 }

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::model::{Model, Others, Step};
 
-/// What a client may ask of a counter.
+/// An operation on a counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CounterOp {
     /// Return the count.
     Read,
-    /// Add this, which may be negative.
+    /// Add this amount, which may be negative.
     Add(i64),
 }
 
@@ -26,13 +26,13 @@ impl fmt::Display for CounterOp {
     }
 }
 
-/// What a counter may answer.
+/// The result of a [`CounterOp`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CounterRet {
-    /// A read found this count. To an add: the count after it.
+    /// The count that a read returned, or the count after an add.
     Value(i64),
-    /// The add took place.
+    /// The add took effect.
     Done,
 }
 
@@ -58,9 +58,7 @@ impl Counter {
     }
 }
 
-/// Set if an operation makes the count bigger.
 const MARK_UP: u64 = 1;
-/// Set if an operation makes the count smaller.
 const MARK_DOWN: u64 = 2;
 
 impl Model for Counter {
@@ -73,7 +71,7 @@ impl Model for Counter {
         self.initial
     }
 
-    /// An add that would leave 64 bits is refused.
+    /// Rejects an add that would overflow `i64`.
     fn step(&self, state: &i64, op: &CounterOp, ret: Option<&CounterRet>) -> Step<i64> {
         match (op, ret) {
             (CounterOp::Read, None) => Step::Same,
@@ -109,7 +107,7 @@ impl Model for Counter {
         matches!(ret, CounterRet::Value(_))
     }
 
-    /// A count that is too small can still be reached if enough may be added, and so on.
+    /// A count is reachable only if the other adds can cover the difference.
     fn can_reach(
         &self,
         state: &i64,
@@ -118,7 +116,7 @@ impl Model for Counter {
         ret: &CounterRet,
     ) -> bool {
         let CounterRet::Value(count) = ret else { return true };
-        // Sums of many numbers of 64 bits fit 128.
+        // `i128` keeps the sums from overflowing.
         let before = match op {
             CounterOp::Read => i128::from(*count),
             CounterOp::Add(number) => i128::from(*count) - i128::from(*number),

@@ -1,4 +1,4 @@
-//! Many objects of one model, each by its key.
+//! A map from keys to independent objects of one model.
 
 use std::fmt;
 use std::hash::Hash;
@@ -13,13 +13,13 @@ use crate::linearizable::Subhistory;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyedOp<K, O> {
-    /// Which object.
+    /// The key of the object.
     pub key: K,
-    /// What is asked of it.
+    /// The operation on that object.
     pub op: O,
 }
 
-/// An object whose key is nil has no name: it is the only one.
+/// Omits a nil key, which stands for the only object.
 impl<K: fmt::Debug, O: fmt::Display> fmt::Display for KeyedOp<K, O> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match format!("{:?}", self.key).as_str() {
@@ -29,8 +29,8 @@ impl<K: fmt::Debug, O: fmt::Display> fmt::Display for KeyedOp<K, O> {
     }
 }
 
-/// Many objects of one model. Each key is a part of its own, whatever the parts of the model are;
-/// a state is that of one object.
+/// Independent objects of one model. Each key is checked separately, and the inner model's own keys
+/// are ignored. The state is that of a single object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keyed<K, M> {
     model: M,
@@ -38,7 +38,7 @@ pub struct Keyed<K, M> {
 }
 
 impl<K, M> Keyed<K, M> {
-    /// As many objects as there are keys, each of this model.
+    /// Uses `model` for every key.
     pub fn new(model: M) -> Keyed<K, M> {
         Keyed { model, keys: PhantomData }
     }
@@ -67,7 +67,7 @@ impl<K: Clone + Eq + Hash + fmt::Debug, M: Model> Model for Keyed<K, M> {
         Some(op.key.clone())
     }
 
-    /// The hints are those of the model of each object.
+    /// Delegates to the inner model, so its hints apply.
     fn subhistory<'a>(&'a self, calls: Vec<Call<'a, Self::Op, M::Ret>>) -> Subhistory<'a> {
         let without_key = |Call { op, ret, invoked_ns, until_ns }: Call<'a, Self::Op, M::Ret>| {
             Call { op: &op.op, ret, invoked_ns, until_ns }

@@ -11,7 +11,7 @@ use super::model::{Call, Model, Others, Step, value_mark};
 use crate::hashing::hash_of;
 use crate::linearizable::{Access, Decision, unique_appends, unique_register};
 
-/// What a client may ask of a store of keys `K` and values `V`.
+/// An operation on a store with keys `K` and values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum KvOp<K, V> {
@@ -21,14 +21,14 @@ pub enum KvOp<K, V> {
     Put(K, V),
     /// Append to the key's value: see [`Append`].
     Append(K, V),
-    /// Make the key missing.
+    /// Remove the key.
     Delete(K),
-    /// Replace the key's value by the second one if it is the first.
+    /// `(key, old, new)`: write `new` if the current value is `old`.
     CompareAndSet(K, V, V),
 }
 
 impl<K, V> KvOp<K, V> {
-    /// The key that the operation is about.
+    /// The key that the operation accesses.
     pub fn key(&self) -> &K {
         match self {
             KvOp::Get(key)
@@ -54,15 +54,15 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Display for KvOp<K, V> {
     }
 }
 
-/// What a store may answer.
+/// The result of a [`KvOp`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum KvRet<V> {
-    /// A get found this. To a put, append or delete: the value until then.
+    /// The value that a get returned, or the value before a put, append or delete.
     Value(V),
-    /// The put, append or delete took place.
+    /// The put, append or delete took effect.
     Done,
-    /// Whether compare-and-set found the old value, and so set the new one.
+    /// Whether the compare-and-set succeeded.
     Swapped(bool),
 }
 
@@ -77,7 +77,7 @@ impl<V: fmt::Debug> fmt::Display for KvRet<V> {
     }
 }
 
-/// A key/value store. Each key is a part of its own, so a state is the value of one key.
+/// A key/value store. Each key is checked separately, so the state is the value of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kv<K, V> {
     missing: V,
@@ -85,29 +85,27 @@ pub struct Kv<K, V> {
 }
 
 impl<K, V> Kv<K, V> {
-    /// An empty store: a get of a key that is not there is answered with `missing`.
+    /// An empty store. A get of an absent key returns `missing`.
     pub fn new(missing: V) -> Kv<K, V> {
         Kv { missing, keys: PhantomData }
     }
 
-    /// What a key that is not there reads as.
+    /// The value of an absent key.
     pub fn missing(&self) -> &V {
         &self.missing
     }
 }
 
-/// Set if an operation appends.
 const MARK_APPENDS: u64 = 1;
-/// Set if an operation replaces the value.
 const MARK_REPLACES: u64 = 2;
 
-/// The marks that are left are for the values that operations leave.
+/// The other 62 bits stand for written values.
 fn mark_of_value<V: Hash>(value: &V) -> u64 {
     value_mark(value, 2, 62)
 }
 
 impl<K, V: Append + Clone + Eq> Kv<K, V> {
-    /// What `op` makes of `state`, whatever it is answered; `None` if it cannot be applied.
+    /// The state after `op`, regardless of its result; `None` if `op` cannot be applied.
     fn effect(&self, state: &V, op: &KvOp<K, V>) -> Option<V> {
         match op {
             KvOp::Get(_) => Some(state.clone()),
@@ -193,8 +191,7 @@ where
         self.seen(op, ret).is_some()
     }
 
-    /// The value observed is there; or some operation leaves it; or, with appends, some operation
-    /// leads to it: appends to what it begins with, or leaves what it begins with.
+    /// The observed value must be the current value or a written one, followed by any appends.
     fn can_reach(
         &self,
         state: &V,
@@ -241,7 +238,7 @@ where
         }
     }
 
-    /// As for registers; what an append leaves depends on any value.
+    /// As for registers, except that an append depends on every earlier value.
     fn values(&self, op: &KvOp<K, V>, ret: Option<&KvRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (KvOp::Get(_), Some(KvRet::Value(value))) => Some(vec![hash_of(value)]),
@@ -256,7 +253,7 @@ where
 }
 
 impl<K, V> Kv<K, V> {
-    /// The value that was there when the operation took place, if the answer tells.
+    /// The value just before the operation, if the result reveals it.
     fn seen<'a>(&self, op: &'a KvOp<K, V>, ret: &'a KvRet<V>) -> Option<&'a V> {
         match (op, ret) {
             (
@@ -276,7 +273,7 @@ impl<K, V> Kv<K, V> {
     }
 }
 
-/// What a call does to its key's value, if it is of the kinds that need no search.
+/// Translates a call for the polynomial algorithms, if they support it.
 fn access<'a, K, V>(call: &Call<'a, KvOp<K, V>, KvRet<V>>) -> Option<Access<'a, V>> {
     match (call.op, call.ret) {
         (KvOp::Get(_), Some(KvRet::Value(value))) => Some(Access::Read(value)),

@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 use super::model::{Call, Model, Others, Step, value_mark};
 use crate::linearizable::{Decision, owned_lock};
 
-/// What a client may ask of a lock. The number is the owner: usually the client's, through all of
-/// its generations, for a lock that was acquired without an answer may be released by hand. Give
-/// every operation the same owner to judge a lock that anybody may release.
+/// An operation on a lock. The argument is the owner, usually the client number. The owner stays
+/// the same across generations, so a client can release after an acquire that timed out. To model a
+/// lock that any client may release, use one owner for all operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LockOp {
-    /// Take the lock for this owner.
+    /// Acquire the lock for this owner.
     Acquire(u32),
-    /// Give it back.
+    /// Release the lock for this owner.
     Release(u32),
 }
 
@@ -28,14 +28,13 @@ impl fmt::Display for LockOp {
     }
 }
 
-/// What a lock may answer.
+/// The result of a [`LockOp`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LockRet {
-    /// The owner has the lock, or has given it back.
+    /// The acquire or release succeeded.
     Done,
-    /// Nothing happened: to an acquire, because the lock was held, by whomever; to a release,
-    /// because this owner did not hold it.
+    /// An acquire found the lock held, or a release came from an owner that did not hold it.
     Refused,
 }
 
@@ -48,14 +47,13 @@ impl fmt::Display for LockRet {
     }
 }
 
-/// A lock; whoever holds it cannot take it again. A state is the owner, if any.
+/// A non-reentrant lock. The state is the current owner, if any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lock;
 
-/// Set if an operation gives the lock back.
 const MARK_RELEASES: u64 = 1;
 
-/// The marks that are left are for the owners that may take the lock.
+/// The other 63 bits stand for owners that may acquire the lock.
 fn mark_of_owner(owner: u32) -> u64 {
     value_mark(&owner, 1, 63)
 }
@@ -102,7 +100,7 @@ impl Model for Lock {
         *ret == LockRet::Done
     }
 
-    /// What is held must be given back first, and what is given back must be taken.
+    /// An acquire needs the lock to become free. A release needs its owner to hold the lock.
     fn can_reach(
         &self,
         state: &Option<u32>,
@@ -125,7 +123,7 @@ impl Model for Lock {
         owned_lock(calls)
     }
 
-    /// An owner's operations leave together; a refusal may be any owner's fault.
+    /// The operations of one owner can be removed together. A refusal can depend on any owner.
     fn values(&self, op: &LockOp, ret: Option<&LockRet>) -> Option<Vec<u64>> {
         match (op, ret) {
             (LockOp::Acquire(owner) | LockOp::Release(owner), None | Some(LockRet::Done)) => {

@@ -1,13 +1,11 @@
-//! Objects as they behave when asked by one client at a time.
+//! Sequential specifications of objects.
 //!
-//! A [`Model`] says what linearizability is judged against: which state an object begins in, and
-//! what each operation does to it and may answer. Three functions are enough (`init`, `step`,
-//! `key`); the others are hints that make the search faster and must be *true*: a false hint makes
-//! verdicts wrong. `tests/all/linearizable/brute_force.rs` holds every hint here against a search
-//! without hints.
+//! A [`Model`] defines the initial state of an object, and the effect and valid results of each
+//! operation. It needs three functions: `init`, `step` and `key`. The others are hints that speed
+//! up the search. A wrong hint causes wrong verdicts, so `tests/all/linearizable/brute_force.rs`
+//! compares every model here with a search without hints.
 //!
-//! An operation whose answer nobody saw is stepped with `ret: None`: the model applies it whatever
-//! it would have answered. The models:
+//! A pending operation is stepped with `ret: None`, which matches any result. The models are:
 //!
 //! | model | operations |
 //! |---|---|
@@ -18,7 +16,7 @@
 //! | [`Set`] | add, remove, contains, read |
 //! | [`Queue`], [`Stack`] | enqueue and dequeue, push and pop |
 //! | [`Lock`] | acquire, release, with owners |
-//! | [`Keyed`] | many objects of any model, each by its key |
+//! | [`Keyed`] | those of any model, with one object per key |
 
 mod append;
 mod counter;

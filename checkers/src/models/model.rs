@@ -1,4 +1,4 @@
-//! What a checker must know of an object.
+//! The interface between an object's specification and the checkers.
 
 use std::fmt;
 use std::hash::Hash;
@@ -6,14 +6,14 @@ use std::hash::Hash;
 use crate::hashing::hash_of;
 use crate::linearizable::{Decision, Subhistory};
 
-/// What an operation does to a state.
+/// The effect of an operation on a state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step<S> {
-    /// In this state it cannot have been answered so.
+    /// The result is impossible in this state.
     Refused,
-    /// It may have been, and leaves the state as it is.
+    /// The result is valid, and the state does not change.
     Same,
-    /// It may have been, and this is the next state.
+    /// The result is valid, and this is the next state.
     Next(S),
 }
 
@@ -23,7 +23,7 @@ impl<S: PartialEq> Step<S> {
         if next == *state { Step::Same } else { Step::Next(next) }
     }
 
-    /// Leaves the state as it is, if the answer fits.
+    /// [`Step::Same`] if `fits`, otherwise [`Step::Refused`].
     pub fn same_if(fits: bool) -> Step<S> {
         if fits { Step::Same } else { Step::Refused }
     }
@@ -32,13 +32,13 @@ impl<S: PartialEq> Step<S> {
 /// A completed or pending operation as the models see it.
 #[derive(Debug)]
 pub struct Call<'a, O, R> {
-    /// What was asked.
+    /// The request.
     pub op: &'a O,
-    /// What was answered; `None` while nobody knows.
+    /// The result; `None` for a pending call.
     pub ret: Option<&'a R>,
-    /// When it was asked.
+    /// The invocation time.
     pub invoked_ns: u64,
-    /// When it was answered; `u64::MAX` without an answer.
+    /// The completion time; `u64::MAX` for a pending call.
     pub until_ns: u64,
 }
 
@@ -50,19 +50,19 @@ impl<O, R> Clone for Call<'_, O, R> {
 
 impl<O, R> Copy for Call<'_, O, R> {}
 
-/// Operations that may take place before an observation: see [`Model::can_reach`].
+/// The operations that may take effect before an observation: see [`Model::can_reach`].
 #[derive(Debug)]
 pub struct Others<'a, O, R> {
-    /// The marks of all of them.
+    /// The union of their [`Model::marks`].
     pub marks: u64,
     pub(crate) calls: &'a [Call<'a, O, R>],
-    /// The places of those that may change a state, as often as there are of each.
+    /// The indices in `calls` of the operations that may change the state.
     pub(crate) places: Option<&'a [u32]>,
 }
 
 impl<'a, O, R> Others<'a, O, R> {
-    /// The operations that may change a state, with their answers. `None` if there are too many to
-    /// list.
+    /// The operations that may change the state, with their results. `None` if there are too many
+    /// to list.
     pub fn calls(
         &self,
     ) -> Option<impl Iterator<Item = (&'a O, Option<&'a R>)> + Clone + use<'a, O, R>> {
@@ -72,25 +72,25 @@ impl<'a, O, R> Others<'a, O, R> {
     }
 }
 
-/// An object that clients use concurrently, as it behaves when they take turns.
+/// The sequential specification of a concurrent object.
 ///
-/// `init`, `step` and `key` define it. The rest are hints: each has a default that is right for
-/// every object, and costs time only.
+/// `init`, `step` and `key` define the object. The other methods are hints for speed. Their
+/// defaults are correct for every object.
 pub trait Model: Sized {
-    /// What a client may ask.
+    /// A request.
     type Op: Eq + Hash + fmt::Display;
-    /// What it may be answered.
+    /// The result of a request.
     type Ret: Eq + Hash + fmt::Display;
-    /// The object between two operations; of one key, if operations have keys.
+    /// The state of the object, or of one key if operations have keys.
     type State: Clone + Eq + Hash + fmt::Debug;
-    /// Names the independent part of the object that an operation is about.
+    /// Identifies an independent part of the object.
     type Key: Clone + Eq + Hash + fmt::Debug;
 
-    /// The state in which an object (or each part of it) begins.
+    /// The initial state of the object, or of each key.
     fn init(&self) -> Self::State;
 
-    /// What `op`, answered with `ret`, does to `state`. Without an answer (`None`) it is applied
-    /// whatever it would have answered, and refused only if it cannot be applied at all.
+    /// Applies `op` with the result `ret` to `state`. `None` matches any result, so the step is
+    /// refused only if `op` cannot be applied at all.
     fn step(
         &self,
         state: &Self::State,
@@ -98,32 +98,32 @@ pub trait Model: Sized {
         ret: Option<&Self::Ret>,
     ) -> Step<Self::State>;
 
-    /// The part of the object that `op` is about; `None` is "several, or all". A history whose
-    /// every operation names its part is checked part by part, which is what makes long histories
-    /// feasible: linearizability is local (Herlihy & Wing 1990, theorem 1).
+    /// The key that `op` accesses; `None` if it accesses several. If every operation has a key,
+    /// each key is checked separately, which makes long histories feasible. This is sound because
+    /// linearizability is local (Herlihy & Wing 1990, theorem 1).
     fn key(&self, op: &Self::Op) -> Option<Self::Key>;
 
-    /// Whether `op`, answered with `ret`, leaves *every* state as it is. That it leaves one state
-    /// as it is does not count: a write of the present value is no read.
+    /// Whether `op` with the result `ret` leaves *every* state unchanged. A write of the current
+    /// value is not read-only.
     fn is_read_only(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> bool {
         let _ = (op, ret);
         false
     }
 
-    /// Marks, up to 64 of them, of what `op` may do to a state, for [`Model::can_reach`].
+    /// A bit mask that summarizes the possible effects of `op`, for [`Model::can_reach`].
     fn marks(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> u64 {
         let _ = (op, ret);
         0
     }
 
-    /// Whether [`Model::can_reach`] may say no for this operation.
+    /// Whether [`Model::can_reach`] can return false for this operation.
     fn is_observation(&self, op: &Self::Op, ret: &Self::Ret) -> bool {
         let _ = (op, ret);
         false
     }
 
-    /// Look-ahead: whether `op` may be answered with `ret` in `state`, or in one that some of the
-    /// `others` may turn it into, in any order. Others are all that may take place before `op`.
+    /// Whether `op` can return `ret` after some of `others` are applied to `state`, in any order.
+    /// False positives are allowed; false negatives are not.
     fn can_reach(
         &self,
         state: &Self::State,
@@ -135,63 +135,60 @@ pub trait Model: Sized {
         true
     }
 
-    /// Decides in polynomial time whether the calls of one part are linearizable, if they are of
-    /// a form that allows it; `None` leaves it to the search.
+    /// Checks the calls of one part in polynomial time, if possible. `None` defers to the search.
     fn decide(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Decision> {
         let _ = calls;
         None
     }
 
-    /// The same model, but refusing what cannot, or need not, have happened given all the calls of
-    /// a part: steps without an answer after which no order explains all answers, or without which
-    /// some other order does.
+    /// A copy of the model that is specialized for `calls`. It may refuse steps of pending calls
+    /// that are impossible or unnecessary, given the results of the completed calls.
     fn informed(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Self> {
         let _ = calls;
         None
     }
 
-    /// Pairs of a pending and a completed call, by their places, of which the pending one must have
-    /// taken place, and before the completed one: what it did was seen.
+    /// Index pairs `(pending, completed)` where the completed call observed the pending one. The
+    /// pending call must therefore take effect first.
     fn seen_pending(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let _ = calls;
         Vec::new()
     }
 
-    /// Pairs of concurrent calls with ends, by their places, of which the first must take place
-    /// before the second in every order that explains the answers. There may be more than are
-    /// listed. Pending calls that were seen have the ends of what saw them.
+    /// Index pairs of concurrent calls where the first precedes the second in every linearization.
+    /// The list may be incomplete. In `calls`, an observed pending call has the completion time of
+    /// its observer.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let _ = calls;
         Vec::new()
     }
 
-    /// Whether `op`, answered with `ret`, leaves the same state whatever the state was, and its
-    /// answer says nothing of that.
+    /// Whether both the next state and the result are independent of the previous state.
     ///
-    /// Used to make the evidence of a violation small.
+    /// Used to shrink the evidence of a violation.
     fn is_blind_write(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> bool {
         let _ = (op, ret);
         false
     }
 
-    /// Which values (as hashes) the operation is about; `None` is "may be about any".
+    /// The hashes of the values that the operation involves; `None` if it may depend on any value.
     ///
-    /// Used to make the evidence of a violation small. The promise: if all operations about some
-    /// set of values are taken out of a correct history, and no operation that stays is about any
-    /// of them, then what stays is a correct history.
+    /// Used to shrink the evidence of a violation. Removing a group of operations must keep a
+    /// correct history correct, provided that the group shares no value with the remaining
+    /// operations.
     fn values(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Vec<u64>> {
         let _ = (op, ret);
         None
     }
 
-    /// The calls of one part as the checkers take them. A model that wraps another one can hand
-    /// them on to that one, and need not repeat its hints.
+    /// Prepares the calls of one part for the checkers. A wrapper can delegate this to its inner
+    /// model instead of forwarding every hint.
     fn subhistory<'a>(&'a self, calls: Vec<Call<'a, Self::Op, Self::Ret>>) -> Subhistory<'a> {
         Subhistory::new(self, calls)
     }
 }
 
-/// One of `count` marks for a value, from mark `first` on: different values may share one.
+/// Hashes a value to one bit in `first..first + count`.
 pub(crate) fn value_mark<V: Hash>(value: &V, first: u32, count: u32) -> u64 {
     1 << (first + u32::try_from(hash_of(value) % u64::from(count)).expect("below 64"))
 }

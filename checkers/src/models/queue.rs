@@ -7,22 +7,23 @@ use std::hash::Hash;
 use serde::{Deserialize, Serialize};
 
 use super::model::{Call, Model, Others, Step, value_mark};
-use super::takes::{Claims, MARK_TAKES, Stay, can_be_taken, concurrent, seen_pending, stays};
+use super::takes::{
+    MARK_TAKES, PendingConstraints, ValueCalls, can_be_taken, concurrent, seen_pending, stays,
+};
 use crate::hashing::hash_of;
 use crate::linearizable::{Decision, unique_queue};
 
-/// What a client may ask of a queue of values `V`.
+/// An operation on a queue of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QueueOp<V> {
-    /// Put the value at the end.
+    /// Add the value at the back.
     Enqueue(V),
-    /// Take the first value out.
+    /// Remove the value at the front.
     Dequeue,
 }
 
 impl<V> QueueOp<V> {
-    /// The value that the operation puts in.
     fn put(&self) -> Option<&V> {
         match self {
             QueueOp::Enqueue(value) => Some(value),
@@ -40,15 +41,15 @@ impl<V: fmt::Debug> fmt::Display for QueueOp<V> {
     }
 }
 
-/// What a queue or a stack may answer.
+/// The result of an operation on a queue or a stack.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TakeRet<V> {
-    /// The value was put in.
+    /// The value was inserted.
     Done,
-    /// This value was taken out.
+    /// This value was removed.
     Value(V),
-    /// There was none to take.
+    /// There was no value to remove.
     Empty,
 }
 
@@ -65,14 +66,14 @@ impl<V: fmt::Debug> fmt::Display for TakeRet<V> {
 /// A first-in-first-out queue.
 #[derive(Clone, Debug)]
 pub struct Queue<V> {
-    /// What is known of the calls to be judged.
-    claims: Option<Claims<V>>,
+    /// Set by [`Model::informed`].
+    constraints: Option<PendingConstraints<V>>,
 }
 
 impl<V> Queue<V> {
-    /// A queue with nothing in it.
+    /// An empty queue.
     pub fn new() -> Queue<V> {
-        Queue { claims: None }
+        Queue { constraints: None }
     }
 }
 
@@ -82,7 +83,7 @@ impl<V> Default for Queue<V> {
     }
 }
 
-/// The marks that are left are for the values that operations put in.
+/// Bits 1 to 63 stand for inserted values.
 pub(super) fn mark_in<V: Hash>(value: &V) -> u64 {
     value_mark(value, 1, 63)
 }
@@ -103,10 +104,12 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         op: &QueueOp<V>,
         ret: Option<&TakeRet<V>>,
     ) -> Step<VecDeque<V>> {
-        if let (Some(claims), None) = (&self.claims, ret) {
+        if let (Some(constraints), None) = (&self.constraints, ret) {
             let is_possible = match op {
-                QueueOp::Enqueue(value) => claims.may_be_put(value),
-                QueueOp::Dequeue => state.front().is_none_or(|value| claims.may_be_taken(value)),
+                QueueOp::Enqueue(value) => constraints.may_be_put(value),
+                QueueOp::Dequeue => {
+                    state.front().is_none_or(|value| constraints.may_be_taken(value))
+                }
             };
             if !is_possible {
                 return Step::Refused;
@@ -134,7 +137,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
     }
 
     fn informed(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Self> {
-        Some(Queue { claims: Some(Claims::of(calls, QueueOp::put)) })
+        Some(Queue { constraints: Some(PendingConstraints::of(calls, QueueOp::put)) })
     }
 
     fn key(&self, _op: &QueueOp<V>) -> Option<()> {
@@ -157,7 +160,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         *ret != TakeRet::Done
     }
 
-    /// What is dequeued will be enqueued, or is in the queue and others can dequeue all before it.
+    /// Another call must enqueue the value, or other calls must dequeue all values ahead of it.
     fn can_reach(
         &self,
         state: &VecDeque<V>,
@@ -170,7 +173,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
                 state.iter().take(count),
                 others,
                 |op| matches!(op, QueueOp::Dequeue),
-                self.claims.as_ref(),
+                self.constraints.as_ref(),
             )
         };
         match ret {
@@ -187,11 +190,11 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         unique_queue(calls)
     }
 
-    /// Values leave in the order in which they came, and came in the order in which they leave.
+    /// The enqueue order and the dequeue order imply each other.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let (stays, first_pending_ns) = stays(calls, QueueOp::put);
-        let puts: Vec<(usize, Stay)> = stays.iter().map(|&stay| (stay.put, stay)).collect();
-        let takes: Vec<(usize, Stay)> =
+        let puts: Vec<(usize, ValueCalls)> = stays.iter().map(|&stay| (stay.put, stay)).collect();
+        let takes: Vec<(usize, ValueCalls)> =
             stays.iter().filter_map(|&stay| Some((stay.take?, stay))).collect();
         let is_before =
             |first: usize, second: usize| calls[first].until_ns < calls[second].invoked_ns;
@@ -199,7 +202,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         concurrent(calls, &puts, &puts, |first, second| {
             let is_first_out = match (first.take, second.take) {
                 (Some(first), Some(second)) => is_before(first, second),
-                // What stays behind came later, unless a pending dequeue may have taken it.
+                // A value that is never dequeued was enqueued later, unless a pending call took it.
                 (Some(first), None) => calls[first].until_ns < first_pending_ns,
                 (None, _) => false,
             };
@@ -217,7 +220,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         precedences
     }
 
-    /// Everything about a value leaves with it; a queue found empty is then no less empty.
+    /// Removing all calls on a value cannot invalidate an `empty` result.
     fn values(&self, op: &QueueOp<V>, ret: Option<&TakeRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (QueueOp::Enqueue(value), _) | (QueueOp::Dequeue, Some(TakeRet::Value(value))) => {

@@ -9,7 +9,7 @@ use super::model::{Call, Model, Others, Step, value_mark};
 use crate::hashing::hash_of;
 use crate::linearizable::{Access, Decision, unique_register};
 
-/// What a client may ask of a register of values `V`.
+/// An operation on a register of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegisterOp<V> {
@@ -17,7 +17,7 @@ pub enum RegisterOp<V> {
     Read,
     /// Replace the value.
     Write(V),
-    /// Replace the value by the second one if it is the first.
+    /// `(old, new)`: write `new` if the current value is `old`.
     CompareAndSet(V, V),
 }
 
@@ -33,15 +33,15 @@ impl<V: fmt::Debug> fmt::Display for RegisterOp<V> {
     }
 }
 
-/// What a register may answer.
+/// The result of a [`RegisterOp`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegisterRet<V> {
-    /// A read found this.
+    /// The value that a read returned.
     Value(V),
-    /// The write took place.
+    /// The write took effect.
     Done,
-    /// Whether compare-and-set found the old value, and so set the new one.
+    /// Whether the compare-and-set succeeded.
     Swapped(bool),
 }
 
@@ -56,19 +56,19 @@ impl<V: fmt::Debug> fmt::Display for RegisterRet<V> {
     }
 }
 
-/// A register, with compare-and-set or without.
+/// A register that supports compare-and-set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Register<V> {
     initial: V,
 }
 
 impl<V> Register<V> {
-    /// A register that nobody has written yet, and that reads as `initial`.
+    /// A register with the value `initial`.
     pub fn new(initial: V) -> Register<V> {
         Register { initial }
     }
 
-    /// What it reads as before anybody writes it.
+    /// The value before the first write.
     pub fn initial(&self) -> &V {
         &self.initial
     }
@@ -121,7 +121,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Register<V> {
         }
     }
 
-    /// One mark for the value that the operation leaves.
+    /// One bit for the written value.
     fn marks(&self, op: &RegisterOp<V>, ret: Option<&RegisterRet<V>>) -> u64 {
         match (op, ret) {
             (RegisterOp::Read, _)
@@ -140,7 +140,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Register<V> {
         }
     }
 
-    /// The value observed is there, or some operation leaves it.
+    /// The observed value must be the current value, or another operation must write it.
     fn can_reach(
         &self,
         state: &V,
@@ -173,8 +173,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Register<V> {
         matches!(op, RegisterOp::Write(_))
     }
 
-    /// Reads, writes and swaps of a set of values, and of no others, leave with those values. What
-    /// was not swapped depends on a value that is not named.
+    /// A failed compare-and-set depends on a value that it does not name.
     fn values(&self, op: &RegisterOp<V>, ret: Option<&RegisterRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (RegisterOp::Read, Some(RegisterRet::Value(value))) | (RegisterOp::Write(value), _) => {

@@ -12,22 +12,22 @@ use crate::hashing::hash_of;
 use crate::linearizable::{Decision, element_once, growing_set};
 use crate::sorting::sort_by_key;
 
-/// What a client may ask of a set of values `V`.
+/// An operation on a set of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SetOp<V> {
-    /// Put the value in, if it is not there.
+    /// Insert the value, if it is absent.
     Add(V),
-    /// Take the value out, if it is there.
+    /// Remove the value, if it is present.
     Remove(V),
-    /// Say whether the value is there.
+    /// Return whether the value is present.
     Contains(V),
     /// Return all values.
     Read,
 }
 
 impl<V> SetOp<V> {
-    /// The only value that the operation is about; `None` if it is about all.
+    /// The element that the operation accesses; `None` for a read of the whole set.
     pub fn element(&self) -> Option<&V> {
         match self {
             SetOp::Add(value) | SetOp::Remove(value) | SetOp::Contains(value) => Some(value),
@@ -47,16 +47,15 @@ impl<V: fmt::Debug> fmt::Display for SetOp<V> {
     }
 }
 
-/// What a set may answer.
+/// The result of a [`SetOp`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SetRet<V> {
-    /// The add or remove took place, whether or not it changed anything.
+    /// The add or remove succeeded. It may or may not have changed the set.
     Done,
-    /// To `contains`: whether the value is there. To an add or remove: whether it changed
-    /// anything.
+    /// Whether `contains` found the value, or whether an add or remove changed the set.
     Answer(bool),
-    /// A read found these, in any order.
+    /// The elements that a read returned, in any order.
     Members(Vec<V>),
 }
 
@@ -71,14 +70,14 @@ impl<V: fmt::Debug> fmt::Display for SetRet<V> {
     }
 }
 
-/// A set. Where no operation reads all of it, each value is a part of its own.
+/// A set. If no operation reads the whole set, each element is checked separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Set<V> {
     values: PhantomData<fn(V)>,
 }
 
 impl<V> Set<V> {
-    /// A set with nothing in it.
+    /// An empty set.
     pub fn new() -> Set<V> {
         Set { values: PhantomData }
     }
@@ -90,12 +89,12 @@ impl<V> Default for Set<V> {
     }
 }
 
-/// The half of the marks for values that may be put in.
+/// The low 32 bits stand for added values.
 fn mark_in<V: Hash>(value: &V) -> u64 {
     value_mark(value, 0, 32)
 }
 
-/// The half of the marks for values that may be taken out.
+/// The high 32 bits stand for removed values.
 fn mark_out<V: Hash>(value: &V) -> u64 {
     value_mark(value, 32, 32)
 }
@@ -172,7 +171,7 @@ impl<V: Clone + Ord + Hash + fmt::Debug> Model for Set<V> {
         }
     }
 
-    /// What is missing can be put in, and what is too much taken out.
+    /// Other operations must add the missing elements and remove the extra ones.
     fn can_reach(
         &self,
         state: &BTreeSet<V>,
@@ -207,15 +206,14 @@ impl<V: Clone + Ord + Hash + fmt::Debug> Model for Set<V> {
         }
     }
 
-    /// A read is about all values, everything else about its own.
+    /// A read depends on all values.
     fn values(&self, op: &SetOp<V>, _ret: Option<&SetRet<V>>) -> Option<Vec<u64>> {
         op.element().map(|value| vec![hash_of(value)])
     }
 }
 
-/// Whether `members`, of which there are as many as of `state`, are those of `state`: each once.
+/// Whether `members` lists each element of `state` exactly once.
 fn is_set_of<V: Ord>(members: &[V], state: &BTreeSet<V>) -> bool {
-    // Both are sorted.
     sorted(members).into_iter().eq(state)
 }
 

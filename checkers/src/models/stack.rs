@@ -7,10 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::model::{Call, Model, Others, Step};
 use super::queue::{TakeRet, mark_in};
-use super::takes::{Claims, MARK_TAKES, Stay, can_be_taken, concurrent, seen_pending, stays};
+use super::takes::{
+    MARK_TAKES, PendingConstraints, ValueCalls, can_be_taken, concurrent, seen_pending, stays,
+};
 use crate::hashing::hash_of;
 
-/// What a client may ask of a stack of values `V`.
+/// An operation on a stack of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StackOp<V> {
@@ -21,7 +23,6 @@ pub enum StackOp<V> {
 }
 
 impl<V> StackOp<V> {
-    /// The value that the operation puts in.
     fn put(&self) -> Option<&V> {
         match self {
             StackOp::Push(value) => Some(value),
@@ -42,14 +43,14 @@ impl<V: fmt::Debug> fmt::Display for StackOp<V> {
 /// A stack.
 #[derive(Clone, Debug)]
 pub struct Stack<V> {
-    /// What is known of the calls to be judged.
-    claims: Option<Claims<V>>,
+    /// Set by [`Model::informed`].
+    constraints: Option<PendingConstraints<V>>,
 }
 
 impl<V> Stack<V> {
-    /// A stack with nothing on it.
+    /// An empty stack.
     pub fn new() -> Stack<V> {
-        Stack { claims: None }
+        Stack { constraints: None }
     }
 }
 
@@ -71,10 +72,10 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
     }
 
     fn step(&self, state: &Vec<V>, op: &StackOp<V>, ret: Option<&TakeRet<V>>) -> Step<Vec<V>> {
-        if let (Some(claims), None) = (&self.claims, ret) {
+        if let (Some(constraints), None) = (&self.constraints, ret) {
             let is_possible = match op {
-                StackOp::Push(value) => claims.may_be_put(value),
-                StackOp::Pop => state.last().is_none_or(|value| claims.may_be_taken(value)),
+                StackOp::Push(value) => constraints.may_be_put(value),
+                StackOp::Pop => state.last().is_none_or(|value| constraints.may_be_taken(value)),
             };
             if !is_possible {
                 return Step::Refused;
@@ -102,7 +103,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
     }
 
     fn informed(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Self> {
-        Some(Stack { claims: Some(Claims::of(calls, StackOp::put)) })
+        Some(Stack { constraints: Some(PendingConstraints::of(calls, StackOp::put)) })
     }
 
     fn key(&self, _op: &StackOp<V>) -> Option<()> {
@@ -125,7 +126,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         *ret != TakeRet::Done
     }
 
-    /// What is popped will be pushed, or is on the stack and others can pop all above it.
+    /// Another call must push the value, or other calls must pop all values above it.
     fn can_reach(
         &self,
         state: &Vec<V>,
@@ -138,7 +139,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
                 values.iter(),
                 others,
                 |op| matches!(op, StackOp::Pop),
-                self.claims.as_ref(),
+                self.constraints.as_ref(),
             )
         };
         match ret {
@@ -154,16 +155,16 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         }
     }
 
-    /// What is popped first was not below: it was pushed later, or popped before the other one was
-    /// pushed. And what was pushed onto something leaves before it.
+    /// If A is popped before B, then A was pushed after B, or popped before B was pushed. If A is
+    /// pushed on top of B, then A is popped first.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let (stays, first_pending_ns) = stays(calls, StackOp::put);
-        let puts: Vec<(usize, Stay)> = stays.iter().map(|&stay| (stay.put, stay)).collect();
-        let takes: Vec<(usize, Stay)> =
+        let puts: Vec<(usize, ValueCalls)> = stays.iter().map(|&stay| (stay.put, stay)).collect();
+        let takes: Vec<(usize, ValueCalls)> =
             stays.iter().filter_map(|&stay| Some((stay.take?, stay))).collect();
         let is_before =
             |first: usize, second: usize| calls[first].until_ns < calls[second].invoked_ns;
-        let is_first_out = |first: Stay, second: Stay| match (first.take, second.take) {
+        let is_first_out = |first: ValueCalls, second: ValueCalls| match (first.take, second.take) {
             (Some(first), Some(second)) => is_before(first, second),
             (Some(first), None) => calls[first].until_ns < first_pending_ns,
             (None, _) => false,
@@ -196,7 +197,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         precedences
     }
 
-    /// Everything about a value leaves with it; a stack found empty is then no less empty.
+    /// Removing all calls on a value cannot invalidate an `empty` result.
     fn values(&self, op: &StackOp<V>, ret: Option<&TakeRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (StackOp::Push(value), _) | (StackOp::Pop, Some(TakeRet::Value(value))) => {

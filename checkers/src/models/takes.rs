@@ -1,4 +1,4 @@
-//! What queues and stacks have in common: values that are put in and taken out.
+//! Hints shared by queues and stacks. A *put* inserts a value, and a *take* removes one.
 
 use std::hash::Hash;
 
@@ -7,23 +7,24 @@ use super::queue::TakeRet;
 use crate::linearizable::Interner;
 use crate::sorting::sort_by_words;
 
-/// Set if an operation takes something out. The other marks are for values that are put in.
+/// Set for a take. The other bits stand for inserted values.
 pub(super) const MARK_TAKES: u64 = 1;
 
-/// What the answers say about pending operations.
+/// Constraints that the completed calls place on the pending ones.
 #[derive(Clone, Debug)]
-pub(super) struct Claims<V> {
-    /// Values that are taken, by completed operations, as often as they are put in: no pending
-    /// operation can have taken one.
+pub(super) struct PendingConstraints<V> {
+    /// Values with a completed take for every put. A pending take cannot have removed them.
     exhausted: Interner<V>,
-    /// Values that completed operations take: a pending one that puts in another need not have
-    /// taken place, for nobody has seen it.
+    /// Values that a completed take returned. A pending put of any other value can be ignored.
     taken: Interner<V>,
 }
 
-impl<V: Clone + Eq + Hash> Claims<V> {
-    /// Counts what is put in and taken out. `put` says what an operation puts in.
-    pub fn of<O>(calls: &[Call<'_, O, TakeRet<V>>], put: impl Fn(&O) -> Option<&V>) -> Claims<V> {
+impl<V: Clone + Eq + Hash> PendingConstraints<V> {
+    /// `put` returns the value that an operation inserts.
+    pub fn of<O>(
+        calls: &[Call<'_, O, TakeRet<V>>],
+        put: impl Fn(&O) -> Option<&V>,
+    ) -> PendingConstraints<V> {
         let mut values: Interner<&V> = Interner::default();
         let mut counts: Vec<(usize, usize)> = Vec::new();
         for call in calls {
@@ -39,16 +40,17 @@ impl<V: Clone + Eq + Hash> Claims<V> {
                 false => counts[number].1 += 1,
             }
         }
-        let mut claims = Claims { exhausted: Interner::default(), taken: Interner::default() };
+        let mut constraints =
+            PendingConstraints { exhausted: Interner::default(), taken: Interner::default() };
         for (value, (puts, takes)) in values.into_values().into_iter().zip(counts) {
             if takes > 0 {
-                claims.taken.intern(value.clone());
+                constraints.taken.intern(value.clone());
             }
             if takes >= puts {
-                claims.exhausted.intern(value.clone());
+                constraints.exhausted.intern(value.clone());
             }
         }
-        claims
+        constraints
     }
 
     /// Whether a pending operation may have taken this value.
@@ -56,19 +58,19 @@ impl<V: Clone + Eq + Hash> Claims<V> {
         self.exhausted.find(value).is_none()
     }
 
-    /// Whether it matters that a pending operation has put this value in.
+    /// Whether a pending put of this value can affect a result.
     pub fn may_be_put(&self, value: &V) -> bool {
         self.taken.find(value).is_some()
     }
 }
 
-/// Whether others may take out all of `values`: each must be the answer of one of them, or one
-/// must have had no answer.
+/// Whether `others` can remove all `values`. Each value needs a take that returned it, or a pending
+/// take.
 pub(super) fn can_be_taken<'v, V: Clone + Eq + Hash + 'v, O>(
     mut values: impl Iterator<Item = &'v V>,
     others: &Others<'_, O, TakeRet<V>>,
     takes: impl Fn(&O) -> bool,
-    claims: Option<&Claims<V>>,
+    constraints: Option<&PendingConstraints<V>>,
 ) -> bool {
     let Some(calls) = others.calls() else {
         return others.marks & MARK_TAKES != 0 || values.next().is_none();
@@ -87,28 +89,29 @@ pub(super) fn can_be_taken<'v, V: Clone + Eq + Hash + 'v, O>(
             answers.swap_remove(answer);
             return true;
         }
-        let is_free = claims.is_none_or(|claims| claims.may_be_taken(value)) && unknown > 0;
+        let is_free =
+            constraints.is_none_or(|constraints| constraints.may_be_taken(value)) && unknown > 0;
         unknown -= usize::from(is_free);
         is_free
     })
 }
 
-/// A value that is put in once, and the calls that do so and that take it out.
+/// The indices of the calls that insert and remove a value.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stay {
+pub(super) struct ValueCalls {
     pub put: usize,
     pub take: Option<usize>,
 }
 
-/// A value's calls: how often it is put in, how often it is taken, and the last calls of each.
-type Found = (usize, usize, Stay);
+/// The number of puts and takes of a value, and the last call of each type.
+type ValueCounts = (usize, usize, ValueCalls);
 
-fn found<V: Eq + Hash, O>(
+fn count_values<V: Eq + Hash, O>(
     calls: &[Call<'_, O, TakeRet<V>>],
     put: impl Fn(&O) -> Option<&V>,
-) -> (Vec<Found>, u64) {
+) -> (Vec<ValueCounts>, u64) {
     let mut values: Interner<&V> = Interner::default();
-    let mut found: Vec<Found> = Vec::new();
+    let mut counts: Vec<ValueCounts> = Vec::new();
     let mut first_pending_ns = u64::MAX;
     for (index, call) in calls.iter().enumerate() {
         let (value, is_put) = match (put(call.op), call.ret) {
@@ -121,38 +124,37 @@ fn found<V: Eq + Hash, O>(
             }
         };
         let number = values.intern(value) as usize;
-        if number == found.len() {
-            found.push((0, 0, Stay { put: index, take: None }));
+        if number == counts.len() {
+            counts.push((0, 0, ValueCalls { put: index, take: None }));
         }
-        let (puts, takes, stay) = &mut found[number];
+        let (puts, takes, stay) = &mut counts[number];
         match is_put {
             true => (*puts, stay.put) = (*puts + 1, index),
             false => (*takes, stay.take) = (*takes + 1, Some(index)),
         }
     }
-    (found, first_pending_ns)
+    (counts, first_pending_ns)
 }
 
-/// Values that are put in once, by calls with ends, and taken at most once by completed calls; and
-/// the invocation of the first pending call that may take anything. `put` says what an operation
-/// puts in.
+/// Returns the values with exactly one put, which has a completion time, and at most one take. Also
+/// returns the invocation time of the first pending take.
 pub(super) fn stays<V: Eq + Hash, O>(
     calls: &[Call<'_, O, TakeRet<V>>],
     put: impl Fn(&O) -> Option<&V>,
-) -> (Vec<Stay>, u64) {
-    let (found, first_pending_ns) = found(calls, put);
-    let once = found.into_iter().filter(|(puts, takes, stay)| {
+) -> (Vec<ValueCalls>, u64) {
+    let (counts, first_pending_ns) = count_values(calls, put);
+    let once = counts.into_iter().filter(|(puts, takes, stay)| {
         *puts == 1 && *takes <= 1 && calls[stay.put].until_ns != u64::MAX
     });
     (once.map(|(_, _, stay)| stay).collect(), first_pending_ns)
 }
 
-/// Pending calls that put in a value that no other does, with the completed calls that took it.
+/// Pairs each pending put of a unique value with the take that returned the value.
 pub(super) fn seen_pending<V: Eq + Hash, O>(
     calls: &[Call<'_, O, TakeRet<V>>],
     put: impl Fn(&O) -> Option<&V>,
 ) -> Vec<(usize, usize)> {
-    let seen = found(calls, put).0.into_iter().filter_map(|(puts, _, stay)| {
+    let seen = count_values(calls, put).0.into_iter().filter_map(|(puts, _, stay)| {
         let is_pending = puts == 1 && calls[stay.put].ret.is_none();
         stay.take.filter(|_| is_pending).map(|take| (stay.put, take))
     });
@@ -160,17 +162,16 @@ pub(super) fn seen_pending<V: Eq + Hash, O>(
 }
 
 /// How many concurrent calls each call is compared with, so that the work stays linear.
-const MOST_NEIGHBOURS: usize = 64;
+const MAX_NEIGHBOURS: usize = 64;
 
-/// Pairs of concurrent calls out of two lists, each in both lists' order; both orders if the
-/// lists are the same.
+/// Calls `each` with pairs of concurrent calls, one from `first` and one from `second`.
 pub(super) fn concurrent<O, R>(
     calls: &[Call<'_, O, R>],
-    first: &[(usize, Stay)],
-    second: &[(usize, Stay)],
-    mut each: impl FnMut(Stay, Stay),
+    first: &[(usize, ValueCalls)],
+    second: &[(usize, ValueCalls)],
+    mut each: impl FnMut(ValueCalls, ValueCalls),
 ) {
-    let mut events: Vec<(u64, bool, usize, Stay)> = Vec::new();
+    let mut events: Vec<(u64, bool, usize, ValueCalls)> = Vec::new();
     for (is_second, list) in [(false, first), (true, second)] {
         events.extend(
             list.iter().map(|&(call, stay)| (calls[call].invoked_ns, is_second, call, stay)),
@@ -179,12 +180,12 @@ pub(super) fn concurrent<O, R>(
     sort_by_words(&mut events, |&(invoked_ns, is_second, call, _)| {
         (invoked_ns, u64::from(is_second) << 32 | call as u64)
     });
-    let mut open: [Vec<(u64, Stay)>; 2] = [Vec::new(), Vec::new()];
+    let mut open: [Vec<(u64, ValueCalls)>; 2] = [Vec::new(), Vec::new()];
     for (invoked_ns, is_second, call, stay) in events {
         for list in &mut open {
             list.retain(|(until_ns, _)| *until_ns >= invoked_ns);
         }
-        for &(_, other) in open[usize::from(!is_second)].iter().rev().take(MOST_NEIGHBOURS) {
+        for &(_, other) in open[usize::from(!is_second)].iter().rev().take(MAX_NEIGHBOURS) {
             match is_second {
                 true => each(other, stay),
                 false => each(stay, other),

@@ -1,9 +1,8 @@
 //! A key/value store with versions, as in lab 2 of MIT 6.5840 (2025).
 //!
-//! A key that is not there can be put with expected version 0, and is then of version 1; each
-//! further put must expect the present version, and adds one. A client that repeats a put because
-//! an answer was lost, and is then told that the version differs, cannot know whether its first
-//! attempt was the one that changed it: it reports `maybe`.
+//! An absent key has version 0. A put must name the current version, and increments it. If a
+//! retried put gets a version mismatch, the client cannot tell whether its first attempt succeeded.
+//! It then reports `maybe`.
 
 use std::fmt;
 use std::hash::Hash;
@@ -13,13 +12,13 @@ use serde::{Deserialize, Serialize};
 
 use super::model::{Model, Others, Step};
 
-/// What a client may ask of a store of keys `K` and values `V`.
+/// An operation on a versioned store with keys `K` and values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum VersionedKvOp<K, V> {
     /// Return the key's value and version.
     Get(K),
-    /// Replace the key's value if its version is this.
+    /// `(key, value, version)`: write `value` if the key is at `version`.
     Put(K, V, u64),
 }
 
@@ -34,19 +33,19 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Display for VersionedKvOp<K, V> {
     }
 }
 
-/// What a versioned store may answer.
+/// The result of a [`VersionedKvOp`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum VersionedKvRet<V> {
-    /// A get found this value, of this version.
+    /// The value and version that a get returned.
     Value(V, u64),
-    /// The put took place.
+    /// The put took effect.
     Done,
-    /// The put found another version, and did not take place.
+    /// The put found a different version and had no effect.
     VersionMismatch,
-    /// The put took place, or found another version.
+    /// The put either took effect or found a different version.
     Maybe,
-    /// The key is not there; a put that expects a version other than 0 did not take place.
+    /// The key is absent. A put returns this if it expects a version other than 0.
     NoKey,
 }
 
@@ -54,7 +53,7 @@ impl<V: fmt::Debug> fmt::Display for VersionedKvRet<V> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             VersionedKvRet::Value(value, version) => {
-                write!(formatter, "{value:?} of version {version}")
+                write!(formatter, "{value:?} at version {version}")
             }
             VersionedKvRet::Done => formatter.write_str("done"),
             VersionedKvRet::VersionMismatch => formatter.write_str("version mismatch"),
@@ -83,7 +82,6 @@ impl<K, V> Default for VersionedKv<K, V> {
     }
 }
 
-/// Set if an operation may change the version.
 const MARK_PUTS: u64 = 1;
 
 fn version_of<V>(state: &Option<(V, u64)>) -> u64 {
@@ -164,7 +162,7 @@ where
         }
     }
 
-    /// Versions only grow, by puts, and a key that is there stays.
+    /// Only puts change the version, and they increase it. Keys are never deleted.
     fn can_reach(
         &self,
         state: &Self::State,

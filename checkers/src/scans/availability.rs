@@ -1,4 +1,4 @@
-//! Availability: how much of what was asked was answered, and for how long nothing was.
+//! Availability: the share of successful operations, and the longest gap between them.
 
 use std::fmt;
 
@@ -6,24 +6,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Outcome};
 use crate::sorting::sort_words;
+use crate::text::{counted, decimal, short_time};
 
-use super::{Blame, Scan};
+use super::{Scan, VerdictBuilder};
 
 /// The operations invoked in one window of time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     /// When the window begins, in nanoseconds.
     pub begins_ns: u64,
-    /// How many of them were answered.
+    /// The number of successful operations.
     pub ok: u64,
-    /// How many failed.
+    /// The number of failed operations.
     pub fail: u64,
-    /// Of how many nobody knows.
+    /// The number of operations with an unknown outcome.
     pub info: u64,
 }
 
 impl Window {
-    /// How many operations were invoked in it.
+    /// The total number of operations.
     pub fn invoked(&self) -> u64 {
         self.ok + self.fail + self.info
     }
@@ -41,47 +42,47 @@ impl Window {
     }
 }
 
-/// How an operation ended, as a number that is sorted beside its time.
+/// Outcomes as integers, for [`sort_words`].
 const OK: u64 = 0;
 const FAIL: u64 = 1;
 const INFO: u64 = 2;
 
-/// What is demanded; by default, nothing.
+/// The required availability. The default requires nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AvailabilityDemand {
-    /// Of all operations, at least so many in a thousand are answered.
+    /// The minimum share of successful operations, per thousand.
     pub ok_per_mille_min: u64,
-    /// The longest that nothing may be answered for, in nanoseconds.
+    /// The longest allowed time without a successful operation, in nanoseconds.
     pub gap_ns_max: Option<u64>,
 }
 
-/// What [`availability`] counts.
+/// The statistics of [`availability`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AvailabilityReport {
-    /// All operations; it begins with the first invocation.
+    /// The whole history as one window, starting at the first invocation.
     pub total: Window,
-    /// Of all operations, so many in a thousand were answered, rounded down.
+    /// The share of successful operations, per thousand and rounded down.
     pub ok_per_mille: u64,
-    /// The windows in which something was invoked, in order.
+    /// The non-empty windows, in order.
     pub windows: Vec<Window>,
-    /// The longest time without an answer, in nanoseconds: between two answers, before the first
-    /// one (from the first invocation), or after the last one (until the last record).
+    /// The longest time without a successful operation, in nanoseconds. Gaps are measured from the
+    /// first invocation to the last record.
     pub longest_gap_ns: u64,
-    /// When that time began, in nanoseconds.
+    /// The start of that gap, in nanoseconds.
     pub longest_gap_from_ns: u64,
 }
 
-/// Counts the operations of each window of `window_ns` nanoseconds from time 0 on, by invocation,
-/// and holds them against the demand.
+/// Checks a history against `demand`. Also counts operations by invocation time, in windows of
+/// `window_ns` that start at time 0.
 ///
 /// # Panics
-/// If windows have no length.
+/// If `window_ns` is 0.
 pub fn availability<O: fmt::Display, R: fmt::Display>(
     history: &History<O, R>,
     window_ns: u64,
     demand: AvailabilityDemand,
 ) -> Scan<AvailabilityReport> {
-    assert!(window_ns > 0, "a window has a length");
+    assert!(window_ns > 0, "`window_ns` must be greater than 0");
     let mut by_time: Vec<(u64, u64, u32)> = Vec::with_capacity(history.operations().len());
     for operation in history.operations() {
         let end = match operation.outcome {
@@ -102,33 +103,34 @@ pub fn availability<O: fmt::Display, R: fmt::Display>(
         if windows.last().is_none_or(|last| last.begins_ns != begins_ns) {
             windows.push(Window { begins_ns, ..Window::default() });
         }
-        windows.last_mut().expect("it has just been added").add(end);
+        windows.last_mut().expect("a window was just added").add(end);
         total.add(end);
     }
     let (longest_gap_ns, longest_gap_from_ns) = longest_gap(history, begins_ns);
     let ok_per_mille = total.ok_per_mille();
     let report =
         AvailabilityReport { total, ok_per_mille, windows, longest_gap_ns, longest_gap_from_ns };
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     if report.total.invoked() == 0 {
-        blame.unknown("availability: nothing was asked");
+        findings.unknown("availability: the history has no operations");
     }
     if ok_per_mille < demand.ok_per_mille_min {
-        blame.fail("ok-share", [], || {
-            let (ok, all) = (report.total.ok, report.total.invoked());
-            let wanted = demand.ok_per_mille_min;
-            format!("{ok} of {all} operations were answered, fewer than {wanted} in a thousand")
+        findings.fail("ok-share", [], || {
+            let (ok, all) = (report.total.ok, counted(by_time.len(), "operation"));
+            let wanted = decimal(demand.ok_per_mille_min, 1);
+            format!("{ok} of {all} succeeded; at least {wanted} % must succeed")
         });
     }
     if demand.gap_ns_max.is_some_and(|most| longest_gap_ns > most) {
-        blame.fail("longest-gap", [], || {
-            format!("nothing was answered for {longest_gap_ns} ns from {longest_gap_from_ns} ns on")
+        findings.fail("longest-gap", [], || {
+            let (gap, from) = (short_time(longest_gap_ns), short_time(longest_gap_from_ns));
+            format!("no operation succeeded for {gap}, starting at {from}")
         });
     }
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }
 
-/// How long the longest time without an answer was, and when it began.
+/// Returns the length and the start of the gap.
 fn longest_gap<O, R>(history: &History<O, R>, begins_ns: u64) -> (u64, u64) {
     let mut answers: Vec<u64> = vec![begins_ns];
     let mut last_ns = begins_ns;
@@ -141,6 +143,6 @@ fn longest_gap<O, R>(history: &History<O, R>, begins_ns: u64) -> (u64, u64) {
     answers.push(last_ns);
     answers.sort_unstable();
     let gaps = answers.windows(2).map(|pair| (pair[1] - pair[0], pair[0]));
-    // Of equally long ones the first.
+    // The earliest gap wins a tie.
     gaps.fold((0, begins_ns), |best, gap| if gap.0 > best.0 { gap } else { best })
 }

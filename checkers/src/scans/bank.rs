@@ -1,7 +1,7 @@
 //! A bank: transfers between accounts never change the total.
 //!
-//! Whatever transfers are under way, a read that sees each of them whole sees the total that the
-//! bank began with. This is the workload by which Jepsen shows snapshot isolation broken.
+//! If transfers are atomic, every read sees the initial total. Jepsen uses this workload to find
+//! violations of snapshot isolation.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Outcome};
 
-use super::{Blame, Scan};
+use super::{Scan, VerdictBuilder};
 
-/// What a client may ask of a bank with accounts `A`.
+/// An operation on a bank with accounts `A`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BankOp<A> {
@@ -20,11 +20,11 @@ pub enum BankOp<A> {
     Read,
     /// Move an amount.
     Transfer {
-        /// From this account.
+        /// The source account.
         from: A,
-        /// To this one.
+        /// The destination account.
         to: A,
-        /// So much.
+        /// The amount to move.
         amount: i64,
     },
 }
@@ -40,15 +40,15 @@ impl<A: fmt::Debug> fmt::Display for BankOp<A> {
     }
 }
 
-/// What a bank may answer.
+/// The result of a [`BankOp`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", bound(deserialize = "A: Ord + Deserialize<'de>"))]
 pub enum BankRet<A> {
     /// All balances.
     Balances(BTreeMap<A, i64>),
-    /// The transfer took place.
+    /// The transfer took effect.
     Done,
-    /// It did not, for lack of money.
+    /// The transfer was refused because of insufficient funds.
     Refused,
 }
 
@@ -62,10 +62,10 @@ impl<A: fmt::Debug> fmt::Display for BankRet<A> {
     }
 }
 
-/// What the bank promises.
+/// The invariants of a bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankRules {
-    /// What all accounts together hold, always.
+    /// The sum of all balances.
     pub total: i64,
     /// How many accounts every read shows.
     pub accounts: u64,
@@ -73,16 +73,16 @@ pub struct BankRules {
     pub may_be_negative: bool,
 }
 
-/// What [`bank`] counts.
+/// The statistics of [`bank`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankReport {
-    /// Reads that were answered.
+    /// Successful reads.
     pub reads: u64,
-    /// Transfers that were answered and took place.
+    /// Successful transfers.
     pub transfers: u64,
     /// Reads of a wrong total.
     pub wrong_totals: u64,
-    /// Reads of another number of accounts.
+    /// Reads with a wrong number of accounts.
     pub wrong_accounts: u64,
     /// Reads of a negative balance.
     pub negatives: u64,
@@ -92,13 +92,13 @@ pub struct BankReport {
     pub least_balance: Option<i64>,
 }
 
-/// Holds every read of a bank against its rules.
+/// Checks every read against `rules`.
 pub fn bank<A: Ord + fmt::Debug>(
     history: &History<BankOp<A>, BankRet<A>>,
     rules: BankRules,
 ) -> Scan<BankReport> {
     let mut report = BankReport::default();
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     for (id, operation) in history.iter() {
         let balances = match (&operation.op, &operation.outcome) {
             (BankOp::Read, Outcome::Ok(BankRet::Balances(balances))) => balances,
@@ -110,7 +110,9 @@ pub fn bank<A: Ord + fmt::Debug>(
             | (_, Outcome::Fail | Outcome::Info) => continue,
             (BankOp::Read, Outcome::Ok(BankRet::Done | BankRet::Refused))
             | (BankOp::Transfer { .. }, Outcome::Ok(BankRet::Balances(_))) => {
-                blame.fail("answer-fits", [id], || "the answer does not fit".to_owned());
+                findings.fail("answer-fits", [id], || {
+                    "the result has the wrong type for its operation".to_owned()
+                });
                 continue;
             }
         };
@@ -121,15 +123,15 @@ pub fn bank<A: Ord + fmt::Debug>(
         if total != rules.total {
             report.wrong_totals += 1;
             let expected = rules.total;
-            blame.fail("total", [id], || {
+            findings.fail("total", [id], || {
                 format!("a read found a total of {total} instead of {expected}")
             });
         }
         if super::count(balances.len()) != rules.accounts {
             report.wrong_accounts += 1;
             let (found, expected) = (balances.len(), rules.accounts);
-            blame.fail("accounts", [id], || {
-                format!("a read found {found} accounts instead of {expected}")
+            findings.fail("accounts", [id], || {
+                format!("a read has the wrong number of accounts: {found} instead of {expected}")
             });
         }
         let Some((account, &balance)) = balances.iter().min_by_key(|&(_, &balance)| balance) else {
@@ -139,12 +141,14 @@ pub fn bank<A: Ord + fmt::Debug>(
         if balance < 0 {
             report.negatives += 1;
             if !rules.may_be_negative {
-                blame.fail("no-debt", [id], || format!("{account:?} has {balance}"));
+                findings.fail("no-debt", [id], || {
+                    format!("account {account:?} has a negative balance of {balance}")
+                });
             }
         }
     }
     if report.reads == 0 {
-        blame.unknown("bank: no read was answered");
+        findings.unknown("bank: no read succeeded");
     }
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }

@@ -1,16 +1,18 @@
-//! A counter: no read is below what must have been added, or above what may have been.
+//! A counter: every read lies within the bounds that the adds allow.
 //!
-//! A read takes effect at some instant of its interval. By then every add that was acknowledged
-//! before has taken effect, and every add that was invoked may have. So at each instant the count
-//! lies between two bounds: acknowledged increments with all decrements invoked, and all
-//! increments invoked with acknowledged decrements. Between two neighbouring instants the bounds
-//! move by one add, and never apart from each other, so a read fits if it lies between the lowest
-//! lower and the highest upper bound of its interval. An add that was answered with the count is
-//! held against the bounds too, with itself included for certain.
+//! At any instant, acknowledged adds have taken effect, and invoked adds may have. This bounds the
+//! count:
 //!
-//! Jepsen's `counter` does so for increments. Left out: whether some *selection* of the adds in
-//! doubt gives exactly that count, and whether reads that follow each other fit together; the
-//! search for linearizations decides both, in exponential time.
+//! - The lower bound sums the acknowledged increments and the invoked decrements.
+//! - The upper bound sums the invoked increments and the acknowledged decrements.
+//!
+//! Consecutive ranges overlap. So a read is valid if it lies between the lowest and the highest
+//! bound during its interval. An add that returns the count is checked too, with its own amount
+//! included.
+//!
+//! Jepsen's `counter` does the same for increments. The scan does not check that a *subset* of the
+//! uncertain adds gives the exact count, or that successive reads agree. The linearizability
+//! checker covers both, in exponential time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,33 +24,32 @@ use crate::models::{CounterOp, CounterRet};
 use crate::sorting::sort_by_words;
 use crate::verdict::Verdict;
 
-use super::{Blame, Scan, count, ended_ns};
+use super::{Scan, VerdictBuilder, count, ended_ns};
 
-/// What [`counter`] counts.
+/// The statistics of [`counter`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CounterReport {
-    /// Answers that show a count.
+    /// Results that contain a count.
     pub reads: u64,
-    /// Those out of bounds.
+    /// Counts that are out of bounds.
     pub wrong_reads: u64,
-    /// By how much the worst of them is out of bounds.
+    /// The largest distance between a count and its bounds.
     pub greatest_error: u64,
-    /// Adds that were answered.
+    /// Acknowledged adds.
     pub acknowledged: u64,
-    /// Adds of unknown fate.
+    /// Adds with an unknown outcome.
     pub unknown: u64,
-    /// The least that the counter may hold at the end.
+    /// The lower bound of the final count.
     pub final_least: i64,
-    /// The most that it may hold at the end.
+    /// The upper bound of the final count.
     pub final_most: i64,
 }
 
-/// The bounds after each change of them.
+/// The bounds of the count over time.
 struct Bounds {
-    /// When: adds count as possible from their invocation on, as certain after their end.
+    /// Time, phase, and the changes to the lower and the upper bound.
     changes: Vec<(u64, Phase, i128, i128)>,
-    /// Lowest lower and highest upper bound of groups of neighbours, as a tree: leaf `i` is at
-    /// `leaves + i`, its parent at half that place.
+    /// A segment tree of the widest bounds. Leaf `i` is at `leaves + i`.
     tree: Vec<(i128, i128)>,
     leaves: usize,
 }
@@ -88,12 +89,10 @@ impl Bounds {
         Bounds { changes, tree, leaves }
     }
 
-    /// How many changes have happened at an instant.
     fn changes_by(&self, time_ns: u64) -> usize {
         self.changes.partition_point(|change| (change.0, change.1) <= (time_ns, Phase::Invoked))
     }
 
-    /// The bounds of what may be read in an interval.
     fn within(&self, invoked_ns: u64, ended_ns: u64) -> (i128, i128) {
         let mut from = self.leaves + self.changes_by(invoked_ns);
         let mut to = self.leaves + self.changes_by(ended_ns) + 1;
@@ -112,7 +111,6 @@ impl Bounds {
         bounds
     }
 
-    /// The bounds once everything that will happen has.
     fn at_end(&self) -> (i128, i128) {
         self.tree[self.leaves + self.changes.len()]
     }
@@ -127,11 +125,11 @@ fn saturated(number: i128) -> i64 {
     i64::try_from(clamped).expect("it has been clamped")
 }
 
-/// Holds every count that was read against its bounds. The counter began at `initial`.
+/// Checks every returned count against its bounds. The counter starts at `initial`.
 pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<CounterReport> {
     let bounds = Bounds::of(history, initial);
     let mut report = CounterReport::default();
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     for (id, operation) in history.iter() {
         let added = match (operation.op, &operation.outcome) {
             (CounterOp::Add(_), Outcome::Info) => {
@@ -144,7 +142,7 @@ pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<C
             }
             (_, Outcome::Fail) | (CounterOp::Read, Outcome::Info) => continue,
             (CounterOp::Read, Outcome::Ok(CounterRet::Done)) => {
-                blame.fail("answer-fits", [id], || "a read was answered without a count".into());
+                findings.fail("answer-fits", [id], || "a read did not return a count".into());
                 continue;
             }
             (CounterOp::Add(number), Outcome::Ok(CounterRet::Value(_))) => {
@@ -155,7 +153,7 @@ pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<C
         };
         let Outcome::Ok(CounterRet::Value(value)) = operation.outcome else { continue };
         let (lower, upper) = bounds.within(operation.invoked_ns, ended_ns(operation));
-        // Its own add was in doubt for the bounds, and is certain for its answer.
+        // The bounds treat this add as uncertain, but its own result must include it.
         let (lower, upper) = (lower + added.max(0), upper + added.min(0));
         report.reads += 1;
         let value = i128::from(value);
@@ -164,15 +162,18 @@ pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<C
             report.wrong_reads += 1;
             let error = u64::try_from(error).unwrap_or(u64::MAX);
             report.greatest_error = report.greatest_error.max(error);
-            blame.fail("bounds", [id], || {
-                format!("the count was {value}, but it was between {lower} and {upper} then")
+            findings.fail("bounds", [id], || {
+                format!(
+                    "an operation returned {value}, but the count was between {lower} and \
+                     {upper}"
+                )
             });
         }
     }
     let (least, most) = bounds.at_end();
     report.final_least = saturated(least);
     report.final_most = saturated(most);
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }
 
 /// Maelstrom's check of an eventually consistent counter. A final read must return the sum of all
@@ -186,7 +187,7 @@ pub fn final_reads(
     mut quiet_ns: u64,
     budget: Budget,
 ) -> Scan<()> {
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     let (mut certain, mut optional) = (i128::from(initial), BTreeSet::from([0]));
     let mut last = BTreeMap::new();
     let mut spent = Spent::default();
@@ -204,7 +205,10 @@ pub fn final_reads(
             Outcome::Fail => {}
         }
         if let Some(limit) = spent.beyond(budget) {
-            return Scan { verdict: Verdict::Unknown(format!("counter: {limit}")), report: () };
+            return Scan {
+                verdict: Verdict::out_of_budget(format!("counter: {limit}")),
+                report: (),
+            };
         }
     }
     let mut has_final_read = false;
@@ -218,7 +222,7 @@ pub fn final_reads(
         {
             has_final_read = true;
             if !optional.contains(&(i128::from(*value) - certain)) {
-                blame.fail("final-count", [id], || format!(
+                findings.fail("final-count", [id], || format!(
                     "a final read returned {value}; the acknowledged adds give {certain}, and no \
                      other adds explain the difference"
                 ));
@@ -226,7 +230,7 @@ pub fn final_reads(
         }
     }
     if !has_final_read {
-        blame.unknown("counter: no final read succeeded after the last add");
+        findings.unknown("counter: no final read succeeded after the last add");
     }
-    Scan { verdict: blame.verdict, report: () }
+    Scan { verdict: findings.verdict, report: () }
 }

@@ -1,20 +1,19 @@
-//! A log of messages by key, as Kafka has: sends are answered with an offset, polls return
-//! messages with theirs.
+//! Kafka-style logs, one per key. A send returns an offset, and a poll returns messages with their
+//! offsets.
 //!
-//! After Jepsen's `kafka` workload, for clients that say from which offset they poll. Offsets of a
-//! key grow, need not be dense, and each belongs to one message for ever:
+//! Based on Jepsen's `kafka` workload, for clients that poll from an explicit offset. Offsets
+//! increase, may have gaps, and are never reused. The scan counts these cases:
 //!
-//! - *inconsistent*: one offset, two values, in any two answers.
-//! - *duplicated*: one value at more offsets than it was sent.
-//! - *lost*: a poll from `a` that returned a message at `b` or beyond lacks the message at an
-//!   offset between them whose send had been acknowledged before the poll was invoked.
-//! - *reordered*: a poll's offsets do not grow, or a send has a smaller offset than one that was
-//!   acknowledged before it was invoked.
-//! - *unexpected*: a value that nobody sent, or whose every send failed, or an offset before the
-//!   one that was asked for.
-//! - *recovered*: a value whose every send is of unknown fate, and that was polled.
-//! - *stale*: a poll that ends before a message that was acknowledged before it was invoked. It is
-//!   counted, and no violation: polls may be short.
+//! - *inconsistent*: two results show different values at one offset.
+//! - *duplicated*: a value appears more often than it was sent.
+//! - *lost*: a poll skips a message that was acknowledged before the poll was invoked.
+//! - *reordered*: the offsets in a poll do not increase, or the offsets of two sends contradict
+//!   their real-time order.
+//! - *unexpected*: a poll returns a value that was never sent, a value whose sends all failed, or
+//!   an offset below the requested one.
+//! - *recovered*: a poll returns a value whose send has an unknown outcome.
+//! - *stale*: a poll stops before an already acknowledged message. This is not a violation, because
+//!   polls may be short.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,16 +22,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Kind, OperationId, Outcome};
 use crate::sorting::sort_by_words;
+use crate::text::counted;
 
-use super::{Blame, Scan, count, ended_ns};
+use super::{Scan, VerdictBuilder, count, ended_ns};
 
-/// What a client may ask of logs with keys `K` and values `V`.
+/// An operation on logs with keys `K` and values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageOp<K, V> {
-    /// Put this value at the end of this key's log.
+    /// Append the value to the key's log.
     Send(K, V),
-    /// Return messages of this key's log from this offset on.
+    /// Return messages of the key's log, starting at this offset.
     Poll(K, u64),
 }
 
@@ -45,7 +45,7 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Display for MessageOp<K, V> {
     }
 }
 
-/// What a log may answer.
+/// The result of a [`MessageOp`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageRet<V> {
@@ -64,26 +64,26 @@ impl<V: fmt::Debug> fmt::Display for MessageRet<V> {
     }
 }
 
-/// What [`message_log`] counts.
+/// The statistics of [`message_log`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageReport {
     /// Sends that did not fail.
     pub attempted: u64,
     /// Sends that were acknowledged.
     pub acknowledged: u64,
-    /// Polls that were answered.
+    /// Successful polls.
     pub polls: u64,
-    /// Messages that they returned.
+    /// Messages returned by polls.
     pub polled: u64,
     /// Offsets with two values.
     pub inconsistent: u64,
-    /// Values at more offsets than they were sent.
+    /// Values that appear more often than they were sent.
     pub duplicated: u64,
     /// Acknowledged messages that a poll lacks.
     pub lost: u64,
     /// Polls and sends whose offsets are in the wrong order.
     pub reordered: u64,
-    /// Messages that nobody sent, or asked for.
+    /// Messages that were never sent, or that precede the requested offset.
     pub unexpected: u64,
     /// Values that were polled and never acknowledged.
     pub recovered: u64,
@@ -91,24 +91,22 @@ pub struct MessageReport {
     pub stale: u64,
 }
 
-/// A message at an offset, in the answer of an operation.
+/// A message at an offset, as one operation reported it.
 #[derive(Debug)]
-struct Place<'a, V> {
+struct ObservedMessage<'a, V> {
     offset: u64,
     value: &'a V,
     id: OperationId,
 }
 
-/// An acknowledged send.
 #[derive(Clone, Copy, Debug)]
-struct Ack {
+struct AckedSend {
     offset: u64,
     invoked_ns: u64,
     ended_ns: u64,
     id: OperationId,
 }
 
-/// A poll that was answered.
 #[derive(Debug)]
 struct Poll<'a, V> {
     from: u64,
@@ -117,17 +115,15 @@ struct Poll<'a, V> {
     id: OperationId,
 }
 
-/// All that a history says of one key.
 #[derive(Debug)]
 struct Log<'a, V> {
-    places: Vec<Place<'a, V>>,
-    acks: Vec<Ack>,
+    places: Vec<ObservedMessage<'a, V>>,
+    acks: Vec<AckedSend>,
     polls: Vec<Poll<'a, V>>,
     /// Sorted by value.
     sends: Vec<Send<'a, V>>,
 }
 
-/// A send.
 #[derive(Debug)]
 struct Send<'a, V> {
     value: &'a V,
@@ -135,10 +131,10 @@ struct Send<'a, V> {
     id: OperationId,
 }
 
-type Findings<'r, 'h> = (&'r mut MessageReport, &'r mut Blame<'h>);
+type MessageFindings<'r, 'h> = (&'r mut MessageReport, &'r mut VerdictBuilder<'h>);
 
-/// Says what became of each message. The cost is O(n log n), n being the operations and the
-/// messages of all polls, and the acknowledged offsets in the range of each poll.
+/// Checks for lost, duplicated and reordered messages. The cost is O(n log n), where n counts the
+/// operations, the polled messages, and the acknowledged offsets in each poll's range.
 pub fn message_log<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     history: &History<MessageOp<K, V>, MessageRet<V>>,
 ) -> Scan<MessageReport> {
@@ -152,12 +148,14 @@ pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     unconfirmed: Option<&[(K, u64)]>,
 ) -> Scan<MessageReport> {
     let mut report = MessageReport::default();
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     for (id, operation) in history.iter() {
         match (&operation.op, &operation.outcome) {
             (MessageOp::Send(..), Outcome::Ok(MessageRet::Messages(_)))
             | (MessageOp::Poll(..), Outcome::Ok(MessageRet::Offset(_))) => {
-                blame.fail("answer-fits", [id], || "the answer does not fit".to_owned());
+                findings.fail("answer-fits", [id], || {
+                    "the result has the wrong type for its operation".to_owned()
+                });
             }
             (MessageOp::Send(..) | MessageOp::Poll(..), _) => {}
         }
@@ -168,23 +166,22 @@ pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     let seen: BTreeSet<_> =
         unconfirmed.into_iter().flatten().map(|(key, offset)| (key, *offset)).collect();
     let mut ids: Vec<OperationId> = history.iter().map(|(id, _)| id).collect();
-    // There may be millions of messages: these sorts are compiled for their types.
+    // There may be millions of messages, so use the faster sorts of the standard library.
     ids.sort_by_key(|&id| key_of(id));
     for own in ids.chunk_by(|&one, &other| key_of(one) == key_of(other)) {
         let (key, mut log): (&dyn fmt::Debug, _) = (key_of(own[0]), Log::of(history, own));
-        log.judge_places(key, (&mut report, &mut blame));
-        log.judge_order(key, (&mut report, &mut blame));
-        log.judge_polls(key, (&mut report, &mut blame));
-        if unconfirmed.is_some() && blame.verdict.is_pass() {
+        log.judge_places(key, (&mut report, &mut findings));
+        log.judge_order(key, (&mut report, &mut findings));
+        log.judge_polls(key, (&mut report, &mut findings));
+        if unconfirmed.is_some() && findings.verdict.is_pass() {
             let is_seen = |offset| seen.contains(&(key_of(own[0]), offset));
-            log.judge_gaps(key, &is_seen, (&mut report, &mut blame));
+            log.judge_gaps(key, &is_seen, (&mut report, &mut findings));
         }
     }
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }
 
 impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
-    /// The log that these operations are about.
     fn of<K>(
         history: &'a History<MessageOp<K, V>, MessageRet<V>>,
         ids: &[OperationId],
@@ -200,8 +197,8 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
                         Outcome::Ok(MessageRet::Messages(_)) => continue,
                         Outcome::Ok(MessageRet::Offset(offset)) => {
                             let (offset, ended_ns) = (*offset, ended_ns(operation));
-                            log.places.push(Place { offset, value, id });
-                            log.acks.push(Ack { offset, invoked_ns, ended_ns, id });
+                            log.places.push(ObservedMessage { offset, value, id });
+                            log.acks.push(AckedSend { offset, invoked_ns, ended_ns, id });
                             Kind::Ok
                         }
                         Outcome::Fail => Kind::Fail,
@@ -212,7 +209,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
                 (MessageOp::Poll(_, from), Outcome::Ok(MessageRet::Messages(messages))) => {
                     log.polls.push(Poll { from: *from, messages, invoked_ns, id });
                     for (offset, value) in messages {
-                        log.places.push(Place { offset: *offset, value, id });
+                        log.places.push(ObservedMessage { offset: *offset, value, id });
                     }
                 }
                 (MessageOp::Poll(..), _) => {}
@@ -222,15 +219,14 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
         log
     }
 
-    /// The sends of a value.
     fn sends_of(&self, value: &V) -> &[Send<'a, V>] {
         let from = self.sends.partition_point(|send| send.value < value);
         let count = self.sends[from..].partition_point(|send| send.value == value);
         &self.sends[from..from + count]
     }
 
-    /// One offset, one value; and no value at more offsets than it was sent.
-    fn judge_places(&mut self, key: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) {
+    /// Finds inconsistent, duplicated and unexpected messages.
+    fn judge_places(&mut self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
         self.places.sort_unstable_by_key(|place| (place.offset, place.value, place.id));
         for group in self.places.chunk_by(|one, other| one.offset == other.offset) {
             let first = &group[0];
@@ -238,7 +234,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
                 continue;
             };
             report.inconsistent += 1;
-            blame.fail("one-offset-one-message", [first.id, other.id], || {
+            findings.fail("one-offset-one-message", [first.id, other.id], || {
                 let (offset, one, two) = (first.offset, first.value, other.value);
                 format!("offset {offset} of {key:?} has both {one:?} and {two:?}")
             });
@@ -253,16 +249,17 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
             let offsets = group.chunk_by(|one, other| one.offset == other.offset).count();
             if sent == 0 {
                 report.unexpected += 1;
-                blame.fail("expected", failed.into_iter().chain([id]), || match failed {
+                findings.fail("expected", failed.into_iter().chain([id]), || match failed {
                     Some(_) => format!("{value:?} was polled from {key:?}, but its send failed"),
-                    None => format!("{value:?} was polled from {key:?}, but nobody sent it"),
+                    None => format!("{value:?} was polled from {key:?}, but no client sent it"),
                 });
             } else if offsets > sent {
                 report.duplicated += 1;
                 let last = group[group.len() - 1].id;
-                blame.fail("one-message-one-offset", [id, last], || {
+                findings.fail("one-message-one-offset", [id, last], || {
+                    let sent = counted(sent, "time");
                     format!(
-                        "{value:?} is at {offsets} offsets of {key:?}, and was sent {sent} times"
+                        "{value:?} is at {offsets} offsets of {key:?}, but was sent only {sent}"
                     )
                 });
             }
@@ -274,23 +271,23 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
     }
 
     /// Offsets respect real time.
-    fn judge_order(&self, key: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) {
+    fn judge_order(&self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
         let mut finished = self.acks.clone();
         sort_by_words(&mut finished, |ack| (ack.ended_ns, ack.id.number()));
         let mut finished = finished.into_iter().peekable();
         let mut invoked = self.acks.clone();
         sort_by_words(&mut invoked, |ack| (ack.invoked_ns, ack.id.number()));
-        let mut highest: Option<Ack> = None;
+        let mut highest: Option<AckedSend> = None;
         for ack in invoked {
             while let Some(done) = finished.next_if(|done| done.ended_ns < ack.invoked_ns) {
                 highest = highest.filter(|highest| highest.offset >= done.offset).or(Some(done));
             }
             if let Some(before) = highest.filter(|highest| highest.offset > ack.offset) {
                 report.reordered += 1;
-                blame.fail("send-order", [before.id, ack.id], || {
+                findings.fail("send-order", [before.id, ack.id], || {
                     let (first, second) = (before.offset, ack.offset);
                     format!(
-                        "offset {second} of {key:?} was given after offset {first} had been \
+                        "offset {second} of {key:?} was assigned after offset {first} had been \
                          acknowledged"
                     )
                 });
@@ -303,7 +300,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
         &self,
         key: &dyn fmt::Debug,
         is_seen: &dyn Fn(u64) -> bool,
-        (report, blame): Findings<'_, '_>,
+        (report, findings): MessageFindings<'_, '_>,
     ) {
         let known: BTreeMap<u64, OperationId> =
             self.places.iter().map(|place| (place.offset, place.id)).collect();
@@ -313,28 +310,27 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
             let mut pairs = known.range(poll.from..).zip(poll.messages);
             if let Some(((offset, id), _)) = pairs.find(|(known, found)| *known.0 != found.0) {
                 report.lost += 1;
-                blame.fail("kept", [*id, poll.id], || {
+                findings.fail("kept", [*id, poll.id], || {
                     format!("a poll of {key:?} skipped offset {offset}")
                 });
             }
         }
-        for &Ack { offset, id, .. } in &self.acks {
+        for &AckedSend { offset, id, .. } in &self.acks {
             if let Some((next, poll)) = polled.range(offset..).next()
                 && *next != offset
                 && !is_seen(offset)
             {
                 report.lost += 1;
-                blame.fail("kept", [id, *poll], || {
+                findings.fail("kept", [id, *poll], || {
                     format!("a poll of {key:?} returned offset {next}, but none returned {offset}")
                 });
             }
         }
     }
 
-    /// What polls return, and what they lack.
-    fn judge_polls(&mut self, key: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) {
+    fn judge_polls(&mut self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
         sort_by_words(&mut self.acks, |ack| (ack.offset, ack.id.number()));
-        // For each of them, when the first of it and those behind it was acknowledged.
+        // Suffix minimum of the acknowledgement times.
         let mut earliest_from: Vec<u64> = self.acks.iter().map(|ack| ack.ended_ns).collect();
         for place in (1..earliest_from.len()).rev() {
             earliest_from[place - 1] = earliest_from[place - 1].min(earliest_from[place]);
@@ -344,14 +340,14 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
             report.polled += count(poll.messages.len());
             if !poll.messages.is_sorted_by(|one, other| one.0 < other.0) {
                 report.reordered += 1;
-                blame.fail("poll-order", [poll.id], || {
-                    format!("the offsets of a poll of {key:?} do not grow")
+                findings.fail("poll-order", [poll.id], || {
+                    format!("the offsets in a poll of {key:?} do not increase")
                 });
                 continue;
             }
             if let Some((offset, _)) = poll.messages.first().filter(|first| first.0 < poll.from) {
                 report.unexpected += 1;
-                blame.fail("expected", [poll.id], || {
+                findings.fail("expected", [poll.id], || {
                     let from = poll.from;
                     format!("a poll of {key:?} from offset {from} returned offset {offset}")
                 });
@@ -367,9 +363,12 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
                 let is_there = messages.peek().is_some_and(|message| message.0 == ack.offset);
                 if !is_there && ack.ended_ns < poll.invoked_ns {
                     report.lost += 1;
-                    blame.fail("kept", [ack.id, poll.id], || {
+                    findings.fail("kept", [ack.id, poll.id], || {
                         let offset = ack.offset;
-                        format!("a poll of {key:?} passes over the message at offset {offset}")
+                        format!(
+                            "a poll of {key:?} skipped the acknowledged message at offset \
+                             {offset}"
+                        )
                     });
                 }
             }

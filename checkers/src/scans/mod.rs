@@ -1,22 +1,21 @@
-//! Checks that take one pass over a history: linear time, or that of a sort.
+//! Checks that need only one pass over a history, or a sort.
 //!
-//! Each holds a history of one kind of object against what must be true of it whatever the
-//! interleaving was, and counts as it goes: a [`Scan`] is a verdict with a report, whose numbers
-//! are fit for measures and plots. They are first-line checks after those of Jepsen
-//! (`jepsen.checker`, Kingsbury et al.): fast on millions of operations, plain in what they say,
-//! and not complete. A history that passes may still not be linearizable; one that fails is
-//! certainly wrong, for operations of unknown fate always get the benefit of the doubt.
+//! Each scan checks properties that hold in every interleaving. It returns a [`Scan`]: a verdict,
+//! and statistics for measures and plots. Like Jepsen's checkers (`jepsen.checker`, Kingsbury et
+//! al.), scans handle millions of operations but are incomplete: a passing history may still not be
+//! linearizable. A failure is always real, because unknown outcomes are interpreted in the system's
+//! favour.
 //!
-//! | scan | of | finds |
+//! | scan | input | finds |
 //! |---|---|---|
 //! | [`set_full`] | [`crate::SetOp`] add and read | elements lost, stale, recovered, unexpected |
-//! | [`unique_ids`] | any operation answered with an identifier | identifiers given twice |
+//! | [`unique_ids`] | any operation that returns an identifier | duplicate identifiers |
 //! | [`counter`] | [`crate::CounterOp`] | counts that no choice of concurrent adds explains |
 //! | [`queue`] | [`crate::QueueOp`] | values lost, duplicated, reordered, unexpected, recovered |
 //! | [`message_log`] | [`MessageOp`] send and poll | messages lost, duplicated, reordered |
 //! | [`bank`] | [`BankOp`] | totals that change, debts |
 //! | [`mutual_exclusion`] | [`crate::LockOp`] | locks held by two owners at once |
-//! | [`availability`] | any | windows with few answers, long gaps |
+//! | [`availability`] | any | a low success rate, long gaps |
 
 mod availability;
 mod bank;
@@ -43,27 +42,27 @@ use serde::{Deserialize, Serialize};
 use crate::history::{AnyHistory, Operation, OperationId};
 use crate::verdict::{Explanation, Verdict};
 
-/// What a scan says of a history, and what it counted.
+/// The result of a scan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scan<R> {
-    /// Whether what must be true is.
+    /// The verdict.
     pub verdict: Verdict,
-    /// The numbers.
+    /// The statistics.
     pub report: R,
 }
 
-/// The first violation found, of the most serious kind: kinds are tried in the order of calls.
-struct Blame<'a> {
+/// Keeps the first violation. Callers check the most serious kinds first.
+struct VerdictBuilder<'a> {
     history: &'a dyn AnyHistory,
     verdict: Verdict,
 }
 
-impl<'a> Blame<'a> {
-    fn new(history: &'a dyn AnyHistory) -> Blame<'a> {
-        Blame { history, verdict: Verdict::Pass }
+impl<'a> VerdictBuilder<'a> {
+    fn new(history: &'a dyn AnyHistory) -> VerdictBuilder<'a> {
+        VerdictBuilder { history, verdict: Verdict::Pass }
     }
 
-    /// Takes down a violation, unless there is one already; the sentence is built only then.
+    /// Records a violation, unless there already is one. The summary is built only if needed.
     fn fail(
         &mut self,
         clause: &str,
@@ -77,20 +76,18 @@ impl<'a> Blame<'a> {
         }
     }
 
-    /// Says that nothing can be said, unless something was.
+    /// Downgrades a pass to unknown.
     fn unknown(&mut self, reason: &str) {
         if self.verdict.is_pass() {
-            self.verdict = Verdict::Unknown(reason.to_owned());
+            self.verdict = Verdict::unknown(reason.to_owned());
         }
     }
 }
 
-/// When an operation that was answered ended.
 fn ended_ns<O, R>(operation: &Operation<O, R>) -> u64 {
-    operation.ended_ns.expect("an operation that was answered has ended")
+    operation.ended_ns.expect("an `ok` operation has a completion time")
 }
 
-/// A count as a report has it.
 fn count(number: usize) -> u64 {
-    u64::try_from(number).expect("a count of things in memory fits 64 bits")
+    u64::try_from(number).expect("usize fits in u64")
 }

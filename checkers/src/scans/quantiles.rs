@@ -2,20 +2,20 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Quantiles of some durations in nanoseconds, by nearest rank: each is one of them.
+/// Nearest-rank quantiles of durations, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quantiles {
-    /// How many there are; if none, the others are 0.
+    /// The number of durations. If it is 0, so are the other fields.
     pub count: u64,
-    /// The shortest.
+    /// The minimum.
     pub least_ns: u64,
-    /// Half are at most this.
+    /// The median.
     pub p50_ns: u64,
-    /// 95 % are at most this.
+    /// The 95th percentile.
     pub p95_ns: u64,
-    /// 99 % are at most this.
+    /// The 99th percentile.
     pub p99_ns: u64,
-    /// The longest.
+    /// The maximum.
     pub greatest_ns: u64,
 }
 

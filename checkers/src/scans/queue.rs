@@ -1,15 +1,16 @@
-//! A queue: what goes in comes out, once, and in order.
+//! A queue: every enqueued value is dequeued once, and in order.
 //!
-//! After Jepsen's `total-queue`. A value is *lost* if its enqueue was acknowledged, no dequeue
-//! returned it, and a dequeue that was invoked after that found the queue empty; but every dequeue
-//! without an answer, invoked before that one ended, may have taken one such value with it. It is
-//! *duplicated* if more dequeues returned it than enqueues may have put in, *unexpected* if nobody
-//! put it in, or not until after it was taken out, and *recovered* if its only enqueues are of
-//! unknown fate and it came out. In a queue that promises order, two values are *reordered* if
-//! one was put in before the other, and taken out after it (before and after as intervals are).
+//! Based on Jepsen's `total-queue`. The scan classifies values as follows:
 //!
-//! Left out: a value that stays in while one behind it is taken. Linearizability is the search for
-//! an order of everything; this is the list of what is wrong with each value.
+//! - *lost*: acknowledged and never dequeued, although a later dequeue found the queue empty. Each
+//!   pending dequeue invoked by then can account for one such value.
+//! - *duplicated*: dequeued more often than enqueued.
+//! - *unexpected*: dequeued without an earlier enqueue.
+//! - *recovered*: dequeued after an enqueue with an unknown outcome.
+//! - *reordered* (FIFO queues only): enqueued before another value but dequeued after it.
+//!
+//! The scan does not detect a value that stays in the queue while a newer one is dequeued. The
+//! linearizability checker does.
 
 use std::fmt;
 use std::hash::Hash;
@@ -21,19 +22,19 @@ use crate::linearizable::table::Interner;
 use crate::models::{QueueOp, TakeRet};
 use crate::sorting::sort_by_words;
 
-use super::{Blame, Scan, count, ended_ns};
+use super::{Scan, VerdictBuilder, count, ended_ns};
 
-/// Whether the queue promises an order.
+/// The ordering guarantee of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QueueOrder {
-    /// First in, first out. Judged for values that went in once.
+    /// First in, first out. Checked only for values that are enqueued once.
     FirstInFirstOut,
-    /// None.
+    /// No ordering guarantee.
     Any,
 }
 
-/// What [`queue`] counts: values, where a value that went in twice counts twice.
+/// The statistics of [`queue`]. A value that is enqueued twice counts twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueReport {
     /// Enqueues that did not fail.
@@ -42,42 +43,42 @@ pub struct QueueReport {
     pub acknowledged: u64,
     /// Dequeues that returned a value.
     pub dequeued: u64,
-    /// Dequeues without an answer.
+    /// Dequeues with an unknown outcome.
     pub unanswered: u64,
-    /// Lost for certain, whatever the unanswered dequeues took.
+    /// Values that are lost even if every pending dequeue took one.
     pub lost: u64,
-    /// Acknowledged and never seen again, but not certainly lost.
+    /// Acknowledged values that were never dequeued but are not provably lost.
     pub remaining: u64,
-    /// Taken out more often than put in.
+    /// Values dequeued more often than enqueued.
     pub duplicated: u64,
-    /// Taken out before, or without, being put in.
+    /// Values dequeued without an earlier enqueue.
     pub unexpected: u64,
-    /// Taken out although no enqueue was acknowledged.
+    /// Values dequeued although no enqueue was acknowledged.
     pub recovered: u64,
-    /// Taken out after a value that was put in later.
+    /// Values dequeued after a newer value.
     pub reordered: u64,
 }
 
-/// What happened to one value.
+/// The operations on one value.
 #[derive(Clone, Debug, Default)]
-struct Life {
-    /// Enqueues that may have taken place: invoked, acknowledged (`u64::MAX` if not), which.
+struct ValueHistory {
+    /// Enqueues that did not fail: invocation time, completion time (or `u64::MAX`), ID.
     into: Vec<(u64, u64, OperationId)>,
-    /// Dequeues that returned it: invoked, ended, which.
+    /// Dequeues that returned the value: invocation time, completion time, ID.
     out: Vec<(u64, u64, OperationId)>,
     failed: Option<OperationId>,
 }
 
-/// Says what became of each value of a queue.
+/// Checks a queue for lost, duplicated, unexpected and reordered values.
 pub fn queue<V: Eq + Hash + fmt::Debug>(
     history: &History<QueueOp<V>, TakeRet<V>>,
     order: QueueOrder,
 ) -> Scan<QueueReport> {
     let mut names: Interner<&V> = Interner::default();
-    let mut lives: Vec<Life> = Vec::new();
+    let mut lives: Vec<ValueHistory> = Vec::new();
     let mut report = QueueReport::default();
-    let mut blame = Blame::new(history);
-    // The dequeue invoked last that found nothing, and when unanswered ones were invoked.
+    let mut findings = VerdictBuilder::new(history);
+    // The last dequeue that returned empty, and the invocation times of pending dequeues.
     let mut empty: Option<(u64, u64, OperationId)> = None;
     let mut unanswered: Vec<u64> = Vec::new();
     for (id, operation) in history.iter() {
@@ -85,21 +86,21 @@ pub fn queue<V: Eq + Hash + fmt::Debug>(
         match (&operation.op, &operation.outcome) {
             (QueueOp::Enqueue(value), Outcome::Ok(_)) => {
                 report.acknowledged += 1;
-                life_of(value, &mut names, &mut lives).into.push((
+                value_history(value, &mut names, &mut lives).into.push((
                     invoked_ns,
                     ended_ns(operation),
                     id,
                 ));
             }
             (QueueOp::Enqueue(value), Outcome::Info) => {
-                life_of(value, &mut names, &mut lives).into.push((invoked_ns, u64::MAX, id));
+                value_history(value, &mut names, &mut lives).into.push((invoked_ns, u64::MAX, id));
             }
             (QueueOp::Enqueue(value), Outcome::Fail) => {
-                life_of(value, &mut names, &mut lives).failed = Some(id)
+                value_history(value, &mut names, &mut lives).failed = Some(id)
             }
             (QueueOp::Dequeue, Outcome::Ok(TakeRet::Value(value))) => {
                 report.dequeued += 1;
-                life_of(value, &mut names, &mut lives).out.push((
+                value_history(value, &mut names, &mut lives).out.push((
                     invoked_ns,
                     ended_ns(operation),
                     id,
@@ -109,7 +110,9 @@ pub fn queue<V: Eq + Hash + fmt::Debug>(
                 empty = empty.max(Some((invoked_ns, ended_ns(operation), id)));
             }
             (QueueOp::Dequeue, Outcome::Ok(TakeRet::Done)) => {
-                blame.fail("answer-fits", [id], || "a dequeue was answered `done`".into());
+                findings.fail("answer-fits", [id], || {
+                    "a dequeue returned `done`; expected a value or `empty`".into()
+                });
             }
             (QueueOp::Dequeue, Outcome::Info) => unanswered.push(invoked_ns),
             (QueueOp::Dequeue, Outcome::Fail) => {}
@@ -119,60 +122,59 @@ pub fn queue<V: Eq + Hash + fmt::Debug>(
     for (number, life) in (0..).zip(&mut lives) {
         sort_by_words(&mut life.into, |&(invoked_ns, ended_ns, _)| (invoked_ns, ended_ns));
         sort_by_words(&mut life.out, |&(_, ended_ns, _)| (ended_ns, 0));
-        judge(life, names.value(number), (&mut report, &mut blame));
+        judge(life, names.value(number), (&mut report, &mut findings));
     }
     let name_of = |number| names.value(number) as &dyn fmt::Debug;
-    judge_lost(&lives, &name_of, empty, &unanswered, (&mut report, &mut blame));
+    judge_lost(&lives, &name_of, empty, &unanswered, (&mut report, &mut findings));
     if order == QueueOrder::FirstInFirstOut {
-        judge_order(&lives, &name_of, (&mut report, &mut blame));
+        judge_order(&lives, &name_of, (&mut report, &mut findings));
     }
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }
 
-fn life_of<'l, 'h, V: Eq + Hash>(
+fn value_history<'l, 'h, V: Eq + Hash>(
     value: &'h V,
     names: &mut Interner<&'h V>,
-    lives: &'l mut Vec<Life>,
-) -> &'l mut Life {
+    lives: &'l mut Vec<ValueHistory>,
+) -> &'l mut ValueHistory {
     let place = names.intern(value) as usize;
     if place == lives.len() {
-        lives.push(Life::default());
+        lives.push(ValueHistory::default());
     }
     &mut lives[place]
 }
 
-type Findings<'r, 'h> = (&'r mut QueueReport, &'r mut Blame<'h>);
+type QueueFindings<'r, 'h> = (&'r mut QueueReport, &'r mut VerdictBuilder<'h>);
 
-/// The value of a number.
 type NameOf<'r> = &'r dyn Fn(u32) -> &'r dyn fmt::Debug;
 
-/// Whether each dequeue of a value has an enqueue. Pairing the first ended with the first invoked
-/// finds enqueues for all if that is possible at all.
-fn judge(life: &Life, name: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) {
+/// Matches each dequeue of a value to an enqueue. Pairing both in time order finds a complete
+/// matching if one exists.
+fn judge(life: &ValueHistory, name: &dyn fmt::Debug, (report, findings): QueueFindings<'_, '_>) {
     report.attempted += count(life.into.len());
     for (place, &(_, ended_ns, taken)) in life.out.iter().enumerate() {
         match life.into.get(place) {
             Some(&(invoked_ns, _, put)) if ended_ns < invoked_ns => {
                 report.unexpected += 1;
-                blame.fail("expected", [taken, put], || {
-                    format!("{name:?} was taken out before it was put in")
+                findings.fail("expected", [taken, put], || {
+                    format!("{name:?} was dequeued before it was enqueued")
                 });
             }
             Some(_) => {}
             None if life.into.is_empty() => {
                 report.unexpected += 1;
-                blame.fail("expected", life.failed.into_iter().chain([taken]), || {
+                findings.fail("expected", life.failed.into_iter().chain([taken]), || {
                     match life.failed {
-                        Some(_) => format!("{name:?} was taken out, but its enqueue failed"),
-                        None => format!("{name:?} was taken out, but nobody put it in"),
+                        Some(_) => format!("{name:?} was dequeued, but its enqueue failed"),
+                        None => format!("{name:?} was dequeued, but no client enqueued it"),
                     }
                 });
             }
             None => {
                 report.duplicated += 1;
                 let first = life.out[0].2;
-                blame.fail("once", [life.into[0].2, first, taken], || {
-                    format!("{name:?} was taken out more often than it was put in")
+                findings.fail("once", [life.into[0].2, first, taken], || {
+                    format!("{name:?} was dequeued more often than it was enqueued")
                 });
             }
         }
@@ -182,20 +184,19 @@ fn judge(life: &Life, name: &dyn fmt::Debug, (report, blame): Findings<'_, '_>) 
     report.recovered += count(taken.saturating_sub(acknowledged));
 }
 
-/// How many acknowledged values are certainly lost.
 fn judge_lost(
-    lives: &[Life],
+    lives: &[ValueHistory],
     name_of: NameOf<'_>,
     empty: Option<(u64, u64, OperationId)>,
     unanswered: &[u64],
-    (report, blame): Findings<'_, '_>,
+    (report, findings): QueueFindings<'_, '_>,
 ) {
     let mut gone: Vec<(u32, OperationId)> = Vec::new();
     for (number, life) in (0..).zip(lives) {
         let mut acknowledged: Vec<(u64, OperationId)> =
             life.into.iter().filter(|put| put.1 != u64::MAX).map(|put| (put.1, put.2)).collect();
         sort_by_words(&mut acknowledged, |&(ended_ns, id)| (ended_ns, id.number()));
-        // Whichever of several came out: let it be the first ones, and the last ones be missing.
+        // Assume that the oldest copies were dequeued, which is the most lenient choice.
         let missing = acknowledged.len().saturating_sub(life.out.len());
         for &(ended_ns, put) in &acknowledged[acknowledged.len() - missing..] {
             match empty {
@@ -210,13 +211,13 @@ fn judge_lost(
     report.lost = count(lost);
     report.remaining += count(gone.len() - lost);
     if let (Some(&(number, put)), true) = (gone.first(), lost > 0) {
-        blame.fail("kept", [put, empty], || {
+        findings.fail("kept", [put, empty], || {
             let name = name_of(number);
             match excused {
-                0 => format!("{name:?} was put in and never taken out, yet the queue was empty"),
+                0 => format!("{name:?} was enqueued and never dequeued, yet the queue was empty"),
                 _ => format!(
-                    "{} values, such as {name:?}, were put in and never taken out, yet the queue \
-                     was empty, and only {excused} dequeues may have taken one unseen",
+                    "{} values, such as {name:?}, were enqueued and never dequeued, yet the \
+                     queue was empty; pending dequeues account for at most {excused}",
                     gone.len()
                 ),
             }
@@ -224,28 +225,32 @@ fn judge_lost(
     }
 }
 
-/// A value that went in once and came out.
+/// A value that was enqueued once and dequeued once.
 #[derive(Clone, Copy)]
-struct Passage {
+struct DequeuedValue {
     number: u32,
     put: (u64, u64, OperationId),
     taken: (u64, u64, OperationId),
 }
 
-/// How many values were overtaken: by one that was put in later and taken out earlier.
-fn judge_order(lives: &[Life], name_of: NameOf<'_>, (report, blame): Findings<'_, '_>) {
-    let mut passages: Vec<Passage> = (0..)
+/// Counts the values that a newer value overtook.
+fn judge_order(
+    lives: &[ValueHistory],
+    name_of: NameOf<'_>,
+    (report, findings): QueueFindings<'_, '_>,
+) {
+    let mut passages: Vec<DequeuedValue> = (0..)
         .zip(lives)
         .filter_map(|(number, life)| match (life.into.as_slice(), life.out.as_slice()) {
-            (&[put], &[taken]) => Some(Passage { number, put, taken }),
+            (&[put], &[taken]) => Some(DequeuedValue { number, put, taken }),
             (_, _) => None,
         })
         .collect();
     let mut by_put = passages.clone();
     sort_by_words(&mut by_put, |passage| (passage.put.0, 0));
     sort_by_words(&mut passages, |passage| (passage.put.1, 0));
-    // From the last one put in to the first: of those put in later, which was taken out first?
-    let mut earliest: Option<Passage> = None;
+    // Go from the newest value to the oldest, tracking the earliest dequeue of any newer value.
+    let mut earliest: Option<DequeuedValue> = None;
     for passage in passages.iter().rev() {
         while let Some(later) = by_put.pop_if(|later| later.put.0 > passage.put.1) {
             earliest = Some(match earliest {
@@ -256,9 +261,9 @@ fn judge_order(lives: &[Life], name_of: NameOf<'_>, (report, blame): Findings<'_
         if let Some(later) = earliest.filter(|later| later.taken.1 < passage.taken.0) {
             report.reordered += 1;
             let ids = [passage.put.2, later.put.2, later.taken.2, passage.taken.2];
-            blame.fail("first-in-first-out", ids, || {
+            findings.fail("first-in-first-out", ids, || {
                 let (first, second) = (name_of(passage.number), name_of(later.number));
-                format!("{first:?} was put in before {second:?}, and taken out after it")
+                format!("{first:?} was enqueued before {second:?}, but dequeued after it")
             });
         }
     }

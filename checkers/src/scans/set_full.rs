@@ -1,20 +1,19 @@
-//! A set that only grows: what became of each element.
+//! A grow-only set: no element is lost.
 //!
-//! After Jepsen's `set-full`. An element is *known* from the end of its acknowledged add, or of
-//! the first read that has it, whichever is earlier. Of the reads that have it and of those that
-//! do not, the ones invoked last decide:
+//! Based on Jepsen's `set-full`. An element is *known* once its add is acknowledged or a read
+//! returns it. The last read with the element and the last read without it determine its class:
 //!
-//! - *stable*: a read that has it was invoked after every read that has not.
-//! - *lost*: a read that has not was invoked after it was known, and after every read that has it.
-//! - *never read* otherwise: no read had a chance to tell, or nobody knows that it was added.
+//! - *stable*: the last read contains the element.
+//! - *lost*: the last read lacks the element, and was invoked after the element became known.
+//! - *never read*: the element never became known, or no read came late enough to tell.
 //!
-//! Whether reads have an element while it is added, or are absent then, says nothing either way.
-//! A stable element that was missing in some read invoked after it was known is *stale*: for how
-//! long is its stable latency. That is allowed unless the set is to be linearizable.
+//! A read that is concurrent with the add may or may not contain the element. A stable element is
+//! *stale* if a read missed it after it became known. Its *stable latency* is the time until the
+//! last such read. [`StaleReads`] sets whether this is allowed.
 //!
-//! How it differs: Jepsen compares places in the history, this compares times, and equal ones are
-//! excused; and elements that nobody added, that failed, or that a read has twice, are violations
-//! here. Removals are not judged: no element that anybody tried to remove is.
+//! Jepsen compares positions in the history. This scan compares times, and treats equal times as
+//! concurrent. It also fails on elements that were never added, whose adds failed, or that appear
+//! twice in a read. It skips elements that may have been removed.
 
 use std::fmt;
 use std::hash::Hash;
@@ -26,95 +25,95 @@ use crate::linearizable::table::Interner;
 use crate::models::{SetOp, SetRet};
 use crate::sorting::sort_by_words;
 
-use super::{Blame, Quantiles, Scan, ended_ns};
+use super::{Quantiles, Scan, VerdictBuilder, ended_ns};
 
 /// Whether reads may miss elements that were added before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StaleReads {
-    /// For a while.
+    /// Reads may miss an element temporarily.
     #[default]
     Allowed,
-    /// Never, as of a linearizable set.
+    /// Reads must contain every known element, as in a linearizable set.
     Forbidden,
 }
 
-/// What [`set_full`] counts. Elements that are added several times count once.
+/// The statistics of [`set_full`]. An element that is added several times counts once.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetReport {
     /// Elements of adds that did not fail.
     pub attempted: u64,
     /// Elements whose add was acknowledged.
     pub acknowledged: u64,
-    /// Reads that were answered.
+    /// Successful reads.
     pub reads: u64,
-    /// Elements that stay.
+    /// Elements that the last read contains.
     pub stable: u64,
     /// Stable elements that were missing for a while after they were known.
     pub stale: u64,
-    /// Elements that were known, and are gone.
+    /// Known elements that later disappeared.
     pub lost: u64,
-    /// Elements of which no read tells.
+    /// Elements that the reads show to be neither stable nor lost.
     pub never_read: u64,
-    /// Stable elements whose every add is of unknown fate.
+    /// Stable elements without an acknowledged add.
     pub recovered: u64,
-    /// Elements that were read and that nobody added, or whose every add failed.
+    /// Elements that were read, but whose add failed or was never invoked.
     pub unexpected: u64,
-    /// Elements that a read has twice.
+    /// Elements that appear twice in one read.
     pub duplicated: u64,
-    /// From when stable elements were known until the last read that misses them was invoked.
+    /// For stable elements, the time from becoming known to the last read that misses them.
     pub stable_latency: Quantiles,
-    /// From when lost elements were known until the last read that has them was invoked.
+    /// For lost elements, the time from becoming known to the last read that contains them.
     pub lost_latency: Quantiles,
 }
 
-/// What is known of an element.
 #[derive(Clone, Debug)]
 struct Element {
     add: Option<OperationId>,
     failed: Option<OperationId>,
     is_acknowledged: bool,
     is_removed: bool,
-    /// When it is known from, and by what.
+    /// The time and the operation that made the element known.
     known: Option<(u64, OperationId)>,
-    /// The read of the highest rank that has it.
+    /// The rank of the last read that contains the element.
     present: Option<usize>,
-    /// No read from this rank on is without it.
+    /// All reads from this rank on contain the element.
     absent_below: usize,
-    /// The read looked at last that has it.
+    /// The rank of the read in which the scan last saw the element, to detect duplicates.
     seen: Option<usize>,
     is_twice: bool,
 }
 
-/// A read that was answered. Its rank is its place in the order of invocations.
-struct Read<'a, V> {
+/// A successful read. Its *rank* is its position in invocation order.
+struct SetRead<'a, V> {
     id: OperationId,
     invoked_ns: u64,
     ended_ns: u64,
     members: &'a [V],
 }
 
-/// Says what became of each element of a set that was added to and read as a whole.
+/// Classifies each element of a set with adds and full reads.
 pub fn set_full<V: Eq + Hash + fmt::Debug>(
     history: &History<SetOp<V>, SetRet<V>>,
     stale_reads: StaleReads,
 ) -> Scan<SetReport> {
     let mut names: Interner<&V> = Interner::default();
     let mut elements: Vec<Element> = Vec::new();
-    let mut reads: Vec<Read<'_, V>> = Vec::new();
+    let mut reads: Vec<SetRead<'_, V>> = Vec::new();
     let mut report = SetReport::default();
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     for (id, operation) in history.iter() {
         let (value, is_removal) = match (&operation.op, &operation.outcome) {
             (SetOp::Add(value), _) => (value, false),
             (SetOp::Remove(value), Outcome::Ok(_) | Outcome::Info) => (value, true),
             (SetOp::Read, Outcome::Ok(SetRet::Members(members))) => {
                 let (invoked_ns, ended_ns) = (operation.invoked_ns, ended_ns(operation));
-                reads.push(Read { id, invoked_ns, ended_ns, members });
+                reads.push(SetRead { id, invoked_ns, ended_ns, members });
                 continue;
             }
             (SetOp::Read, Outcome::Ok(_)) => {
-                blame.fail("answer-fits", [id], || "a read was answered without members".into());
+                findings
+                    .fail("answer-fits", [id], || "a read did not return a list of members".into());
                 continue;
             }
             (SetOp::Remove(_), Outcome::Fail)
@@ -138,19 +137,19 @@ pub fn set_full<V: Eq + Hash + fmt::Debug>(
         }
     }
     sort_by_words(&mut reads, |read| (read.invoked_ns, 0));
-    look(&reads, &mut names, &mut elements);
+    scan_reads(&reads, &mut names, &mut elements);
     report.reads = super::count(reads.len());
     let mut latencies = (Vec::new(), Vec::new());
     for (number, element) in (0..).zip(&elements) {
         let name = *names.value(number);
-        judge(element, name, &reads, stale_reads, (&mut report, &mut blame), &mut latencies);
+        judge(element, name, &reads, stale_reads, (&mut report, &mut findings), &mut latencies);
     }
     report.stable_latency = Quantiles::of(latencies.0);
     report.lost_latency = Quantiles::of(latencies.1);
     if report.stable == 0 {
-        blame.unknown("set-full: no element was read");
+        findings.unknown("set-full: no element was read");
     }
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }
 
 fn element_of(number: u32, elements: &mut Vec<Element>) -> &mut Element {
@@ -177,10 +176,9 @@ impl Element {
     }
 }
 
-/// Looks through the reads, last ones first, so that the last read without an element is the first
-/// gap in a row of reads that have it.
-fn look<'a, V: Eq + Hash>(
-    reads: &[Read<'a, V>],
+/// Scans the reads backwards, so the first gap for an element is the last read without it.
+fn scan_reads<'a, V: Eq + Hash>(
+    reads: &[SetRead<'a, V>],
     names: &mut Interner<&'a V>,
     elements: &mut Vec<Element>,
 ) {
@@ -201,25 +199,26 @@ fn look<'a, V: Eq + Hash>(
     }
 }
 
-/// Puts an element into its class.
 fn judge<V: fmt::Debug>(
     element: &Element,
     name: &V,
-    reads: &[Read<'_, V>],
+    reads: &[SetRead<'_, V>],
     stale_reads: StaleReads,
-    (report, blame): (&mut SetReport, &mut Blame<'_>),
+    (report, findings): (&mut SetReport, &mut VerdictBuilder<'_>),
     latencies: &mut (Vec<u64>, Vec<u64>),
 ) {
     let present = element.present.map(|rank| &reads[rank]);
     let Some(add) = element.add else {
         if let Some(read) = present {
             report.unexpected += 1;
-            blame.fail("expected", element.failed.into_iter().chain([read.id]), || {
-                match element.failed {
+            findings.fail(
+                "expected",
+                element.failed.into_iter().chain([read.id]),
+                || match element.failed {
                     Some(_) => format!("{name:?} was read, but its add failed"),
-                    None => format!("{name:?} was read, but nobody added it"),
-                }
-            });
+                    None => format!("{name:?} was read, but no client added it"),
+                },
+            );
         }
         return;
     };
@@ -232,7 +231,7 @@ fn judge<V: fmt::Debug>(
     if element.is_twice {
         report.duplicated += 1;
         let ids = present.map(|read| read.id);
-        blame.fail("once", ids, || format!("a read has {name:?} twice"));
+        findings.fail("once", ids, || format!("a read contains {name:?} twice"));
     }
     let absent = match element.absent_below.min(reads.len()) {
         0 => None,
@@ -247,8 +246,8 @@ fn judge<V: fmt::Debug>(
         Some(absent) if present_ns.is_none_or(|present_ns| present_ns < absent.invoked_ns) => {
             report.lost += 1;
             latencies.1.push(present_ns.unwrap_or(0).saturating_sub(known_ns));
-            blame.fail("kept", [add, known_by, absent.id], || {
-                format!("{name:?} was known to be in the set, and then it is gone")
+            findings.fail("kept", [add, known_by, absent.id], || {
+                format!("{name:?} was in the set and was then lost")
             });
         }
         Some(absent) => {
@@ -258,8 +257,8 @@ fn judge<V: fmt::Debug>(
             latencies.0.push(absent.invoked_ns - known_ns);
             match stale_reads {
                 StaleReads::Allowed => {}
-                StaleReads::Forbidden => blame.fail("fresh", [add, known_by, absent.id], || {
-                    format!("{name:?} was known to be in the set, and a later read misses it")
+                StaleReads::Forbidden => findings.fail("fresh", [add, known_by, absent.id], || {
+                    format!("{name:?} was in the set, but a later read missed it")
                 }),
             }
         }

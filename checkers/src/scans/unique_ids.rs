@@ -1,4 +1,4 @@
-//! Unique identifiers: no two operations are answered with the same.
+//! Unique identifiers: no two operations return the same value.
 
 use std::fmt;
 
@@ -7,29 +7,28 @@ use serde::{Deserialize, Serialize};
 use crate::history::{History, Outcome};
 use crate::sorting::sort_by_key;
 
-use super::{Blame, Scan, count};
+use super::{Scan, VerdictBuilder, count};
 
-/// What [`unique_ids`] counts.
+/// The statistics of [`unique_ids`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UniqueIdsReport<I> {
     /// Operations invoked.
     pub attempted: u64,
-    /// Operations answered with an identifier.
+    /// Operations that returned an identifier.
     pub acknowledged: u64,
-    /// Different identifiers that were given more than once.
+    /// Distinct identifiers that were returned more than once.
     pub duplicated: u64,
-    /// The smallest identifier given.
+    /// The smallest identifier returned.
     pub least: Option<I>,
-    /// The greatest identifier given.
+    /// The largest identifier returned.
     pub greatest: Option<I>,
 }
 
-/// Checks that every answer is given once, whatever was asked. An operation without an answer
-/// used up an identifier that nobody saw.
+/// Checks that all results are distinct. Ignores operations without a result.
 pub fn unique_ids<O: fmt::Display, I: Clone + Ord + fmt::Display>(
     history: &History<O, I>,
 ) -> Scan<UniqueIdsReport<I>> {
-    let mut blame = Blame::new(history);
+    let mut findings = VerdictBuilder::new(history);
     let mut given: Vec<(&I, crate::OperationId)> = history
         .iter()
         .filter_map(|(id, operation)| match &operation.outcome {
@@ -41,8 +40,8 @@ pub fn unique_ids<O: fmt::Display, I: Clone + Ord + fmt::Display>(
     let mut duplicated = 0;
     for group in given.chunk_by(|one, other| one.0 == other.0).filter(|group| group.len() > 1) {
         duplicated += 1;
-        blame.fail("unique", group.iter().map(|&(_, id)| id), || {
-            format!("{} was given {} times", group[0].0, group.len())
+        findings.fail("unique", group.iter().map(|&(_, id)| id), || {
+            format!("{} was returned {} times", group[0].0, group.len())
         });
     }
     let report = UniqueIdsReport {
@@ -52,5 +51,5 @@ pub fn unique_ids<O: fmt::Display, I: Clone + Ord + fmt::Display>(
         least: given.first().map(|&(identifier, _)| identifier.clone()),
         greatest: given.last().map(|&(identifier, _)| identifier.clone()),
     };
-    Scan { verdict: blame.verdict, report }
+    Scan { verdict: findings.verdict, report }
 }

@@ -1,4 +1,4 @@
-//! A timeline as a page.
+//! Renders a timeline as HTML.
 
 use std::fmt::Write as _;
 
@@ -6,13 +6,13 @@ use crate::sorting::{sort_by_key, sort_by_words};
 
 use super::{Bar, Layout, Mark, Timeline};
 
-/// Sizes in pixels: of a character of the labels, of a lane, and of the margins.
+/// The width of a label character. All sizes are in pixels.
 const CHARACTER: usize = 8;
 const LANE_HEIGHT: usize = 44;
 const BAR_HEIGHT: usize = 28;
 const TOP: usize = 16;
 
-/// How it looks. What is blocked has a dashed border and a word, so that colour is not needed.
+/// Blocked operations have a dashed border and a label, so the page is readable without colour.
 const STYLE: &str = "
 :root { color-scheme: light dark; }
 body { font: 15px/1.45 system-ui, sans-serif; margin: 1.5rem; max-width: 100rem; }
@@ -43,10 +43,9 @@ pub(super) fn page(timeline: &Timeline) -> String {
     for note in &timeline.notes {
         let _ = writeln!(page, "<p>{}</p>", escaped(note));
     }
-    page += "<p>Each lane is a process, each bar an operation from its invocation to its end. \
-             Times are in order, not to scale. Numbers are the order in which operations took \
-             place; a bar with a dashed border and the word \u{201c}blocked\u{201d} could not \
-             follow.</p>\n";
+    page += "<p>Each lane is a process. Each bar is an operation, from invocation to completion. \
+         Times are in order but not to scale. The numbers show the linearization order. A dashed \
+         bar marked \u{201c}blocked\u{201d} could not come next.</p>\n";
     page += &table(timeline);
     page += "</body>\n</html>\n";
     page
@@ -126,7 +125,7 @@ fn text_of(bar: &Bar) -> String {
     }
 }
 
-/// The operations again, in their order, as text that can be searched and copied.
+/// Lists the operations in linearization order, as text that can be searched and copied.
 fn table(timeline: &Timeline) -> String {
     let mut bars: Vec<&Bar> = timeline.bars.iter().collect();
     sort_by_key(&mut bars, |bar| match bar.mark {

@@ -1,4 +1,4 @@
-//! The names of what can be wrong with a transactional history.
+//! The anomalies of transactional histories.
 
 use std::fmt;
 
@@ -7,42 +7,41 @@ use crate::verdict::Explanation;
 /// The kind of an anomaly. Its text is the name that Adya and Elle use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AnomalyKind {
-    /// A read holds a value that nobody wrote.
+    /// A read returned a value that no transaction wrote.
     GarbageRead,
     /// A read of a list holds one element twice.
     DuplicateElements,
-    /// Values of a register were each written by a transaction that had read the one before, in
-    /// a circle.
+    /// Read-modify-write transactions order the versions of a register in a cycle.
     CyclicVersions,
     /// Two reads of a list are not prefixes of one list.
     IncompatibleOrder,
-    /// A committed transaction read what an aborted one wrote.
+    /// Aborted read: a committed transaction read a write of an aborted one.
     G1a,
-    /// A committed value was built on one of an aborted transaction.
+    /// A committed write builds on an aborted write.
     DirtyUpdate,
-    /// A transaction read what another one wrote and then overwrote itself.
+    /// Intermediate read: a transaction read a value that its writer later overwrote.
     G1b,
     /// A transaction's reads contradict its own earlier writes and reads.
     Internal,
-    /// A transaction read what it wrote only later.
+    /// A transaction read one of its own later writes.
     FutureRead,
     /// Two transactions read the same version of a key, and both wrote that key.
     LostUpdate,
     /// A cycle of dependencies.
-    Cycle(Class, Variant),
-    /// A transaction saw another one, and then did not see it any more.
+    Cycle(CycleClass, CycleVariant),
+    /// A transaction observed another one, but missed its writes in a later read.
     ObservedTransactionVanishes,
-    /// A transaction saw a part of another one.
+    /// A transaction observed only some of the writes of another one.
     FracturedRead,
-    /// A transaction saw another one, but not all that had led to it.
-    CausalityViolation(Variant),
-    /// No order of the versions is free of cycles, although none is forced on all of them.
+    /// A transaction observed another one, but not all of its causal predecessors.
+    CausalityViolation(CycleVariant),
+    /// Every version order has a cycle, but no single cycle is common to all orders.
     NoOrder,
 }
 
-/// What a cycle of dependencies is made of, the worst first.
+/// The class of a dependency cycle, from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class {
+pub enum CycleClass {
     /// Write dependencies only.
     G0,
     /// Write and read dependencies.
@@ -55,25 +54,30 @@ pub enum Class {
     G2Item,
 }
 
-impl Class {
+impl CycleClass {
     /// All classes, the worst first.
-    pub const ALL: [Class; 5] =
-        [Class::G0, Class::G1c, Class::GSingle, Class::GNonadjacent, Class::G2Item];
+    pub const ALL: [CycleClass; 5] = [
+        CycleClass::G0,
+        CycleClass::G1c,
+        CycleClass::GSingle,
+        CycleClass::GNonadjacent,
+        CycleClass::G2Item,
+    ];
 }
 
-/// Which order of transactions a cycle needs beside dependencies.
+/// The ordering edges that a cycle needs in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Variant {
+pub enum CycleVariant {
     /// None.
     Plain,
-    /// The order of a process.
+    /// Process order.
     Process,
     /// Real time.
     RealTime,
 }
 
 impl AnomalyKind {
-    /// Whether a history that is known to have this anomaly has the other one for that reason.
+    /// Whether this anomaly implies `other`.
     pub(super) fn covers(self, other: AnomalyKind) -> bool {
         if let (AnomalyKind::Cycle(class, variant), AnomalyKind::Cycle(other, weaker)) =
             (self, other)
@@ -89,24 +93,24 @@ impl AnomalyKind {
     }
 }
 
-impl fmt::Display for Class {
+impl fmt::Display for CycleClass {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Class::G0 => "G0",
-            Class::G1c => "G1c",
-            Class::GSingle => "G-single",
-            Class::GNonadjacent => "G-nonadjacent",
-            Class::G2Item => "G2-item",
+            CycleClass::G0 => "G0",
+            CycleClass::G1c => "G1c",
+            CycleClass::GSingle => "G-single",
+            CycleClass::GNonadjacent => "G-nonadjacent",
+            CycleClass::G2Item => "G2-item",
         })
     }
 }
 
-impl Variant {
+impl CycleVariant {
     fn suffix(self) -> &'static str {
         match self {
-            Variant::Plain => "",
-            Variant::Process => "-process",
-            Variant::RealTime => "-realtime",
+            CycleVariant::Plain => "",
+            CycleVariant::Process => "-process",
+            CycleVariant::RealTime => "-realtime",
         }
     }
 }
@@ -137,12 +141,12 @@ impl fmt::Display for AnomalyKind {
     }
 }
 
-/// Something that is wrong with a history, whatever level it should have kept.
+/// An anomaly in a history, independent of any isolation level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
-    /// What it is.
+    /// The kind of anomaly.
     pub kind: AnomalyKind,
-    /// The transactions that show it, and how.
+    /// The transactions involved, and a description.
     pub explanation: Explanation,
 }
 

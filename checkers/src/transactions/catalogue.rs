@@ -1,20 +1,19 @@
-//! Names for keys and written values: from here on everything is a number.
+//! Interns keys and written values, so the other modules work only with integers.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::micro_op::{MicroOp, Seen, TransactionHistory, TransactionOp};
 use super::options::Options;
-use super::reads::Shown;
+use super::reads::DisplayList;
 use crate::history::{AnyHistory, Operation, Outcome};
 use crate::sorting::sort_by_words;
 
-/// No version, no transaction, no place.
+/// Marks an absent version, transaction or index.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// How a transaction ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fate {
+pub(super) enum CommitStatus {
     Committed,
     Unknown,
     Aborted,
@@ -26,62 +25,57 @@ pub(super) struct Version<'h> {
     pub value: &'h dyn fmt::Display,
     /// The operation of the history that wrote it.
     pub operation: u32,
-    /// Where in its transaction.
+    /// The index of the write within its transaction.
     pub position: u32,
-    /// Whether its transaction wrote this key no more.
+    /// Whether this is the transaction's last write of the key.
     pub is_final: bool,
-    /// The number of its transaction among the committed ones; [`NONE`] while it is not known to
-    /// be committed.
+    /// The writer's index among the committed transactions; [`NONE`] if not known to be committed.
     pub txn: u32,
-    /// Its place among the known versions of its key, or [`NONE`].
+    /// The position in the known version order of the key, or [`NONE`].
     pub place: u32,
 }
 
-/// What is known of a key.
 pub(super) struct Key<'h> {
     pub name: &'h dyn fmt::Display,
-    /// Whether it holds a list; `None` while nothing tells.
+    /// Whether the key holds a list; `None` until an operation shows its type.
     pub is_list: Option<bool>,
-    /// Whether its canonical list was recorded, not guessed from the reads.
+    /// Whether the canonical list was recorded instead of inferred from reads.
     pub recorded: bool,
     /// The operation whose read is the canonical list, for evidence.
     pub canonical_read_by: u32,
 }
 
-/// All keys and versions of a history by numbers, without their types: its users are compiled once.
+/// The keys and versions of a history. It is not generic, so its users are compiled once.
 pub(super) struct Catalogue<'h> {
     pub history: &'h dyn AnyHistory,
-    /// How each operation ended.
-    pub fates: Vec<Fate>,
+    pub fates: Vec<CommitStatus>,
     pub keys: Vec<Key<'h>>,
     pub versions: Vec<Version<'h>>,
-    /// By operation, where its versions begin; they are in program order.
+    /// The offset of each operation's writes in `versions`.
     pub versions_from: Vec<u32>,
 }
 
-/// The numbers of keys and values: for looking up what reads returned.
+/// Maps keys and values to their indices in the [`Catalogue`].
 pub(super) struct Names<'h, K, V> {
     pub history: &'h TransactionHistory<K, V>,
     keys: BTreeMap<&'h K, u32>,
-    /// By key, the versions by their values.
+    /// For each key, maps a value to its version.
     versions: Vec<BTreeMap<&'h V, u32>>,
-    /// By key, the list of which all reads should be prefixes, or the recorded versions of a
-    /// register.
+    /// The *canonical list* of each key: the recorded version order, or else the longest read.
     pub canonical: Vec<&'h [V]>,
 }
 
-/// Why a history cannot be judged at all.
-pub(super) type Unclear = String;
+/// The reason why a history cannot be checked.
+pub(super) type UnsupportedHistory = String;
 
-pub(super) fn small(number: usize) -> u32 {
-    u32::try_from(number).expect("a history in memory has less than 2^32 of anything")
+pub(super) fn to_u32(number: usize) -> u32 {
+    u32::try_from(number).expect("counts and indices fit in u32")
 }
 
-pub(super) fn big(number: u32) -> usize {
-    usize::try_from(number).expect("32 bits fit")
+pub(super) fn to_usize(number: u32) -> usize {
+    usize::try_from(number).expect("u32 fits in usize")
 }
 
-/// What an operation did, or may have done.
 fn micro_ops<K, V>(
     operation: &Operation<TransactionOp<K, V>, super::micro_op::Completed<K, V>>,
 ) -> &[MicroOp<K, V>] {
@@ -91,52 +85,53 @@ fn micro_ops<K, V>(
     }
 }
 
-fn fate<O, R>(operation: &Operation<O, R>) -> Fate {
+fn fate<O, R>(operation: &Operation<O, R>) -> CommitStatus {
     match operation.outcome {
-        Outcome::Ok(_) => Fate::Committed,
-        Outcome::Info => Fate::Unknown,
-        Outcome::Fail => Fate::Aborted,
+        Outcome::Ok(_) => CommitStatus::Committed,
+        Outcome::Info => CommitStatus::Unknown,
+        Outcome::Fail => CommitStatus::Aborted,
     }
 }
 
 impl Catalogue<'_> {
-    pub fn fate(&self, operation: u32) -> Fate {
-        self.fates[big(operation)]
+    pub fn fate(&self, operation: u32) -> CommitStatus {
+        self.fates[to_usize(operation)]
     }
 
     /// The versions that an operation wrote, in program order.
     pub fn written_by(&self, operation: u32) -> std::ops::Range<u32> {
-        self.versions_from[big(operation)]..self.versions_from[big(operation) + 1]
+        self.versions_from[to_usize(operation)]..self.versions_from[to_usize(operation) + 1]
     }
 
     /// Notes that a key holds a list, or a register.
-    fn hold(&mut self, key: u32, list: bool) -> Result<(), Unclear> {
-        let key = &mut self.keys[big(key)];
+    fn hold(&mut self, key: u32, list: bool) -> Result<(), UnsupportedHistory> {
+        let key = &mut self.keys[to_usize(key)];
         if *key.is_list.get_or_insert(list) == list {
             return Ok(());
         }
         Err(format!("{} is used both as a list and as a register", key.name))
     }
 
-    /// Whether a version takes the place of an older one with the same value.
-    fn replaces(&self, old: u32, new: &Version<'_>) -> Result<bool, Unclear> {
-        let (earlier, later) = (self.versions[big(old)].operation, new.operation);
-        let key = &self.keys[big(new.key)];
+    /// Whether `new` replaces an older version with the same value.
+    fn replaces(&self, old: u32, new: &Version<'_>) -> Result<bool, UnsupportedHistory> {
+        let (earlier, later) = (self.versions[to_usize(old)].operation, new.operation);
+        let key = &self.keys[to_usize(new.key)];
         // If the first writer aborted, the retry is the writer.
-        if self.fate(earlier) == Fate::Aborted || (earlier == later && key.is_list != Some(true)) {
+        if self.fate(earlier) == CommitStatus::Aborted
+            || (earlier == later && key.is_list != Some(true))
+        {
             return Ok(true);
         }
-        if self.fate(later) == Fate::Aborted {
+        if self.fate(later) == CommitStatus::Aborted {
             return Ok(false);
         }
         Err(format!(
-            "T{earlier} and T{later} both wrote {} to {}: whose value was read cannot be told, for \
-             values must be unique for each key",
+            "T{earlier} and T{later} both wrote {} to {}; values must be unique for each key",
             new.value, key.name
         ))
     }
 
-    /// Of several versions that one transaction wrote to one key only the last is final.
+    /// Only a transaction's last write of each key is final.
     fn mark_final(&mut self, first: usize) {
         if self.versions.len() - first < 2 {
             return;
@@ -155,7 +150,7 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
     pub fn of(
         history: &'h TransactionHistory<K, V>,
         options: &'h Options<K, V>,
-    ) -> Result<(Names<'h, K, V>, Catalogue<'h>), Unclear> {
+    ) -> Result<(Names<'h, K, V>, Catalogue<'h>), UnsupportedHistory> {
         let mut names =
             Names { history, keys: BTreeMap::new(), versions: Vec::new(), canonical: Vec::new() };
         let mut catalogue = Catalogue {
@@ -165,29 +160,28 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
             versions: Vec::new(),
             versions_from: vec![0],
         };
-        for index in 0..small(history.operations().len()) {
+        for index in 0..to_u32(history.operations().len()) {
             names.enter(index, &mut catalogue)?;
-            catalogue.versions_from.push(small(catalogue.versions.len()));
+            catalogue.versions_from.push(to_u32(catalogue.versions.len()));
         }
         for (name, values) in &options.version_orders {
             let key = names.key(name, &mut catalogue);
-            names.canonical[big(key)] = values;
-            catalogue.keys[big(key)].recorded = true;
+            names.canonical[to_usize(key)] = values;
+            catalogue.keys[to_usize(key)].recorded = true;
         }
         Ok((names, catalogue))
     }
 
     /// The micro-operations of a transaction; with the values read if it is committed.
     pub fn micro_ops(&self, operation: u32) -> &'h [MicroOp<K, V>] {
-        micro_ops(&self.history.operations()[big(operation)])
+        micro_ops(&self.history.operations()[to_usize(operation)])
     }
 
-    /// Interns a key.
     fn key(&mut self, name: &'h K, catalogue: &mut Catalogue<'h>) -> u32 {
         if let Some(&key) = self.keys.get(name) {
             return key;
         }
-        let key = small(catalogue.keys.len());
+        let key = to_u32(catalogue.keys.len());
         self.keys.insert(name, key);
         self.versions.push(BTreeMap::new());
         self.canonical.push(&[]);
@@ -195,18 +189,20 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
         key
     }
 
-    /// The number of a key that is known.
     pub fn known_key(&self, name: &K) -> u32 {
         self.keys[name]
     }
 
-    /// The version of `key` with this value.
     pub fn version(&self, key: u32, value: &V) -> Option<u32> {
-        self.versions[big(key)].get(value).copied()
+        self.versions[to_usize(key)].get(value).copied()
     }
 
-    fn enter(&mut self, index: u32, catalogue: &mut Catalogue<'h>) -> Result<(), Unclear> {
-        let committed = catalogue.fate(index) == Fate::Committed;
+    fn enter(
+        &mut self,
+        index: u32,
+        catalogue: &mut Catalogue<'h>,
+    ) -> Result<(), UnsupportedHistory> {
+        let committed = catalogue.fate(index) == CommitStatus::Committed;
         let first = catalogue.versions.len();
         for (position, micro_op) in (0..).zip(self.micro_ops(index)) {
             let key = self.key(micro_op.key(), catalogue);
@@ -218,10 +214,10 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
                 MicroOp::Read(_, Seen::Value(_)) if committed => catalogue.hold(key, false)?,
                 MicroOp::Read(_, Seen::List(elements)) if committed => {
                     catalogue.hold(key, true)?;
-                    let canonical = &mut self.canonical[big(key)];
+                    let canonical = &mut self.canonical[to_usize(key)];
                     if elements.len() > canonical.len() {
                         *canonical = elements;
-                        catalogue.keys[big(key)].canonical_read_by = index;
+                        catalogue.keys[to_usize(key)].canonical_read_by = index;
                     }
                 }
                 MicroOp::Read(_, Seen::Nothing | Seen::Value(_) | Seen::List(_)) => {}
@@ -237,7 +233,7 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
         value: &'h V,
         (operation, position): (u32, u32),
         catalogue: &mut Catalogue<'h>,
-    ) -> Result<(), Unclear> {
+    ) -> Result<(), UnsupportedHistory> {
         let (is_final, txn, place) = (true, NONE, NONE);
         let new = Version { key, value, operation, position, is_final, txn, place };
         let counts = match self.version(key, value) {
@@ -245,13 +241,13 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
             None => true,
         };
         if counts {
-            self.versions[big(key)].insert(value, small(catalogue.versions.len()));
+            self.versions[to_usize(key)].insert(value, to_u32(catalogue.versions.len()));
         }
         catalogue.versions.push(new);
         Ok(())
     }
 
-    /// The value that an operation read where it read this version of a key.
+    /// Formats the result of the read in which `operation` observed `version` of `key`.
     pub fn seen(&self, operation: u32, key: u32, version: u32) -> String {
         for micro_op in self.micro_ops(operation) {
             let MicroOp::Read(name, seen) = micro_op else { continue };
@@ -263,7 +259,7 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
             let found = last.map_or(Some(NONE), |value| self.version(key, value));
             if self.known_key(name) == key && found == Some(version) {
                 return match seen {
-                    Seen::List(elements) => Shown(elements).to_string(),
+                    Seen::List(elements) => DisplayList(elements).to_string(),
                     Seen::Nothing | Seen::Value(_) => seen.to_string(),
                 };
             }

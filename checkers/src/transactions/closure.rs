@@ -1,13 +1,12 @@
-//! Reachability between events that can be added to and taken back.
+//! An incremental transitive closure with undo.
 
-use super::catalogue::big;
+use super::catalogue::to_usize;
 use super::graph::Graph;
 
 /// Adding an arc would close a cycle, or a forbidden path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Conflict;
 
-/// Which events come before which, by the arcs added so far.
 pub(super) struct Closure {
     events: usize,
     words: usize,
@@ -15,24 +14,24 @@ pub(super) struct Closure {
     reach: Vec<u64>,
     /// Bit `b` of row `a` says that `a` must not come before `b`.
     forbidden: Vec<u64>,
-    /// Words that were changed, with their old contents: of `reach`, then of `forbidden`.
+    /// The undo log: index and old value of each changed word. Indices past `reach` refer to
+    /// `forbidden`.
     trail: Vec<(usize, u64)>,
-    /// Words looked at so far.
+    /// The number of words processed.
     pub steps: u64,
 }
 
-/// A moment to return to.
+/// A position in the undo log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Mark(usize);
+pub(super) struct Checkpoint(usize);
 
 impl Closure {
-    /// Bytes that a closure of so many events takes.
+    /// The memory that a closure of this size needs.
     pub fn bytes(events: usize) -> u64 {
         let words = u64::try_from(events.div_ceil(64)).unwrap_or(u64::MAX);
         words.saturating_mul(u64::try_from(events).unwrap_or(u64::MAX)).saturating_mul(16)
     }
 
-    /// No event comes before another one.
     pub fn new(events: usize) -> Closure {
         let words = events.div_ceil(64);
         Closure {
@@ -52,10 +51,11 @@ impl Closure {
         for &event in sorted.iter().rev() {
             for &target in graph.targets(event) {
                 for word in 0..words {
-                    let inherited = closure.reach[big(target) * words + word];
-                    closure.reach[big(event) * words + word] |= inherited;
+                    let inherited = closure.reach[to_usize(target) * words + word];
+                    closure.reach[to_usize(event) * words + word] |= inherited;
                 }
-                closure.reach[big(event) * words + big(target) / 64] |= 1 << (target % 64);
+                closure.reach[to_usize(event) * words + to_usize(target) / 64] |=
+                    1 << (target % 64);
                 closure.steps += u64::try_from(words).unwrap_or(0);
             }
         }
@@ -63,30 +63,30 @@ impl Closure {
     }
 
     pub fn reaches(&self, from: u32, to: u32) -> bool {
-        self.reach[big(from) * self.words + big(to) / 64] >> (to % 64) & 1 == 1
+        self.reach[to_usize(from) * self.words + to_usize(to) / 64] >> (to % 64) & 1 == 1
     }
 
-    /// Whether an arc can be added, as far as can be told without adding it.
+    /// A quick cycle check. [`Closure::add`] can still fail on a forbidden path.
     pub fn admits(&self, from: u32, to: u32) -> bool {
         from != to && !self.reaches(to, from)
     }
 
-    /// Bytes that going back may take.
+    /// The size of the undo log.
     pub fn trail_bytes(&self) -> u64 {
         u64::try_from(self.trail.len()).unwrap_or(u64::MAX).saturating_mul(16)
     }
 
-    /// Makes what was added so far final.
+    /// Discards the undo log.
     pub fn forget(&mut self) {
         self.trail.clear();
     }
 
-    pub fn mark(&self) -> Mark {
-        Mark(self.trail.len())
+    pub fn mark(&self) -> Checkpoint {
+        Checkpoint(self.trail.len())
     }
 
-    /// Takes back what was added since the mark.
-    pub fn undo(&mut self, mark: Mark) {
+    /// Reverts all changes since `mark`.
+    pub fn undo(&mut self, mark: Checkpoint) {
         while self.trail.len() > mark.0 {
             let (place, old) = self.trail.pop().expect("the trail is longer than the mark");
             match place.checked_sub(self.reach.len()) {
@@ -96,7 +96,6 @@ impl Closure {
         }
     }
 
-    /// Adds an arc.
     pub fn add(&mut self, from: u32, to: u32) -> Result<(), Conflict> {
         if !self.admits(from, to) {
             return Err(Conflict);
@@ -105,8 +104,8 @@ impl Closure {
             return Ok(());
         }
         for event in 0..self.events {
-            let word = event * self.words + big(from) / 64;
-            if event == big(from) || self.reach[word] >> (from % 64) & 1 == 1 {
+            let word = event * self.words + to_usize(from) / 64;
+            if event == to_usize(from) || self.reach[word] >> (from % 64) & 1 == 1 {
                 self.inherit(event, to)?;
             }
         }
@@ -114,15 +113,15 @@ impl Closure {
         Ok(())
     }
 
-    /// Everything from `to` on now comes after `event`.
+    /// Makes `to` and its successors reachable from `event`.
     fn inherit(&mut self, event: usize, to: u32) -> Result<(), Conflict> {
         self.steps += u64::try_from(self.words).unwrap_or(0);
         let mut conflict = false;
         for word in 0..self.words {
-            let own_bit = if word == big(to) / 64 { 1 << (to % 64) } else { 0 };
+            let own_bit = if word == to_usize(to) / 64 { 1 << (to % 64) } else { 0 };
             let place = event * self.words + word;
             let old = self.reach[place];
-            let new = old | self.reach[big(to) * self.words + word] | own_bit;
+            let new = old | self.reach[to_usize(to) * self.words + word] | own_bit;
             if new != old {
                 self.trail.push((place, old));
                 self.reach[place] = new;
@@ -132,9 +131,9 @@ impl Closure {
         if conflict { Err(Conflict) } else { Ok(()) }
     }
 
-    /// Forbids that `from` comes before `to`.
+    /// Forbids any path from `from` to `to`.
     pub fn forbid(&mut self, from: u32, to: u32) -> Result<(), Conflict> {
-        let place = big(from) * self.words + big(to) / 64;
+        let place = to_usize(from) * self.words + to_usize(to) / 64;
         let old = self.forbidden[place];
         let new = old | 1 << (to % 64);
         if new != old {

@@ -1,38 +1,38 @@
-//! Shortest cycles, the worst class first.
+//! Finds the shortest cycle of the most severe class.
 
 use std::collections::VecDeque;
 
 use crate::sorting::sort_by_key;
 
-use super::anomaly::{Class, Variant};
-use super::catalogue::{NONE, big, small};
-use super::dependencies::{Edge, Link};
+use super::anomaly::{CycleClass, CycleVariant};
+use super::catalogue::{NONE, to_u32, to_usize};
+use super::dependencies::{Edge, EdgeKind};
 use super::level::Order;
 
-/// Some transactions and the edges between them, which name transactions by their places.
-pub(super) struct Local {
+/// A subgraph of the dependency graph. Edges refer to indices in `members`.
+pub(super) struct Subgraph {
     /// The transactions, sorted.
     pub members: Vec<u32>,
     edges: Vec<Edge>,
     from: Vec<u32>,
 }
 
-/// Edges that a search may follow before it is content with what it has found. Only the choice
-/// of the witness depends on it, never a verdict.
+/// The search returns its best cycle after this number of steps. The limit affects only the
+/// witness, never the verdict.
 const SEARCH_STEPS: u64 = 2_000_000;
 
-impl Local {
-    pub fn new(members: Vec<u32>, mut edges: Vec<Edge>) -> Local {
+impl Subgraph {
+    pub fn new(members: Vec<u32>, mut edges: Vec<Edge>) -> Subgraph {
         sort_by_key(&mut edges, |edge| *edge);
         edges.dedup();
         let mut from = vec![0; members.len() + 1];
         for edge in &edges {
-            from[big(edge.from) + 1] += 1;
+            from[to_usize(edge.from) + 1] += 1;
         }
         for member in 0..members.len() {
             from[member + 1] += from[member];
         }
-        Local { members, edges, from }
+        Subgraph { members, edges, from }
     }
 
     pub fn edges(&self) -> &[Edge] {
@@ -40,11 +40,15 @@ impl Local {
     }
 
     fn edges_from(&self, member: u32) -> std::ops::Range<u32> {
-        self.from[big(member)]..self.from[big(member) + 1]
+        self.from[to_usize(member)]..self.from[to_usize(member) + 1]
     }
 
-    /// The shortest cycle of the worst of `classes` that needs no more than `order`.
-    pub fn worst_cycle(&self, classes: &[Class], order: Order) -> Option<(Class, Vec<Edge>)> {
+    /// The shortest cycle of the first class in `classes` that has one. Prefers weaker orders.
+    pub fn worst_cycle(
+        &self,
+        classes: &[CycleClass],
+        order: Order,
+    ) -> Option<(CycleClass, Vec<Edge>)> {
         let orders = [Order::Free, Order::Session, Order::RealTime];
         for &class in classes {
             for &order in orders.iter().filter(|&&weaker| weaker <= order) {
@@ -56,17 +60,16 @@ impl Local {
         None
     }
 
-    /// The shortest cycle of a class.
-    pub fn shortest_cycle(&self, class: Class, order: Order) -> Option<Vec<Edge>> {
-        let search = Search { local: self, class, order };
+    pub fn shortest_cycle(&self, class: CycleClass, order: Order) -> Option<Vec<Edge>> {
+        let search = CycleSearch { local: self, class, order };
         let mut best: Option<Vec<Edge>> = None;
         let mut steps = 0;
-        for start in 0..small(self.edges.len()) {
-            if self.edges[big(start)].link != class.first_link() {
+        for start in 0..to_u32(self.edges.len()) {
+            if self.edges[to_usize(start)].link != class.first_link() {
                 continue;
             }
-            // Making room to mark what was reached is work, too.
-            steps += u64::from(small(self.members.len())) / 8;
+            // Account for allocating the visited set.
+            steps += u64::from(to_u32(self.members.len())) / 8;
             let limit = best.as_ref().map_or(usize::MAX, Vec::len);
             if let Some(cycle) = search.cycle_through(start, limit, &mut steps) {
                 best = Some(cycle);
@@ -79,15 +82,15 @@ impl Local {
         best
     }
 
-    /// The shortest cycle through an edge that otherwise follows only what `follow` admits.
+    /// The shortest cycle through `start` whose other edges all satisfy `follow`.
     pub fn cycle_through(&self, start: Edge, follow: impl Fn(&Edge) -> bool) -> Option<Vec<Edge>> {
         let mut reached_by = vec![NONE; self.members.len()];
         let mut queue = VecDeque::from([start.to]);
         while let Some(member) = queue.pop_front() {
             for index in self.edges_from(member) {
-                let edge = self.edges[big(index)];
-                if edge.to != start.to && reached_by[big(edge.to)] == NONE && follow(&edge) {
-                    reached_by[big(edge.to)] = index;
+                let edge = self.edges[to_usize(index)];
+                if edge.to != start.to && reached_by[to_usize(edge.to)] == NONE && follow(&edge) {
+                    reached_by[to_usize(edge.to)] = index;
                     queue.push_back(edge.to);
                 }
             }
@@ -95,12 +98,12 @@ impl Local {
         let mut cycle = Vec::new();
         let mut member = start.from;
         while member != start.to {
-            let index = reached_by[big(member)];
+            let index = reached_by[to_usize(member)];
             if index == NONE {
                 return None;
             }
-            cycle.push(self.edges[big(index)]);
-            member = self.edges[big(index)].from;
+            cycle.push(self.edges[to_usize(index)]);
+            member = self.edges[to_usize(index)].from;
         }
         cycle.push(start);
         cycle.reverse();
@@ -108,75 +111,73 @@ impl Local {
     }
 }
 
-impl Class {
-    /// The link that every cycle of the class has, and that no worse class has.
-    fn first_link(self) -> Link {
+impl CycleClass {
+    /// An edge type that every cycle of this class contains. The search starts from such edges.
+    fn first_link(self) -> EdgeKind {
         match self {
-            Class::G0 => Link::Ww,
-            Class::G1c => Link::Wr,
-            Class::GSingle | Class::GNonadjacent | Class::G2Item => Link::Rw,
+            CycleClass::G0 => EdgeKind::Ww,
+            CycleClass::G1c => EdgeKind::Wr,
+            CycleClass::GSingle | CycleClass::GNonadjacent | CycleClass::G2Item => EdgeKind::Rw,
         }
     }
 
-    /// The class of a cycle.
-    pub(super) fn of(cycle: &[Edge]) -> Class {
-        let is_rw = |edge: &Edge| edge.link == Link::Rw;
+    pub(super) fn of(cycle: &[Edge]) -> CycleClass {
+        let is_rw = |edge: &Edge| edge.link == EdgeKind::Rw;
         let adjacent =
             (0..cycle.len()).any(|at| is_rw(&cycle[at]) && is_rw(&cycle[(at + 1) % cycle.len()]));
         match cycle.iter().filter(|edge| is_rw(edge)).count() {
-            0 if cycle.iter().any(|edge| edge.link == Link::Wr) => Class::G1c,
-            0 => Class::G0,
-            1 => Class::GSingle,
-            _ if adjacent => Class::G2Item,
-            _ => Class::GNonadjacent,
+            0 if cycle.iter().any(|edge| edge.link == EdgeKind::Wr) => CycleClass::G1c,
+            0 => CycleClass::G0,
+            1 => CycleClass::GSingle,
+            _ if adjacent => CycleClass::G2Item,
+            _ => CycleClass::GNonadjacent,
         }
     }
 }
 
-impl Variant {
-    /// The order that a cycle needs.
-    pub(super) fn of(cycle: &[Edge]) -> Variant {
+impl CycleVariant {
+    pub(super) fn of(cycle: &[Edge]) -> CycleVariant {
         let has = |link| cycle.iter().any(|edge| edge.link == link);
-        if has(Link::RealTime) {
-            Variant::RealTime
-        } else if has(Link::Session) {
-            Variant::Process
+        if has(EdgeKind::RealTime) {
+            CycleVariant::RealTime
+        } else if has(EdgeKind::Session) {
+            CycleVariant::Process
         } else {
-            Variant::Plain
+            CycleVariant::Plain
         }
     }
 }
 
-struct Search<'l> {
-    local: &'l Local,
-    class: Class,
+struct CycleSearch<'l> {
+    local: &'l Subgraph,
+    class: CycleClass,
     order: Order,
 }
 
-impl Search<'_> {
-    /// Where an edge leads: into layer 1 by an anti-dependency if none may follow it, else into
-    /// layer 0; `None` if the class does not have it here.
-    fn layer(&self, layer: u32, link: Link) -> Option<u32> {
+impl CycleSearch<'_> {
+    /// The search layer after following `link`; `None` if the class forbids it. Layer 1 means that
+    /// the next edge must not be an anti-dependency.
+    fn layer(&self, layer: u32, link: EdgeKind) -> Option<u32> {
         match link {
-            Link::Ww => Some(0),
-            Link::Wr => (self.class != Class::G0).then_some(0),
-            Link::Rw => match self.class {
-                Class::G0 | Class::G1c | Class::GSingle => None,
-                Class::GNonadjacent => (layer == 0).then_some(1),
-                Class::G2Item => Some(0),
+            EdgeKind::Ww => Some(0),
+            EdgeKind::Wr => (self.class != CycleClass::G0).then_some(0),
+            EdgeKind::Rw => match self.class {
+                CycleClass::G0 | CycleClass::G1c | CycleClass::GSingle => None,
+                CycleClass::GNonadjacent => (layer == 0).then_some(1),
+                CycleClass::G2Item => Some(0),
             },
-            Link::Session => (self.order >= Order::Session).then_some(0),
-            Link::RealTime => (self.order >= Order::RealTime).then_some(0),
-            Link::Seen => None,
+            EdgeKind::Session => (self.order >= Order::Session).then_some(0),
+            EdgeKind::RealTime => (self.order >= Order::RealTime).then_some(0),
+            EdgeKind::Seen => None,
         }
     }
 
     /// The shortest cycle through an edge, if it is shorter than `limit`.
     fn cycle_through(&self, start: u32, limit: usize, steps: &mut u64) -> Option<Vec<Edge>> {
         let edges = &self.local.edges;
-        let first = edges[big(start)];
-        let layer = u32::from(self.class == Class::GNonadjacent);
-        let state = |member: u32, layer: u32| big(member * 2 + layer);
+        let first = edges[to_usize(start)];
+        let layer = u32::from(self.class == CycleClass::GNonadjacent);
+        let state = |member: u32, layer: u32| to_usize(member * 2 + layer);
         let mut reached_by = vec![(NONE, NONE); self.local.members.len() * 2];
         let mut queue = VecDeque::from([(first.to, layer, 1)]);
         let goal = state(first.from, 0);
@@ -185,7 +186,7 @@ impl Search<'_> {
                 break;
             }
             for index in self.local.edges_from(member) {
-                let edge = edges[big(index)];
+                let edge = edges[to_usize(index)];
                 *steps += 1;
                 let Some(next) = self.layer(layer, edge.link) else { continue };
                 let reached = &mut reached_by[state(edge.to, next)];
@@ -202,8 +203,8 @@ impl Search<'_> {
             if index == NONE {
                 return None;
             }
-            cycle.push(edges[big(index)]);
-            (at, at_layer) = (edges[big(index)].from, before);
+            cycle.push(edges[to_usize(index)]);
+            (at, at_layer) = (edges[to_usize(index)].from, before);
         }
         cycle.push(first);
         cycle.reverse();
@@ -215,44 +216,47 @@ impl Search<'_> {
 mod tests {
     use super::*;
 
-    fn local(edges: &[(u32, u32, Link)]) -> Local {
+    fn local(edges: &[(u32, u32, EdgeKind)]) -> Subgraph {
         let edges = edges
             .iter()
             .map(|&(from, to, link)| Edge { from, to, link, version: NONE })
             .collect::<Vec<Edge>>();
         let most = edges.iter().map(|edge| edge.from.max(edge.to)).max().unwrap();
-        Local::new((0..=most).collect(), edges)
+        Subgraph::new((0..=most).collect(), edges)
     }
 
     #[test]
     fn the_worst_class_goes_before_a_shorter_cycle() {
-        use Link::{Rw, Wr, Ww};
+        use EdgeKind::{Rw, Wr, Ww};
         let graph = local(&[(0, 1, Rw), (1, 0, Rw), (0, 2, Ww), (2, 3, Wr), (3, 0, Ww)]);
-        let (class, cycle) = graph.worst_cycle(&Class::ALL, Order::Free).unwrap();
-        assert_eq!((class, cycle.len()), (Class::G1c, 3));
-        assert_eq!(Class::of(&cycle), Class::G1c);
+        let (class, cycle) = graph.worst_cycle(&CycleClass::ALL, Order::Free).unwrap();
+        assert_eq!((class, cycle.len()), (CycleClass::G1c, 3));
+        assert_eq!(CycleClass::of(&cycle), CycleClass::G1c);
         let (class, cycle) =
-            graph.worst_cycle(&[Class::GSingle, Class::G2Item], Order::Free).unwrap();
-        assert_eq!((class, cycle.len()), (Class::G2Item, 2));
+            graph.worst_cycle(&[CycleClass::GSingle, CycleClass::G2Item], Order::Free).unwrap();
+        assert_eq!((class, cycle.len()), (CycleClass::G2Item, 2));
     }
 
     #[test]
     fn two_anti_dependencies_apart_are_nonadjacent_and_in_a_row_they_are_not() {
-        use Link::{Rw, Wr};
+        use EdgeKind::{Rw, Wr};
         let apart = local(&[(0, 1, Rw), (1, 2, Wr), (2, 3, Rw), (3, 0, Wr)]);
-        let (class, cycle) = apart.worst_cycle(&Class::ALL, Order::Free).unwrap();
-        assert_eq!((class, cycle.len()), (Class::GNonadjacent, 4));
-        assert_eq!(Class::of(&cycle), Class::GNonadjacent);
+        let (class, cycle) = apart.worst_cycle(&CycleClass::ALL, Order::Free).unwrap();
+        assert_eq!((class, cycle.len()), (CycleClass::GNonadjacent, 4));
+        assert_eq!(CycleClass::of(&cycle), CycleClass::GNonadjacent);
         let in_a_row = local(&[(0, 1, Rw), (1, 2, Rw), (2, 3, Wr), (3, 0, Wr)]);
-        let (class, cycle) = in_a_row.worst_cycle(&Class::ALL, Order::Free).unwrap();
-        assert_eq!((class, Class::of(&cycle)), (Class::G2Item, Class::G2Item));
+        let (class, cycle) = in_a_row.worst_cycle(&CycleClass::ALL, Order::Free).unwrap();
+        assert_eq!((class, CycleClass::of(&cycle)), (CycleClass::G2Item, CycleClass::G2Item));
     }
 
     #[test]
     fn time_is_used_only_where_the_order_has_it() {
-        let graph = local(&[(0, 1, Link::Rw), (1, 0, Link::RealTime)]);
-        assert_eq!(graph.worst_cycle(&Class::ALL, Order::Session), None);
-        let (class, cycle) = graph.worst_cycle(&Class::ALL, Order::RealTime).unwrap();
-        assert_eq!((class, Variant::of(&cycle)), (Class::GSingle, Variant::RealTime));
+        let graph = local(&[(0, 1, EdgeKind::Rw), (1, 0, EdgeKind::RealTime)]);
+        assert_eq!(graph.worst_cycle(&CycleClass::ALL, Order::Session), None);
+        let (class, cycle) = graph.worst_cycle(&CycleClass::ALL, Order::RealTime).unwrap();
+        assert_eq!(
+            (class, CycleVariant::of(&cycle)),
+            (CycleClass::GSingle, CycleVariant::RealTime)
+        );
     }
 }

@@ -1,27 +1,26 @@
-//! How the edges between transactions become arcs between events, so that a level holds exactly
-//! if the arcs have no cycle.
+//! Translates edges between transactions into arcs between events. A level holds if and only if the
+//! arcs are acyclic.
 //!
-//! Serializability has one event for each transaction. Under snapshot isolation a transaction has
-//! two, its snapshot and its commit: what it depends on is committed before its snapshot, and
-//! what overwrites a version that it read is committed after it. No cycle of such arcs is no
-//! cycle of edges without two anti-dependencies in a row (Cerone and Gotsman 2016). A prefix is
-//! the same, but for conflicting writes only the order of the commits counts.
+//! Serializability has one event per transaction. Snapshot isolation has two: snapshot and commit.
+//! A transaction's dependencies commit before its snapshot, and writers that overwrite its reads
+//! commit after its snapshot. The arcs are acyclic if and only if every cycle of edges has two
+//! adjacent anti-dependencies (Cerone and Gotsman 2016). Prefix consistency is the same, except
+//! that a write dependency orders only the commits.
 
-use super::catalogue::{big, small};
-use super::cycles::Local;
-use super::dependencies::{Edge, Link};
+use super::catalogue::{to_u32, to_usize};
+use super::cycles::Subgraph;
+use super::dependencies::{Edge, EdgeKind};
 use super::graph::{Graph, strong_components};
 use super::level::Condition;
-use super::model::Model;
+use super::model::IndexedHistory;
 
-/// What edges mean under one condition.
 #[derive(Clone, Copy)]
 pub(super) struct Encoding {
     pub condition: Condition,
 }
 
 impl Encoding {
-    /// Events of each transaction.
+    /// The number of events per transaction.
     pub fn parts(self) -> u32 {
         match self.condition {
             Condition::Prefix | Condition::Snapshot => 2,
@@ -37,47 +36,57 @@ impl Encoding {
     }
 
     pub fn events(self, members: usize) -> usize {
-        members * big(self.parts())
+        members * to_usize(self.parts())
     }
 
-    /// The event at which the writes of a transaction take place.
+    /// The event at which a transaction's writes take effect.
     pub fn commit(self, member: u32) -> u32 {
         (member + 1) * self.parts() - 1
     }
 
-    /// The arc of an edge, if the condition looks at it. Under [`Condition::Single`] an
-    /// anti-dependency is no arc: it forbids a path back.
-    pub fn arc(self, model: &Model<'_>, local: &Local, edge: &Edge) -> Option<(u32, u32)> {
+    /// The arc of an edge; `None` if the condition ignores the edge. Under [`Condition::Single`],
+    /// an anti-dependency forbids the reverse path instead of adding an arc.
+    pub fn arc(
+        self,
+        model: &IndexedHistory<'_>,
+        local: &Subgraph,
+        edge: &Edge,
+    ) -> Option<(u32, u32)> {
         let (start, commit) = (|member: u32| member * self.parts(), |member| self.commit(member));
         match (self.condition, edge.link) {
-            (Condition::Writes, Link::Wr | Link::Rw)
-            | (Condition::Dependencies | Condition::Single, Link::Rw) => None,
-            (Condition::Prefix, Link::Ww) => Some((commit(edge.from), commit(edge.to))),
-            (Condition::Cursor, Link::Rw) => {
-                let key = model.catalogue.versions[big(edge.version)].key;
-                let writes = model.written(local.members[big(edge.from)], key).is_some();
+            (Condition::Writes, EdgeKind::Wr | EdgeKind::Rw)
+            | (Condition::Dependencies | Condition::Single, EdgeKind::Rw) => None,
+            (Condition::Prefix, EdgeKind::Ww) => Some((commit(edge.from), commit(edge.to))),
+            (Condition::Cursor, EdgeKind::Rw) => {
+                let key = model.catalogue.versions[to_usize(edge.version)].key;
+                let writes = model.written(local.members[to_usize(edge.from)], key).is_some();
                 writes.then_some((edge.from, edge.to))
             }
-            (_, Link::Rw) => Some((start(edge.from), commit(edge.to))),
-            (_, Link::Ww | Link::Wr | Link::Session | Link::RealTime | Link::Seen) => {
-                Some((commit(edge.from), start(edge.to)))
-            }
+            (_, EdgeKind::Rw) => Some((start(edge.from), commit(edge.to))),
+            (
+                _,
+                EdgeKind::Ww
+                | EdgeKind::Wr
+                | EdgeKind::Session
+                | EdgeKind::RealTime
+                | EdgeKind::Seen,
+            ) => Some((commit(edge.from), start(edge.to))),
         }
     }
 
-    /// All arcs of some transactions, also those from snapshots to commits.
-    pub fn arcs(self, model: &Model<'_>, local: &Local) -> Vec<(u32, u32)> {
+    /// All arcs of a subgraph, including those from snapshots to commits.
+    pub fn arcs(self, model: &IndexedHistory<'_>, local: &Subgraph) -> Vec<(u32, u32)> {
         let edges = local.edges().iter();
         let mut arcs: Vec<(u32, u32)> =
             edges.filter_map(|edge| self.arc(model, local, edge)).collect();
         if self.parts() == 2 {
-            arcs.extend((0..small(local.members.len())).map(|txn| (2 * txn, 2 * txn + 1)));
+            arcs.extend((0..to_u32(local.members.len())).map(|txn| (2 * txn, 2 * txn + 1)));
         }
         arcs
     }
 
-    /// A shortest cycle of arcs within one strong component of them, as edges.
-    pub fn shortest_cycle(self, model: &Model<'_>, local: &Local) -> Option<Vec<Edge>> {
+    /// The edges of a short cycle in the smallest strongly connected component.
+    pub fn shortest_cycle(self, model: &IndexedHistory<'_>, local: &Subgraph) -> Option<Vec<Edge>> {
         let graph = Graph::of(self.events(local.members.len()), &self.arcs(model, local));
         let component = strong_components(&graph).into_iter().min_by_key(Vec::len)?;
         let path = shortest_loop(&graph, &component);
@@ -91,8 +100,8 @@ impl Encoding {
     }
 }
 
-/// Nodes that may be visited in search of the shortest cycle: from a few starts in a strong
-/// component that is large, from all of one that is small.
+/// Limits the node visits of the cycle search. In a large component, only a few start nodes are
+/// tried.
 const VISITS: usize = 400_000;
 
 /// The nodes of a shortest cycle through some of the first nodes of a strong component.

@@ -1,24 +1,24 @@
-//! Says in words what is wrong: each edge of a cycle by the deeds of its two transactions.
+//! Describes anomalies as text. Each edge of a cycle is explained by the reads and writes behind
+//! it.
 
-use super::anomaly::{Anomaly, AnomalyKind, Variant};
-use super::catalogue::{NONE, big};
-use super::dependencies::{Edge, Link};
-use super::judge::{Breach, kind_of};
-use super::level::{Condition, Level, Order};
-use super::model::Model;
+use super::anomaly::{Anomaly, AnomalyKind, CycleVariant};
+use super::catalogue::{NONE, to_usize};
+use super::dependencies::{Edge, EdgeKind};
+use super::judge::{Counterexample, kind_of};
+use super::level::{Condition, IsolationLevel, Order};
+use super::model::IndexedHistory;
 use super::reads::Finding;
-use super::visibility::Sighting;
+use super::visibility::Observation;
 use crate::history::OperationId;
+use crate::text::exact_time;
 use crate::verdict::{Evidence, Explanation};
 
-/// Turns findings into sentences. Transactions are called T0, T1 ... in the order of their
-/// invocations, counted over the whole history.
-pub(super) struct Words<'m, 'h> {
-    pub model: &'m Model<'h>,
+/// Formats anomalies. Transactions are named T0, T1, ... in invocation order.
+pub(super) struct Explainer<'m, 'h> {
+    pub model: &'m IndexedHistory<'h>,
 }
 
-impl Words<'_, '_> {
-    /// An anomaly that needs no cycle.
+impl Explainer<'_, '_> {
     pub fn finding(&self, finding: &Finding) -> Anomaly {
         self.anomaly(finding.kind, finding.summary.clone(), &finding.operations)
     }
@@ -26,51 +26,53 @@ impl Words<'_, '_> {
     fn anomaly(&self, kind: AnomalyKind, summary: String, operations: &[u32]) -> Anomaly {
         let mut evidence: Vec<Evidence> = Vec::new();
         for &operation in operations {
-            let id = OperationId::at(big(operation));
+            let id = OperationId::at(to_usize(operation));
             if evidence.iter().all(|known| known.id != id) {
                 let line = format!("T{operation}: {}", self.model.catalogue.history.any(id));
-                evidence.push(Evidence { id, line });
+                evidence.push(Evidence::new(self.model.catalogue.history, id, line));
             }
         }
         let clause = kind.to_string();
         Anomaly { kind, explanation: Explanation { clause, summary, operations: evidence } }
     }
 
-    /// What breaks a level.
-    pub fn breach(&self, breach: &Breach, level: Level) -> Anomaly {
+    pub fn breach(&self, breach: &Counterexample, level: IsolationLevel) -> Anomaly {
         match breach {
-            Breach::Cycle { cycle, sightings } if sightings.is_empty() => self.cycle(cycle),
-            Breach::Cycle { cycle, sightings } => {
+            Counterexample::Cycle { cycle, observations } if observations.is_empty() => {
+                self.cycle(cycle)
+            }
+            Counterexample::Cycle { cycle, observations } => {
                 let mut operations = self.operations(cycle);
-                for sighting in sightings {
-                    operations.push(self.model.txns[big(sighting.reading.txn)].operation);
+                for observation in observations {
+                    operations.push(self.model.txns[to_usize(observation.reading.txn)].operation);
                 }
-                self.anomaly(unseen_kind(level), self.circle(cycle, sightings), &operations)
+                self.anomaly(
+                    visibility_anomaly(level),
+                    self.describe_cycle(cycle, observations),
+                    &operations,
+                )
             }
-            Breach::Sighting(sighting) => {
-                let txns = [sighting.seen, sighting.reading.txn];
-                let operations = txns.map(|txn| self.model.txns[big(txn)].operation);
-                self.anomaly(unseen_kind(level), self.sighting(sighting), &operations)
+            Counterexample::Observation(observation) => {
+                let txns = [observation.seen, observation.reading.txn];
+                let operations = txns.map(|txn| self.model.txns[to_usize(txn)].operation);
+                self.anomaly(visibility_anomaly(level), self.observation(observation), &operations)
             }
-            Breach::Choice { choice, cycles } => {
+            Counterexample::Choice { choice, cycles } => {
                 let mut operations =
-                    choice.writers.map(|txn| self.model.txns[big(txn)].operation).to_vec();
+                    choice.writers.map(|txn| self.model.txns[to_usize(txn)].operation).to_vec();
                 operations.extend(cycles.iter().flatten().flat_map(|cycle| self.operations(cycle)));
                 let kinds = cycles.iter().flatten().map(|cycle| kind_of(cycle));
                 let kind = kinds.max().unwrap_or(AnomalyKind::NoOrder);
                 self.anomaly(kind, self.either_way(choice.versions, cycles), &operations)
             }
-            Breach::Exhausted { decisions, example } => {
-                let tried = format!(
-                    "each of the orders of the versions closes a cycle; the search took \
-                     {decisions} decisions"
-                );
+            Counterexample::Exhausted { decisions, example } => {
+                let tried =
+                    format!("every version order has a cycle (search decisions: {decisions})");
                 let cycle = example.as_deref().unwrap_or(&[]);
                 let summary = match example {
                     Some(cycle) => format!(
-                        "{tried}. With the versions in the order in which their transactions \
-                         ended, for example, {}",
-                        self.circle(cycle, &[])
+                        "{tried}. For example, with the versions in completion order, {}",
+                        self.describe_cycle(cycle, &[])
                     ),
                     None => tried,
                 };
@@ -79,31 +81,30 @@ impl Words<'_, '_> {
         }
     }
 
-    /// A cycle of dependencies.
     pub fn cycle(&self, cycle: &[Edge]) -> Anomaly {
-        self.anomaly(kind_of(cycle), self.circle(cycle, &[]), &self.operations(cycle))
+        self.anomaly(kind_of(cycle), self.describe_cycle(cycle, &[]), &self.operations(cycle))
     }
 
     fn operations(&self, cycle: &[Edge]) -> Vec<u32> {
-        cycle.iter().map(|edge| self.model.txns[big(edge.from)].operation).collect()
+        cycle.iter().map(|edge| self.model.txns[to_usize(edge.from)].operation).collect()
     }
 
     fn name(&self, txn: u32) -> String {
-        format!("T{}", self.model.txns[big(txn)].operation)
+        format!("T{}", self.model.txns[to_usize(txn)].operation)
     }
 
-    fn circle(&self, cycle: &[Edge], sightings: &[Sighting]) -> String {
+    fn describe_cycle(&self, cycle: &[Edge], observations: &[Observation]) -> String {
         let Some(first) = cycle.first() else { return String::new() };
         let mut path: Vec<String> = cycle.iter().map(|edge| self.name(edge.from)).collect();
         path.push(self.name(first.from));
-        let edges: Vec<String> = cycle.iter().map(|edge| self.edge(edge, sightings)).collect();
+        let edges: Vec<String> = cycle.iter().map(|edge| self.edge(edge, observations)).collect();
         format!("{} is a cycle: {}", path.join(" -> "), edges.join("; "))
     }
 
     fn either_way(&self, versions: [u32; 2], cycles: &[Option<Vec<Edge>>; 2]) -> String {
         let [first, second] = versions.map(|version| {
-            let version = &self.model.catalogue.versions[big(version)];
-            let name = self.model.catalogue.keys[big(version.key)].name;
+            let version = &self.model.catalogue.versions[to_usize(version)];
+            let name = self.model.catalogue.keys[to_usize(version.key)].name;
             (version.operation, format!("{} of {name}", version.value))
         });
         let ways = [(&first, &second), (&second, &first)];
@@ -111,44 +112,44 @@ impl Words<'_, '_> {
         for ((earlier, later), cycle) in ways.into_iter().zip(cycles) {
             let ((from, earlier), (to, later)) = (earlier, later);
             let what = cycle.as_ref().map_or_else(
-                || "what follows from it closes a cycle".to_owned(),
-                |cycle| self.circle(cycle, &[]),
+                || "the resulting dependencies form a cycle".to_owned(),
+                |cycle| self.describe_cycle(cycle, &[]),
             );
             sentences.push(format!("if T{from}'s {earlier} came before T{to}'s {later}, {what}"));
         }
         sentences.join(". And ")
     }
 
-    /// Why one transaction comes before another.
-    fn edge(&self, edge: &Edge, sightings: &[Sighting]) -> String {
+    fn edge(&self, edge: &Edge, observations: &[Observation]) -> String {
         let (from, to) = (self.name(edge.from), self.name(edge.to));
         match edge.link {
-            Link::Ww => self.write_dependency(edge),
-            Link::Wr => self.read_dependency(edge),
-            Link::Rw => self.anti_dependency(edge),
-            Link::Session => {
-                let process = self.model.txns[big(edge.from)].process;
-                format!("{from} was before {to} in process {process}")
+            EdgeKind::Ww => self.write_dependency(edge),
+            EdgeKind::Wr => self.read_dependency(edge),
+            EdgeKind::Rw => self.anti_dependency(edge),
+            EdgeKind::Session => {
+                let process = self.model.txns[to_usize(edge.from)].process;
+                format!("{from} preceded {to} in process {process}")
             }
-            Link::RealTime => {
-                let end_ns = self.model.txns[big(edge.from)].end_ns.unwrap_or(u64::MAX);
-                let start_ns = self.model.txns[big(edge.to)].start_ns;
-                format!("{from} ended at {end_ns} ns, before {to} started at {start_ns} ns")
+            EdgeKind::RealTime => {
+                let end_ns = self.model.txns[to_usize(edge.from)].end_ns.unwrap_or(u64::MAX);
+                let start_ns = self.model.txns[to_usize(edge.to)].start_ns;
+                let (end, start) = (exact_time(end_ns), exact_time(start_ns));
+                format!("{from} ended at {end}, before {to} started at {start}")
             }
-            Link::Seen => self.sighting(&sightings[big(edge.version)]),
+            EdgeKind::Seen => self.observation(&observations[to_usize(edge.version)]),
         }
     }
 
     fn write_dependency(&self, edge: &Edge) -> String {
-        let later = &self.model.catalogue.versions[big(edge.version)];
-        let key = &self.model.catalogue.keys[big(later.key)];
+        let later = &self.model.catalogue.versions[to_usize(edge.version)];
+        let key = &self.model.catalogue.keys[to_usize(later.key)];
         let (from, to, name) = (self.name(edge.from), self.name(edge.to), key.name);
-        // Of several elements that a transaction appended the last one before the edge counts.
+        // If the transaction appended several elements, cite the last one before `later`.
         let written = self
             .model
             .writes(edge.from)
             .rev()
-            .map(|version| &self.model.catalogue.versions[big(version)]);
+            .map(|version| &self.model.catalogue.versions[to_usize(version)]);
         let earlier = written
             .filter(|version| version.key == later.key)
             .find(|version| later.place == NONE || version.place < later.place)
@@ -161,8 +162,8 @@ impl Words<'_, '_> {
     }
 
     fn read_dependency(&self, edge: &Edge) -> String {
-        let read = &self.model.catalogue.versions[big(edge.version)];
-        let key = &self.model.catalogue.keys[big(read.key)];
+        let read = &self.model.catalogue.versions[to_usize(edge.version)];
+        let key = &self.model.catalogue.keys[to_usize(read.key)];
         let (from, to) = (self.name(edge.from), self.name(edge.to));
         let deed = if key.is_list == Some(true) { "appended" } else { "wrote" };
         let seen = self.seen(edge.to, read.key, edge.version);
@@ -171,12 +172,12 @@ impl Words<'_, '_> {
     }
 
     fn anti_dependency(&self, edge: &Edge) -> String {
-        let next = &self.model.catalogue.versions[big(edge.version)];
-        let key = &self.model.catalogue.keys[big(next.key)];
+        let next = &self.model.catalogue.versions[to_usize(edge.version)];
+        let key = &self.model.catalogue.keys[to_usize(next.key)];
         let (from, to, name) = (self.name(edge.from), self.name(edge.to), key.name);
         let is_older = |version: u32| {
             let read = &self.model.catalogue.versions;
-            version == NONE || next.place == NONE || read[big(version)].place < next.place
+            version == NONE || next.place == NONE || read[to_usize(version)].place < next.place
         };
         let readings = self.model.readings(edge.from).iter();
         let read = readings
@@ -188,33 +189,34 @@ impl Words<'_, '_> {
         format!("{from} read {name} as {seen}, before {to} {deed} {}", next.value)
     }
 
-    /// What a transaction saw when it read a version of a key.
     fn seen(&self, txn: u32, key: u32, version: u32) -> String {
-        (self.model.seen)(self.model.txns[big(txn)].operation, key, version)
+        (self.model.seen)(self.model.txns[to_usize(txn)].operation, key, version)
     }
 
-    fn sighting(&self, sighting: &Sighting) -> String {
-        let reading = sighting.reading;
-        let (reader, seen) = (self.name(reading.txn), self.name(sighting.seen));
-        let name = self.model.catalogue.keys[big(reading.key)].name;
+    fn observation(&self, observation: &Observation) -> String {
+        let reading = observation.reading;
+        let (reader, seen) = (self.name(reading.txn), self.name(observation.seen));
+        let name = self.model.catalogue.keys[to_usize(reading.key)].name;
         let state = self.seen(reading.txn, reading.key, reading.version);
         let base =
-            format!("{reader} had seen {seen}, which wrote {name}, and read {name} as {state}");
+            format!("{reader} observed {seen}, which wrote {name}, but read {name} as {state}");
         match self.model.writer(reading.version) {
-            NONE => format!("{base}, which is older than everything"),
+            NONE => format!("{base}, the initial state"),
             writer => {
-                format!("{base}: so {seen} was before {}, which wrote that", self.name(writer))
+                format!("{base}, so {seen} preceded {}, which wrote that value", self.name(writer))
             }
         }
     }
 }
 
-/// What a level calls it when something seen vanishes.
-pub(super) fn unseen_kind(level: Level) -> AnomalyKind {
+/// The anomaly that `level` reports for a visibility violation.
+pub(super) fn visibility_anomaly(level: IsolationLevel) -> AnomalyKind {
     match (level.condition(), level.order()) {
         (Condition::Monotonic, _) => AnomalyKind::ObservedTransactionVanishes,
         (Condition::Atomic, _) => AnomalyKind::FracturedRead,
-        (_, Order::Free) => AnomalyKind::CausalityViolation(Variant::Plain),
-        (_, Order::Session | Order::RealTime) => AnomalyKind::CausalityViolation(Variant::Process),
+        (_, Order::Free) => AnomalyKind::CausalityViolation(CycleVariant::Plain),
+        (_, Order::Session | Order::RealTime) => {
+            AnomalyKind::CausalityViolation(CycleVariant::Process)
+        }
     }
 }

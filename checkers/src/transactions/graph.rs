@@ -1,33 +1,32 @@
-//! Directed graphs as two flat arrays, their strong components and their topological orders.
+//! Directed graphs, strongly connected components and topological sorting.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use crate::sorting::sort_by_words;
 
-use super::catalogue::{NONE, big, small};
+use super::catalogue::{NONE, to_u32, to_usize};
 
-/// A graph over nodes 0, 1, 2 ...: the targets of a node's arcs lie side by side.
+/// A graph in compressed sparse row form.
 pub(super) struct Graph {
     from: Vec<u32>,
     targets: Vec<u32>,
 }
 
 impl Graph {
-    /// A graph of these arcs.
     pub fn of(nodes: usize, arcs: &[(u32, u32)]) -> Graph {
         let mut from = vec![0_u32; nodes + 1];
         for &(source, _) in arcs {
-            from[big(source) + 1] += 1;
+            from[to_usize(source) + 1] += 1;
         }
         for node in 0..nodes {
             from[node + 1] += from[node];
         }
         let mut next = from.clone();
-        let mut targets = vec![0; big(from[nodes])];
+        let mut targets = vec![0; to_usize(from[nodes])];
         for &(source, target) in arcs {
-            targets[big(next[big(source)])] = target;
-            next[big(source)] += 1;
+            targets[to_usize(next[to_usize(source)])] = target;
+            next[to_usize(source)] += 1;
         }
         Graph { from, targets }
     }
@@ -37,29 +36,28 @@ impl Graph {
     }
 
     pub fn targets(&self, node: u32) -> &[u32] {
-        &self.targets[big(self.from[big(node)])..big(self.from[big(node) + 1])]
+        &self.targets[to_usize(self.from[to_usize(node)])..to_usize(self.from[to_usize(node) + 1])]
     }
 
     pub fn indegrees(&self) -> Vec<u32> {
         let mut indegrees = vec![0; self.nodes()];
         for &target in &self.targets {
-            indegrees[big(target)] += 1;
+            indegrees[to_usize(target)] += 1;
         }
         indegrees
     }
 }
 
-/// Whether a graph has no cycle.
 pub(super) fn is_acyclic(graph: &Graph) -> bool {
     let mut indegrees = graph.indegrees();
     let mut ready: Vec<u32> =
-        (0..small(graph.nodes())).filter(|&node| indegrees[big(node)] == 0).collect();
+        (0..to_u32(graph.nodes())).filter(|&node| indegrees[to_usize(node)] == 0).collect();
     let mut done = 0;
     while let Some(node) = ready.pop() {
         done += 1;
         for &target in graph.targets(node) {
-            indegrees[big(target)] -= 1;
-            if indegrees[big(target)] == 0 {
+            indegrees[to_usize(target)] -= 1;
+            if indegrees[to_usize(target)] == 0 {
                 ready.push(target);
             }
         }
@@ -67,19 +65,20 @@ pub(super) fn is_acyclic(graph: &Graph) -> bool {
     done == graph.nodes()
 }
 
-/// A topological order in which, of the nodes that may come next, that of the smallest rank
-/// does; `None` if there is a cycle.
+/// A topological order that prefers nodes of lower rank; `None` if there is a cycle.
 pub(super) fn topological_order(graph: &Graph, ranks: &[u64]) -> Option<Vec<u32>> {
     let mut indegrees = graph.indegrees();
-    let entry = |node: u32| Reverse((ranks[big(node)], node));
-    let mut ready: BinaryHeap<Reverse<(u64, u32)>> =
-        (0..small(graph.nodes())).filter(|&node| indegrees[big(node)] == 0).map(entry).collect();
+    let entry = |node: u32| Reverse((ranks[to_usize(node)], node));
+    let mut ready: BinaryHeap<Reverse<(u64, u32)>> = (0..to_u32(graph.nodes()))
+        .filter(|&node| indegrees[to_usize(node)] == 0)
+        .map(entry)
+        .collect();
     let mut order = Vec::with_capacity(graph.nodes());
     while let Some(Reverse((_, node))) = ready.pop() {
         order.push(node);
         for &target in graph.targets(node) {
-            indegrees[big(target)] -= 1;
-            if indegrees[big(target)] == 0 {
+            indegrees[to_usize(target)] -= 1;
+            if indegrees[to_usize(target)] == 0 {
                 ready.push(entry(target));
             }
         }
@@ -87,12 +86,11 @@ pub(super) fn topological_order(graph: &Graph, ranks: &[u64]) -> Option<Vec<u32>
     (order.len() == graph.nodes()).then_some(order)
 }
 
-/// What Tarjan's algorithm remembers.
 struct Tarjan<'g> {
     graph: &'g Graph,
-    /// By node, when it was first met; [`NONE`] before that.
+    /// The discovery time of each node, or [`NONE`].
     met: Vec<u32>,
-    /// By node, the earliest node on the stack known to be reachable from it.
+    /// The low-link value of each node.
     low: Vec<u32>,
     on_stack: Vec<bool>,
     stack: Vec<u32>,
@@ -102,8 +100,8 @@ struct Tarjan<'g> {
     components: Vec<Vec<u32>>,
 }
 
-/// The strong components of two nodes and more, each sorted, in the order of their first nodes
-/// (Tarjan 1972, without recursion: histories are deeper than stacks).
+/// The strongly connected components with at least two nodes, all sorted (Tarjan 1972). Iterative,
+/// because recursion would overflow the stack on long histories.
 pub(super) fn strong_components(graph: &Graph) -> Vec<Vec<u32>> {
     let nodes = graph.nodes();
     let mut tarjan = Tarjan {
@@ -116,8 +114,8 @@ pub(super) fn strong_components(graph: &Graph) -> Vec<Vec<u32>> {
         clock: 0,
         components: Vec::new(),
     };
-    for node in 0..small(nodes) {
-        if tarjan.met[big(node)] == NONE {
+    for node in 0..to_u32(nodes) {
+        if tarjan.met[to_usize(node)] == NONE {
             tarjan.visit(node);
         }
     }
@@ -128,10 +126,10 @@ pub(super) fn strong_components(graph: &Graph) -> Vec<Vec<u32>> {
 
 impl Tarjan<'_> {
     fn meet(&mut self, node: u32) {
-        self.met[big(node)] = self.clock;
-        self.low[big(node)] = self.clock;
+        self.met[to_usize(node)] = self.clock;
+        self.low[to_usize(node)] = self.clock;
         self.clock += 1;
-        self.on_stack[big(node)] = true;
+        self.on_stack[to_usize(node)] = true;
         self.stack.push(node);
         self.path.push((node, 0));
     }
@@ -146,24 +144,24 @@ impl Tarjan<'_> {
                 continue;
             };
             *followed += 1;
-            if self.met[big(target)] == NONE {
+            if self.met[to_usize(target)] == NONE {
                 self.meet(target);
-            } else if self.on_stack[big(target)] {
-                self.low[big(node)] = self.low[big(node)].min(self.met[big(target)]);
+            } else if self.on_stack[to_usize(target)] {
+                self.low[to_usize(node)] = self.low[to_usize(node)].min(self.met[to_usize(target)]);
             }
         }
     }
 
     fn leave(&mut self, node: u32) {
         if let Some(&(parent, _)) = self.path.last() {
-            self.low[big(parent)] = self.low[big(parent)].min(self.low[big(node)]);
+            self.low[to_usize(parent)] = self.low[to_usize(parent)].min(self.low[to_usize(node)]);
         }
-        if self.low[big(node)] != self.met[big(node)] {
+        if self.low[to_usize(node)] != self.met[to_usize(node)] {
             return;
         }
         let mut component = Vec::new();
         while let Some(member) = self.stack.pop() {
-            self.on_stack[big(member)] = false;
+            self.on_stack[to_usize(member)] = false;
             component.push(member);
             if member == node {
                 break;
@@ -197,7 +195,7 @@ mod tests {
     fn a_long_ring_needs_no_deep_stack() {
         let nodes = 300_000;
         let arcs: Vec<(u32, u32)> = (0..nodes).map(|node| (node, (node + 1) % nodes)).collect();
-        let graph = Graph::of(big(nodes), &arcs);
+        let graph = Graph::of(to_usize(nodes), &arcs);
         assert_eq!(strong_components(&graph).len(), 1);
         assert!(!is_acyclic(&graph));
     }

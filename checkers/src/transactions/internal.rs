@@ -1,31 +1,30 @@
-//! Does each transaction agree with itself? A read must show the transaction's own earlier
-//! writes, on top of what an earlier read of the same key showed.
+//! Internal consistency: a read must reflect the earlier reads and writes of its own transaction.
 
 use std::fmt;
 
 use super::anomaly::AnomalyKind;
-use super::catalogue::{Catalogue, Fate, Names, big, small};
+use super::catalogue::{Catalogue, CommitStatus, Names, to_u32, to_usize};
 use super::micro_op::{MicroOp, Seen};
-use super::reads::{Reads, Shown};
+use super::reads::{DisplayList, Reads};
 
-/// What a transaction knows of one key by its own deeds.
-struct Own<'h, V> {
+/// A transaction's view of one key.
+struct OwnView<'h, V> {
     key: u32,
-    /// The state at its last read.
+    /// The result of the last read.
     read: Option<&'h [V]>,
-    /// What it wrote since.
+    /// The values written since that read.
     written: Vec<&'h V>,
 }
 
-/// Reports reads that contradict the earlier deeds of their own transaction.
+/// Reports reads that contradict earlier steps of their own transaction.
 pub(super) fn check<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     names: &Names<'_, K, V>,
     catalogue: &Catalogue<'_>,
     reads: &mut Reads,
 ) {
     let mut known = Vec::new();
-    for index in 0..small(catalogue.fates.len()) {
-        if catalogue.fate(index) == Fate::Committed && names.micro_ops(index).len() > 1 {
+    for index in 0..to_u32(catalogue.fates.len()) {
+        if catalogue.fate(index) == CommitStatus::Committed && names.micro_ops(index).len() > 1 {
             check_transaction(names, catalogue, index, &mut known, reads);
         }
     }
@@ -35,16 +34,16 @@ fn check_transaction<'h, K: Ord + fmt::Display, V: Ord + fmt::Display>(
     names: &Names<'h, K, V>,
     catalogue: &Catalogue<'h>,
     index: u32,
-    known: &mut Vec<Own<'h, V>>,
+    known: &mut Vec<OwnView<'h, V>>,
     reads: &mut Reads,
 ) {
     known.clear();
     for micro_op in names.micro_ops(index) {
         let key = names.known_key(micro_op.key());
-        let is_list = catalogue.keys[big(key)].is_list == Some(true);
-        // Transactions of many keys are rare, so that a search through the few is the quickest.
+        let is_list = catalogue.keys[to_usize(key)].is_list == Some(true);
+        // Most transactions have few keys, so a linear search is fastest.
         let place = known.iter().position(|own| own.key == key).unwrap_or_else(|| {
-            known.push(Own { key, read: None, written: Vec::new() });
+            known.push(OwnView { key, read: None, written: Vec::new() });
             known.len() - 1
         });
         let own = &mut known[place];
@@ -75,7 +74,7 @@ fn check_transaction<'h, K: Ord + fmt::Display, V: Ord + fmt::Display>(
     }
 }
 
-fn list_agrees<V: Ord>(own: &Own<'_, V>, state: &[V]) -> bool {
+fn list_agrees<V: Ord>(own: &OwnView<'_, V>, state: &[V]) -> bool {
     let Some(base) = state.len().checked_sub(own.written.len()) else {
         return false;
     };
@@ -83,20 +82,20 @@ fn list_agrees<V: Ord>(own: &Own<'_, V>, state: &[V]) -> bool {
     top.iter().eq(own.written.iter().copied()) && own.read.is_none_or(|read| read == base)
 }
 
-fn register_agrees<V: Ord>(own: &Own<'_, V>, state: &[V]) -> bool {
+fn register_agrees<V: Ord>(own: &OwnView<'_, V>, state: &[V]) -> bool {
     match own.written.last() {
         Some(&written) => state.first() == Some(written),
         None => own.read.is_none_or(|read| read == state),
     }
 }
 
-fn expectation<V: fmt::Display>(own: &Own<'_, V>, is_list: bool) -> String {
+fn expectation<V: fmt::Display>(own: &OwnView<'_, V>, is_list: bool) -> String {
     let deed = if is_list { "appended" } else { "wrote" };
     let written: Vec<String> = own.written.iter().map(ToString::to_string).collect();
     let written = written.join(" ");
     match (own.read, own.written.is_empty()) {
-        (Some(read), true) => format!("had read {}", Shown(read)),
-        (Some(read), false) => format!("had read {} and {deed} {written}", Shown(read)),
+        (Some(read), true) => format!("had read {}", DisplayList(read)),
+        (Some(read), false) => format!("had read {} and {deed} {written}", DisplayList(read)),
         (None, _) => format!("{deed} {written}"),
     }
 }

@@ -1,89 +1,91 @@
-//! Judges one history at any level.
+//! Checks one history at any isolation level.
 
 use std::cell::OnceCell;
 
-use super::anomaly::{Anomaly, AnomalyKind, Class, Variant};
-use super::catalogue::{NONE, Unclear, big, small};
-use super::cycles::Local;
-use super::dependencies::{self, Edge, Link};
+use super::anomaly::{Anomaly, AnomalyKind, CycleClass, CycleVariant};
+use super::catalogue::{NONE, UnsupportedHistory, to_u32, to_usize};
+use super::cycles::Subgraph;
+use super::dependencies::{self, Edge, EdgeKind};
 use super::encoding::Encoding;
-use super::explain::Words;
+use super::explain::Explainer;
 use super::graph::{Graph, is_acyclic, strong_components};
-use super::level::{Condition, Level, Order};
-use super::model::Model;
-use super::options::{Budget, Searches};
+use super::level::{Condition, IsolationLevel, Order};
+use super::model::IndexedHistory;
+use super::options::{SearchBudget, Searches};
 use super::single::closed_anti_dependency;
 use super::solver::{Choice, Solution, solve};
-use super::visibility::{self, Sighting};
+use super::visibility::{self, Observation};
 use super::{time, time::TimeArcs};
+use crate::text::size;
 use crate::verdict::Verdict;
 
-/// A history that was read once, to be judged at several levels.
-pub(super) struct Judge<'h> {
-    pub model: Model<'h>,
+/// A preprocessed history that can be checked at several levels.
+pub(super) struct IsolationChecker<'h> {
+    pub model: IndexedHistory<'h>,
     /// The certain dependencies.
     pub edges: Vec<Edge>,
-    budget: Budget,
+    budget: SearchBudget,
     searches: Searches,
-    /// By order, whether the certain edges have no cycle, once that was asked.
+    /// Caches, for each [`Order`], whether the certain edges are acyclic.
     acyclic: [OnceCell<bool>; 3],
 }
 
-/// Some transactions that may take part in a cycle, and what is open between them.
+/// Transactions that may form a cycle, and the undecided version orders among them.
 pub(super) struct Component {
-    pub local: Local,
+    pub local: Subgraph,
     pub choices: Vec<Choice>,
-    /// There are more choices than the budget has room for.
+    /// The choices exceeded the memory budget, so `choices` is incomplete.
     pub too_many: bool,
 }
 
 impl Component {
-    fn of(local: Local) -> Component {
+    fn of(local: Subgraph) -> Component {
         Component { local, choices: Vec::new(), too_many: false }
     }
 }
 
-/// What breaks a level.
-pub(super) enum Breach {
-    /// A cycle of edges; those of sightings name them by their places.
-    Cycle { cycle: Vec<Edge>, sightings: Vec<Sighting> },
-    /// A sighting that no order can put right.
-    Sighting(Sighting),
-    /// A choice either way of which closes a cycle, if there is a short one.
+/// The evidence that a level is violated.
+pub(super) enum Counterexample {
+    /// A cycle. Its [`EdgeKind::Seen`] edges index into `observations`.
+    Cycle { cycle: Vec<Edge>, observations: Vec<Observation> },
+    /// A transaction read the initial state of a key although it observed a writer of that key.
+    Observation(Observation),
+    /// Both orders of two versions create a cycle. Short cycles are included if found.
     Choice { choice: Choice, cycles: [Option<Vec<Edge>>; 2] },
-    /// Every order closes some cycle: so many decisions were tried. The cycle is that of the
-    /// order in which the transactions ended.
+    /// Every version order has a cycle. `example` is the cycle for completion order.
     Exhausted { decisions: u64, example: Option<Vec<Edge>> },
 }
 
-impl Breach {
-    fn cycle(cycle: Vec<Edge>) -> Breach {
-        Breach::Cycle { cycle, sightings: Vec::new() }
+impl Counterexample {
+    fn cycle(cycle: Vec<Edge>) -> Counterexample {
+        Counterexample::Cycle { cycle, observations: Vec::new() }
     }
 }
 
 /// Why there is no verdict.
 pub(super) type OutOfBudget = String;
 
-impl<'h> Judge<'h> {
-    pub fn new(model: Model<'h>, budget: Budget, searches: Searches) -> Result<Judge<'h>, Unclear> {
+impl<'h> IsolationChecker<'h> {
+    pub fn new(
+        model: IndexedHistory<'h>,
+        budget: SearchBudget,
+        searches: Searches,
+    ) -> Result<IsolationChecker<'h>, UnsupportedHistory> {
         let edges = dependencies::edges(&model, &budget)?;
         let acyclic = [OnceCell::new(), OnceCell::new(), OnceCell::new()];
-        Ok(Judge { model, edges, budget, searches, acyclic })
+        Ok(IsolationChecker { model, edges, budget, searches, acyclic })
     }
 
-    /// Whether the history is at a level.
-    pub fn verdict(&self, level: Level) -> Verdict {
+    pub fn verdict(&self, level: IsolationLevel) -> Verdict {
         match self.violation(level) {
             Ok(None) => Verdict::Pass,
             Ok(Some(anomaly)) => Verdict::Fail(anomaly.explanation),
-            Err(reason) => Verdict::Unknown(reason),
+            Err(reason) => Verdict::out_of_budget(reason),
         }
     }
 
-    /// What keeps the history from a level, if something does.
-    pub fn violation(&self, level: Level) -> Result<Option<Anomaly>, OutOfBudget> {
-        let words = Words { model: &self.model };
+    pub fn violation(&self, level: IsolationLevel) -> Result<Option<Anomaly>, OutOfBudget> {
+        let words = Explainer { model: &self.model };
         let forbidden = self.model.findings.iter().find(|finding| level.forbids(finding.kind));
         if let Some(finding) = forbidden {
             return Ok(Some(words.finding(finding)));
@@ -92,17 +94,20 @@ impl<'h> Judge<'h> {
         Ok(breach.map(|breach| words.breach(&breach, level)))
     }
 
-    /// What breaks a condition, if something does.
-    fn breach(&self, condition: Condition, order: Order) -> Result<Option<Breach>, OutOfBudget> {
+    fn breach(
+        &self,
+        condition: Condition,
+        order: Order,
+    ) -> Result<Option<Counterexample>, OutOfBudget> {
         if self.is_serial(order) {
             return Ok(None);
         }
         match condition {
             Condition::Writes | Condition::Dependencies => {
-                Ok(self.forced_cycle(condition, order, &[]).map(Breach::cycle))
+                Ok(self.forced_cycle(condition, order, &[]).map(Counterexample::cycle))
             }
             Condition::Monotonic | Condition::Atomic | Condition::Causal => {
-                self.unseen(condition, order)
+                self.check_visibility(condition, order)
             }
             Condition::Cursor
             | Condition::Prefix
@@ -112,13 +117,13 @@ impl<'h> Judge<'h> {
         }
     }
 
-    /// Whether all certain edges have no cycle and what is open cannot close one: then every
-    /// level with this order holds. Versions that nobody read can be put in any order.
+    /// A fast path: if true, every level with this `order` holds. Versions that are never read can
+    /// be ordered freely, so they cannot create a cycle.
     fn is_serial(&self, order: Order) -> bool {
         self.is_acyclic(order) && self.open_versions_are_unread()
     }
 
-    /// Whether all certain edges have no cycle.
+    /// Whether the certain edges are acyclic.
     fn is_acyclic(&self, order: Order) -> bool {
         let stronger = match order {
             Order::Free => Some(Order::Session),
@@ -136,16 +141,16 @@ impl<'h> Judge<'h> {
 
     fn open_versions_are_unread(&self) -> bool {
         let versions = &self.model.catalogue.versions;
-        let open = |key: u32| self.model.orders[big(key)].loose.len() > 1;
-        let is_open_read = |reading: &super::reads::Reading| {
+        let open = |key: u32| self.model.orders[to_usize(key)].unordered.len() > 1;
+        let is_open_read = |reading: &super::reads::VersionRead| {
             reading.version != NONE
-                && versions[big(reading.version)].place == NONE
+                && versions[to_usize(reading.version)].place == NONE
                 && open(reading.key)
         };
         self.model.is_ordered() || !self.model.readings.iter().any(is_open_read)
     }
 
-    fn graph(&self, arcs: &TimeArcs, admits: &dyn Fn(Link) -> bool) -> Graph {
+    fn graph(&self, arcs: &TimeArcs, admits: &dyn Fn(EdgeKind) -> bool) -> Graph {
         let mut all = Vec::with_capacity(self.edges.len() + arcs.arcs.len());
         for edge in self.edges.iter().filter(|edge| admits(edge.link)) {
             all.push((edge.from, edge.to));
@@ -154,16 +159,16 @@ impl<'h> Judge<'h> {
         Graph::of(arcs.nodes, &all)
     }
 
-    /// The strong components of the transactions under some edges and an order.
+    /// The strongly connected components of the admitted edges, `order` and `more`.
     fn components(
         &self,
         order: Order,
-        admits: &dyn Fn(Link) -> bool,
+        admits: &dyn Fn(EdgeKind) -> bool,
         more: &[(u32, u32)],
     ) -> Vec<Vec<u32>> {
         let mut arcs = time::arcs(&self.model.txns, order);
         arcs.arcs.extend(more);
-        let txns = small(self.model.txns.len());
+        let txns = to_u32(self.model.txns.len());
         let mut components = strong_components(&self.graph(&arcs, admits));
         for component in &mut components {
             component.retain(|&node| node < txns);
@@ -171,39 +176,40 @@ impl<'h> Judge<'h> {
         components
     }
 
-    /// What is known of each of some disjoint groups of transactions.
-    pub fn locals(&self, groups: Vec<Vec<u32>>, order: Order, more: &[Edge]) -> Vec<Local> {
+    /// The subgraph induced by each of the disjoint `groups`.
+    pub fn locals(&self, groups: Vec<Vec<u32>>, order: Order, more: &[Edge]) -> Vec<Subgraph> {
         let mut places = vec![(NONE, NONE); self.model.txns.len()];
         for (group, members) in (0_u32..).zip(&groups) {
             for (place, &member) in (0_u32..).zip(members) {
-                places[big(member)] = (group, place);
+                places[to_usize(member)] = (group, place);
             }
         }
         let mut edges: Vec<Vec<Edge>> = vec![Vec::new(); groups.len()];
         for edge in self.edges.iter().chain(more) {
-            let ((group, from), (other, to)) = (places[big(edge.from)], places[big(edge.to)]);
+            let ((group, from), (other, to)) =
+                (places[to_usize(edge.from)], places[to_usize(edge.to)]);
             if group == other && group != NONE {
-                edges[big(group)].push(Edge { from, to, ..*edge });
+                edges[to_usize(group)].push(Edge { from, to, ..*edge });
             }
         }
         let finish = |(members, mut edges): (Vec<u32>, Vec<Edge>)| {
             edges.extend(time::edges(&self.model.txns, &members, order));
-            Local::new(members, edges)
+            Subgraph::new(members, edges)
         };
         groups.into_iter().zip(edges).map(finish).collect()
     }
 
-    /// Where a certain cycle may be: all components of certain edges.
-    pub fn forced_components(&self, order: Order) -> Vec<Local> {
+    /// The strongly connected components of the certain edges.
+    pub fn forced_components(&self, order: Order) -> Vec<Subgraph> {
         self.locals(self.components(order, &|_| true, &[]), order, &[])
     }
 
-    /// A cycle of certain edges that a condition looks at, beside some more.
+    /// A cycle among `more` and the certain edges that `condition` considers.
     fn forced_cycle(&self, condition: Condition, order: Order, more: &[Edge]) -> Option<Vec<Edge>> {
         let admits = move |link| match link {
-            Link::Rw => false,
-            Link::Wr => condition != Condition::Writes,
-            Link::Ww | Link::Session | Link::RealTime | Link::Seen => true,
+            EdgeKind::Rw => false,
+            EdgeKind::Wr => condition != Condition::Writes,
+            EdgeKind::Ww | EdgeKind::Session | EdgeKind::RealTime | EdgeKind::Seen => true,
         };
         let arcs: Vec<(u32, u32)> = more.iter().map(|edge| (edge.from, edge.to)).collect();
         let groups = self.components(order, &admits, &arcs);
@@ -215,51 +221,64 @@ impl<'h> Judge<'h> {
                 Condition::Dependencies
             },
         };
-        let classes: &[Class] =
-            if condition == Condition::Writes { &[Class::G0] } else { &[Class::G0, Class::G1c] };
+        let classes: &[CycleClass] = if condition == Condition::Writes {
+            &[CycleClass::G0]
+        } else {
+            &[CycleClass::G0, CycleClass::G1c]
+        };
         let worst = if more.is_empty() { local.worst_cycle(classes, order) } else { None };
         let cycle = worst
             .map(|(_, cycle)| cycle)
             .or_else(|| encoding.shortest_cycle(&self.model, &local))
             .expect("a strong component has a cycle");
-        Some(globally(&local, cycle))
+        Some(to_global(&local, cycle))
     }
 
-    /// Judges the levels at which what was seen must not vanish.
-    fn unseen(&self, condition: Condition, order: Order) -> Result<Option<Breach>, OutOfBudget> {
+    /// Checks monotonic atomic view, read atomic and causal consistency.
+    fn check_visibility(
+        &self,
+        condition: Condition,
+        order: Order,
+    ) -> Result<Option<Counterexample>, OutOfBudget> {
         if let Some(cycle) = self.forced_cycle(Condition::Dependencies, order, &[]) {
-            return Ok(Some(Breach::cycle(cycle)));
+            return Ok(Some(Counterexample::cycle(cycle)));
         }
         let transitive = condition == Condition::Causal;
         let components = if transitive { self.possible_locals(order) } else { Vec::new() };
-        let sightings = visibility::sightings(&self.model, &components, condition, &self.budget);
-        let sightings = match sightings {
-            Some(sightings) => sightings,
+        let observations =
+            visibility::observations(&self.model, &components, condition, &self.budget);
+        let observations = match observations {
+            Some(observations) => observations,
             None if self.finds_strict_order() => return Ok(None),
-            None => return Err(self.out_of_budget("finding what each transaction has seen")),
+            None => return Err(self.out_of_budget("computing the causal past of each transaction")),
         };
-        let initial = sightings.iter().find(|sighting| sighting.reading.version == NONE);
-        if let Some(&sighting) = initial {
-            return Ok(Some(Breach::Sighting(sighting)));
+        let initial = observations.iter().find(|observation| observation.reading.version == NONE);
+        if let Some(&observation) = initial {
+            return Ok(Some(Counterexample::Observation(observation)));
         }
-        let seen = visibility::edges(&self.model, &sightings);
+        let seen = visibility::edges(&self.model, &observations);
         Ok(self.forced_cycle(condition, order, &seen).map(|mut cycle| {
             let mut used = Vec::new();
-            for edge in cycle.iter_mut().filter(|edge| edge.link == Link::Seen) {
-                used.push(sightings[big(edge.version)]);
-                edge.version = small(used.len() - 1);
+            for edge in cycle.iter_mut().filter(|edge| edge.link == EdgeKind::Seen) {
+                used.push(observations[to_usize(edge.version)]);
+                edge.version = to_u32(used.len() - 1);
             }
-            Breach::Cycle { cycle, sightings: used }
+            Counterexample::Cycle { cycle, observations: used }
         }))
     }
 
     fn out_of_budget(&self, doing: &str) -> OutOfBudget {
-        let Budget { steps, bytes } = self.budget;
-        format!("{doing} takes more than the budget of {steps} steps and {bytes} bytes")
+        let SearchBudget { steps, bytes } = self.budget;
+        let bytes = size(bytes);
+        format!("{doing} exceeds the budget of {steps} steps and {bytes}")
     }
 
     /// Judges the levels that depend on the order of versions.
-    fn ordered(&self, condition: Condition, order: Order) -> Result<Option<Breach>, OutOfBudget> {
+    fn ordered(
+        &self,
+        condition: Condition,
+        order: Order,
+    ) -> Result<Option<Counterexample>, OutOfBudget> {
         if self.finds_strict_order() {
             return Ok(None);
         }
@@ -268,7 +287,7 @@ impl<'h> Judge<'h> {
         for component in self.possible_components(order) {
             let Component { local, choices, too_many } = component;
             if let Some(cycle) = self.local_breach(&local, condition, order) {
-                return Ok(Some(Breach::cycle(globally(&local, cycle))));
+                return Ok(Some(Counterexample::cycle(to_global(&local, cycle))));
             }
             let given_up = too_many || self.searches == Searches::Greedy;
             unknown |= given_up && !choices.is_empty();
@@ -286,26 +305,26 @@ impl<'h> Judge<'h> {
                 }
                 Solution::Exhausted { decisions } => {
                     let example = self.example(&local, &choices, condition, order);
-                    return Ok(Some(Breach::Exhausted { decisions, example }));
+                    return Ok(Some(Counterexample::Exhausted { decisions, example }));
                 }
             }
         }
-        // Snapshot isolation implies those that the greedy search does not know.
+        // The greedy search does not support these conditions, but snapshot isolation implies them.
         let snapshot = matches!(condition, Condition::Cursor | Condition::Single);
         let condition = if snapshot { Condition::Snapshot } else { condition };
         if unknown && !self.finds_order(condition, order) {
-            return Err(self.out_of_budget("the search for an order of the versions"));
+            return Err(self.out_of_budget("the search for a version order"));
         }
         Ok(None)
     }
 
-    /// Whether one is found under which every level holds.
+    /// Whether the greedy search finds a strictly serializable order, which satisfies every level.
     fn finds_strict_order(&self) -> bool {
         let hopeless = self.model.is_ordered() || !self.is_acyclic(Order::RealTime);
         !hopeless && self.finds_order(Condition::Serial, Order::RealTime)
     }
 
-    /// Whether some order of the open versions is found quickly.
+    /// Whether the greedy search finds a valid version order.
     fn finds_order(&self, condition: Condition, order: Order) -> bool {
         !self.model.is_ordered()
             && self.searches != Searches::Complete
@@ -329,19 +348,20 @@ impl<'h> Judge<'h> {
         components
     }
 
-    fn possible_locals(&self, order: Order) -> Vec<Local> {
+    fn possible_locals(&self, order: Order) -> Vec<Subgraph> {
         let mut possible = Vec::new();
-        for key_order in self.model.orders.iter().filter(|order| order.loose.len() > 1) {
-            let writers = key_order.loose.iter().map(|&version| self.model.writer(version));
+        for key_order in self.model.orders.iter().filter(|order| order.unordered.len() > 1) {
+            let writers = key_order.unordered.iter().map(|&version| self.model.writer(version));
             let next = writers.clone().cycle().skip(1);
             possible.extend(writers.zip(next));
         }
         if !possible.is_empty() {
             for reading in self.model.readings.iter().filter(|reading| reading.version != NONE) {
-                let order = &self.model.orders[big(reading.key)];
-                let is_open = self.model.catalogue.versions[big(reading.version)].place == NONE;
+                let order = &self.model.orders[to_usize(reading.key)];
+                let is_open =
+                    self.model.catalogue.versions[to_usize(reading.version)].place == NONE;
                 let ring = self.model.writer(reading.version);
-                if is_open && order.loose.len() > 1 && ring != reading.txn {
+                if is_open && order.unordered.len() > 1 && ring != reading.txn {
                     possible.push((reading.txn, ring));
                 }
             }
@@ -351,28 +371,28 @@ impl<'h> Judge<'h> {
     }
 
     fn add_choices(&self, components: &mut [Component]) {
-        let room = self.budget.bytes / u64::from(small(size_of::<Choice>()));
+        let room = self.budget.bytes / u64::from(to_u32(size_of::<Choice>()));
         let mut left = usize::try_from(room).unwrap_or(usize::MAX);
         let mut places = vec![(NONE, NONE); self.model.txns.len()];
         for (component, found) in (0_u32..).zip(components.iter()) {
             for (place, &member) in (0_u32..).zip(&found.local.members) {
-                places[big(member)] = (component, place);
+                places[to_usize(member)] = (component, place);
             }
         }
-        for order in self.model.orders.iter().filter(|order| order.loose.len() > 1) {
-            for (at, &first) in order.loose.iter().enumerate() {
-                let (component, writer) = places[big(self.model.writer(first))];
-                for &second in &order.loose[at + 1..] {
-                    let (other, other_writer) = places[big(self.model.writer(second))];
+        for order in self.model.orders.iter().filter(|order| order.unordered.len() > 1) {
+            for (at, &first) in order.unordered.iter().enumerate() {
+                let (component, writer) = places[to_usize(self.model.writer(first))];
+                for &second in &order.unordered[at + 1..] {
+                    let (other, other_writer) = places[to_usize(self.model.writer(second))];
                     if component != other || component == NONE {
                         continue;
                     }
                     left = left.saturating_sub(1);
                     if left == 0 {
-                        components[big(component)].too_many = true;
+                        components[to_usize(component)].too_many = true;
                         break;
                     } else {
-                        components[big(component)].choices.push(Choice {
+                        components[to_usize(component)].choices.push(Choice {
                             versions: [first, second],
                             writers: [writer, other_writer],
                         });
@@ -382,8 +402,13 @@ impl<'h> Judge<'h> {
         }
     }
 
-    /// A cycle of the edges of a component that a condition forbids, the worst class first.
-    fn local_breach(&self, local: &Local, condition: Condition, order: Order) -> Option<Vec<Edge>> {
+    /// A cycle in `local` that `condition` forbids, of the most severe class.
+    fn local_breach(
+        &self,
+        local: &Subgraph,
+        condition: Condition,
+        order: Order,
+    ) -> Option<Vec<Edge>> {
         let encoding = Encoding { condition };
         let events = encoding.events(local.members.len());
         let arcs = encoding.arcs(&self.model, local);
@@ -391,55 +416,55 @@ impl<'h> Judge<'h> {
         let closed = || closed_anti_dependency(local);
         if acyclic && condition == Condition::Single {
             let closing = closed()?;
-            let follow = |edge: &Edge| edge.link != Link::Rw;
-            let shortest = local.shortest_cycle(Class::GSingle, order);
+            let follow = |edge: &Edge| edge.link != EdgeKind::Rw;
+            let shortest = local.shortest_cycle(CycleClass::GSingle, order);
             return shortest.or_else(|| local.cycle_through(closing, follow));
         }
         if acyclic {
             return None;
         }
-        let classes: &[Class] = match condition {
-            Condition::Writes => &Class::ALL[..1],
+        let classes: &[CycleClass] = match condition {
+            Condition::Writes => &CycleClass::ALL[..1],
             Condition::Dependencies
             | Condition::Monotonic
             | Condition::Atomic
             | Condition::Causal
             | Condition::Prefix
             | Condition::Cursor
-            | Condition::Single => &Class::ALL[..2],
-            Condition::Snapshot => &Class::ALL[..4],
-            Condition::Serial => &Class::ALL,
+            | Condition::Single => &CycleClass::ALL[..2],
+            Condition::Snapshot => &CycleClass::ALL[..4],
+            Condition::Serial => &CycleClass::ALL,
         };
         let worst = local.worst_cycle(classes, order).map(|(_, cycle)| cycle);
         let worst = worst.or_else(|| encoding.shortest_cycle(&self.model, local));
-        Some(worst.expect("arcs with a cycle have a shortest one"))
+        Some(worst.expect("a cyclic graph has a shortest cycle"))
     }
 
     fn refutation(
         &self,
-        local: &Local,
+        local: &Subgraph,
         condition: Condition,
         order: Order,
         choice: Choice,
         forced: &[Edge],
-    ) -> Breach {
+    ) -> Counterexample {
         let readers = super::solver::readers(&self.model, local, &[choice]);
         let cycles = [0, 1].map(|way| {
             let mut edges = local.edges().to_vec();
             edges.extend(forced);
             edges.extend(super::solver::decide(choice, way, &readers));
-            let whole = Local::new(local.members.clone(), edges);
+            let whole = Subgraph::new(local.members.clone(), edges);
             let cycle = self.local_breach(&whole, condition, order);
-            cycle.map(|cycle| globally(local, cycle))
+            cycle.map(|cycle| to_global(local, cycle))
         });
-        let writers = choice.writers.map(|writer| local.members[big(writer)]);
-        Breach::Choice { choice: Choice { writers, ..choice }, cycles }
+        let writers = choice.writers.map(|writer| local.members[to_usize(writer)]);
+        Counterexample::Choice { choice: Choice { writers, ..choice }, cycles }
     }
 
-    /// What is wrong with the order in which the transactions ended.
+    /// The cycle that results from ordering the versions by completion time.
     fn example(
         &self,
-        local: &Local,
+        local: &Subgraph,
         choices: &[Choice],
         condition: Condition,
         order: Order,
@@ -447,16 +472,16 @@ impl<'h> Judge<'h> {
         let readers = super::solver::readers(&self.model, local, choices);
         let mut edges = local.edges().to_vec();
         let ended = |member: u32| {
-            let end_ns = self.model.txns[big(local.members[big(member)])].end_ns;
+            let end_ns = self.model.txns[to_usize(local.members[to_usize(member)])].end_ns;
             (end_ns.unwrap_or(u64::MAX), member)
         };
         for &choice in choices {
             let way = usize::from(ended(choice.writers[0]) > ended(choice.writers[1]));
             edges.extend(super::solver::decide(choice, way, &readers));
         }
-        let whole = Local::new(local.members.clone(), edges);
+        let whole = Subgraph::new(local.members.clone(), edges);
         let cycle = self.local_breach(&whole, condition, order)?;
-        Some(globally(local, cycle))
+        Some(to_global(local, cycle))
     }
 }
 
@@ -468,16 +493,15 @@ fn order_place(order: Order) -> usize {
     }
 }
 
-/// A cycle of a local graph in terms of all transactions.
-pub(super) fn globally(local: &Local, mut cycle: Vec<Edge>) -> Vec<Edge> {
+/// Converts the local indices of a cycle to transaction numbers.
+pub(super) fn to_global(local: &Subgraph, mut cycle: Vec<Edge>) -> Vec<Edge> {
     for edge in &mut cycle {
-        edge.from = local.members[big(edge.from)];
-        edge.to = local.members[big(edge.to)];
+        edge.from = local.members[to_usize(edge.from)];
+        edge.to = local.members[to_usize(edge.to)];
     }
     cycle
 }
 
-/// The kind of a cycle.
 pub(super) fn kind_of(cycle: &[Edge]) -> AnomalyKind {
-    AnomalyKind::Cycle(Class::of(cycle), Variant::of(cycle))
+    AnomalyKind::Cycle(CycleClass::of(cycle), CycleVariant::of(cycle))
 }

@@ -7,219 +7,219 @@ use serde::{Deserialize, Serialize};
 
 use super::anomaly::AnomalyKind;
 
-/// An isolation level. The names are those of Adya's thesis and of Elle; `session-` and
-/// `strong-session-` levels also respect the order of each process, `strong-` and `strict-`
-/// levels that order and real time.
+/// An isolation level, named as in Adya's thesis and in Elle. The `session-` and `strong-session-`
+/// levels also respect process order. The `strong-` and `strict-` levels respect process order and
+/// real-time order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Level {
-    /// PL-1: no cycle of write dependencies (Adya 4.2.1).
+pub enum IsolationLevel {
+    /// PL-1: no cycle of write dependencies (Adya).
     ReadUncommitted,
-    /// The same with the order of each process.
+    /// Read uncommitted with process order.
     StrongSessionReadUncommitted,
-    /// The same with real time.
+    /// Read uncommitted with real-time order.
     StrongReadUncommitted,
-    /// PL-2: no aborted, no intermediate reads, and no circular information flow (Adya 4.2.2).
+    /// PL-2: no aborted reads, intermediate reads or circular information flow (Adya 4.2.2).
     ReadCommitted,
-    /// The same with the order of each process.
+    /// Read committed with process order.
     StrongSessionReadCommitted,
-    /// The same with real time.
+    /// Read committed with real-time order.
     StrongReadCommitted,
-    /// PL-CS: read committed, and nothing comes between the version of a key that a transaction
-    /// read and the one that it wrote (Adya 4.2.3, every read taken for one through a cursor).
+    /// PL-CS: read committed, and no other write comes between a transaction's read and write of a
+    /// key (Adya 4.2.3). Every read counts as a cursor read.
     CursorStability,
-    /// Read committed, and what a transaction has seen of another one does not vanish in its
-    /// later reads (Bailis et al. VLDB 2014; the Read Committed axiom of Biswas and Enea 2019).
+    /// Read committed, and once a transaction observes another one, its later reads do too (Bailis
+    /// et al. VLDB 2014; the Read Committed axiom of Biswas and Enea 2019).
     MonotonicAtomicView,
-    /// All or nothing of each transaction is seen, in whatever order it is read (Biswas and
-    /// Enea 2019, Read Atomic).
+    /// A transaction observes either all or none of another one's writes (Biswas and Enea 2019,
+    /// Read Atomic).
     ReadAtomic,
-    /// What a transaction sees includes all that led to it (Biswas and Enea 2019, Causal
-    /// Consistency, without sessions).
+    /// A transaction that observes another one also observes its causal predecessors (Biswas and
+    /// Enea 2019, Causal Consistency, without sessions).
     Causal,
-    /// The same with the order of each process.
+    /// Causal consistency with process order.
     SessionCausal,
     /// Every transaction reads from a prefix of one order of commits (Biswas and Enea 2019,
     /// Prefix Consistency, without sessions).
     Prefix,
-    /// The same with the order of each process.
+    /// Prefix consistency with process order.
     SessionPrefix,
-    /// PL-2+: read committed without a cycle with exactly one anti-dependency (Adya 4.2.1).
+    /// PL-2+: read committed, and no cycle has exactly one anti-dependency (Adya).
     ConsistentView,
-    /// The same with the order of each process (Cerone and Gotsman 2016).
+    /// Consistent view with process order (Cerone and Gotsman 2016).
     ParallelSnapshotIsolation,
-    /// PL-2.99: no cycle of dependencies on items (Adya 3.2.4). Histories here have no predicate
-    /// reads, so that it is serializability.
+    /// PL-2.99: no cycle of item dependencies (Adya 3.2.4). These histories have no predicate
+    /// reads, so this equals serializability.
     RepeatableRead,
-    /// PL-SI: no cycle without two anti-dependencies in a row (Adya 4.3; Cerone and Gotsman 2016).
+    /// PL-SI: every cycle has two adjacent anti-dependencies (Adya 4.3; Cerone and Gotsman 2016).
     SnapshotIsolation,
-    /// The same with the order of each process.
+    /// Snapshot isolation with process order.
     StrongSessionSnapshotIsolation,
-    /// The same with real time.
+    /// Snapshot isolation with real-time order.
     StrongSnapshotIsolation,
     /// PL-3: no cycle of dependencies at all (Adya 3.2.3).
     Serializable,
-    /// The same with the order of each process.
+    /// Serializability with process order.
     StrongSessionSerializable,
-    /// The same with real time.
+    /// Serializability with real-time order.
     StrictSerializable,
 }
 
-/// Which order of transactions a level respects beside what they wrote and read.
+/// The order that a level respects in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Order {
-    /// None.
     Free,
-    /// That of each process.
+    /// Process order.
     Session,
-    /// That of each process, and real time between all.
+    /// Process order and real-time order.
     RealTime,
 }
 
-/// How the dependencies of a level are judged.
+/// The condition that a level places on the dependency graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Condition {
     /// No cycle of write dependencies.
     Writes,
     /// No cycle of write and read dependencies.
     Dependencies,
-    /// The same, and no version between one that was read and one then written.
+    /// `Dependencies`, and no other write between a transaction's read and write of a key.
     Cursor,
-    /// Later reads are no older than what earlier reads have seen.
+    /// A read reflects every transaction that an earlier read observed.
     Monotonic,
-    /// Reads are no older than what any read of the transaction has seen.
+    /// A read reflects every transaction that any read of its transaction observed.
     Atomic,
-    /// Reads are no older than what is in the transaction's past.
+    /// A read reflects the whole causal past of its transaction.
     Causal,
     /// Reads are from a prefix of the commits.
     Prefix,
     /// No cycle with at most one anti-dependency.
     Single,
-    /// Reads are from a prefix of the commits, which holds all conflicting ones.
+    /// `Prefix`, and the prefix includes all earlier conflicting writers.
     Snapshot,
     /// No cycle.
     Serial,
 }
 
-impl Level {
-    /// All levels, from the weaker to the stronger: none implies a later one that it does not
-    /// equal.
-    pub const ALL: [Level; 22] = [
-        Level::ReadUncommitted,
-        Level::StrongSessionReadUncommitted,
-        Level::StrongReadUncommitted,
-        Level::ReadCommitted,
-        Level::StrongSessionReadCommitted,
-        Level::StrongReadCommitted,
-        Level::CursorStability,
-        Level::MonotonicAtomicView,
-        Level::ReadAtomic,
-        Level::Causal,
-        Level::SessionCausal,
-        Level::Prefix,
-        Level::SessionPrefix,
-        Level::ConsistentView,
-        Level::ParallelSnapshotIsolation,
-        Level::SnapshotIsolation,
-        Level::StrongSessionSnapshotIsolation,
-        Level::StrongSnapshotIsolation,
-        Level::RepeatableRead,
-        Level::Serializable,
-        Level::StrongSessionSerializable,
-        Level::StrictSerializable,
+impl IsolationLevel {
+    /// All levels, from weaker to stronger. A level implies a later one only if they are
+    /// equivalent.
+    pub const ALL: [IsolationLevel; 22] = [
+        IsolationLevel::ReadUncommitted,
+        IsolationLevel::StrongSessionReadUncommitted,
+        IsolationLevel::StrongReadUncommitted,
+        IsolationLevel::ReadCommitted,
+        IsolationLevel::StrongSessionReadCommitted,
+        IsolationLevel::StrongReadCommitted,
+        IsolationLevel::CursorStability,
+        IsolationLevel::MonotonicAtomicView,
+        IsolationLevel::ReadAtomic,
+        IsolationLevel::Causal,
+        IsolationLevel::SessionCausal,
+        IsolationLevel::Prefix,
+        IsolationLevel::SessionPrefix,
+        IsolationLevel::ConsistentView,
+        IsolationLevel::ParallelSnapshotIsolation,
+        IsolationLevel::SnapshotIsolation,
+        IsolationLevel::StrongSessionSnapshotIsolation,
+        IsolationLevel::StrongSnapshotIsolation,
+        IsolationLevel::RepeatableRead,
+        IsolationLevel::Serializable,
+        IsolationLevel::StrongSessionSerializable,
+        IsolationLevel::StrictSerializable,
     ];
 
     /// All levels, from the weaker to the stronger.
-    pub fn all() -> &'static [Level] {
-        &Level::ALL
+    pub fn all() -> &'static [IsolationLevel] {
+        &IsolationLevel::ALL
     }
 
-    /// The name under which the level is known on the command line and in reports.
+    /// The name of the level on the command line and in reports.
     pub fn name(self) -> &'static str {
         match self {
-            Level::ReadUncommitted => "read-uncommitted",
-            Level::StrongSessionReadUncommitted => "strong-session-read-uncommitted",
-            Level::StrongReadUncommitted => "strong-read-uncommitted",
-            Level::ReadCommitted => "read-committed",
-            Level::StrongSessionReadCommitted => "strong-session-read-committed",
-            Level::StrongReadCommitted => "strong-read-committed",
-            Level::CursorStability => "cursor-stability",
-            Level::MonotonicAtomicView => "monotonic-atomic-view",
-            Level::ReadAtomic => "read-atomic",
-            Level::Causal => "causal",
-            Level::SessionCausal => "session-causal",
-            Level::Prefix => "prefix",
-            Level::SessionPrefix => "session-prefix",
-            Level::ConsistentView => "consistent-view",
-            Level::ParallelSnapshotIsolation => "parallel-snapshot-isolation",
-            Level::RepeatableRead => "repeatable-read",
-            Level::SnapshotIsolation => "snapshot-isolation",
-            Level::StrongSessionSnapshotIsolation => "strong-session-snapshot-isolation",
-            Level::StrongSnapshotIsolation => "strong-snapshot-isolation",
-            Level::Serializable => "serializable",
-            Level::StrongSessionSerializable => "strong-session-serializable",
-            Level::StrictSerializable => "strict-serializable",
+            IsolationLevel::ReadUncommitted => "read-uncommitted",
+            IsolationLevel::StrongSessionReadUncommitted => "strong-session-read-uncommitted",
+            IsolationLevel::StrongReadUncommitted => "strong-read-uncommitted",
+            IsolationLevel::ReadCommitted => "read-committed",
+            IsolationLevel::StrongSessionReadCommitted => "strong-session-read-committed",
+            IsolationLevel::StrongReadCommitted => "strong-read-committed",
+            IsolationLevel::CursorStability => "cursor-stability",
+            IsolationLevel::MonotonicAtomicView => "monotonic-atomic-view",
+            IsolationLevel::ReadAtomic => "read-atomic",
+            IsolationLevel::Causal => "causal",
+            IsolationLevel::SessionCausal => "session-causal",
+            IsolationLevel::Prefix => "prefix",
+            IsolationLevel::SessionPrefix => "session-prefix",
+            IsolationLevel::ConsistentView => "consistent-view",
+            IsolationLevel::ParallelSnapshotIsolation => "parallel-snapshot-isolation",
+            IsolationLevel::RepeatableRead => "repeatable-read",
+            IsolationLevel::SnapshotIsolation => "snapshot-isolation",
+            IsolationLevel::StrongSessionSnapshotIsolation => "strong-session-snapshot-isolation",
+            IsolationLevel::StrongSnapshotIsolation => "strong-snapshot-isolation",
+            IsolationLevel::Serializable => "serializable",
+            IsolationLevel::StrongSessionSerializable => "strong-session-serializable",
+            IsolationLevel::StrictSerializable => "strict-serializable",
         }
     }
 
     pub(super) fn order(self) -> Order {
         match self {
-            Level::ReadUncommitted
-            | Level::ReadCommitted
-            | Level::CursorStability
-            | Level::MonotonicAtomicView
-            | Level::ReadAtomic
-            | Level::Causal
-            | Level::Prefix
-            | Level::ConsistentView
-            | Level::RepeatableRead
-            | Level::SnapshotIsolation
-            | Level::Serializable => Order::Free,
-            Level::StrongSessionReadUncommitted
-            | Level::StrongSessionReadCommitted
-            | Level::SessionCausal
-            | Level::SessionPrefix
-            | Level::ParallelSnapshotIsolation
-            | Level::StrongSessionSnapshotIsolation
-            | Level::StrongSessionSerializable => Order::Session,
-            Level::StrongReadUncommitted
-            | Level::StrongReadCommitted
-            | Level::StrongSnapshotIsolation
-            | Level::StrictSerializable => Order::RealTime,
+            IsolationLevel::ReadUncommitted
+            | IsolationLevel::ReadCommitted
+            | IsolationLevel::CursorStability
+            | IsolationLevel::MonotonicAtomicView
+            | IsolationLevel::ReadAtomic
+            | IsolationLevel::Causal
+            | IsolationLevel::Prefix
+            | IsolationLevel::ConsistentView
+            | IsolationLevel::RepeatableRead
+            | IsolationLevel::SnapshotIsolation
+            | IsolationLevel::Serializable => Order::Free,
+            IsolationLevel::StrongSessionReadUncommitted
+            | IsolationLevel::StrongSessionReadCommitted
+            | IsolationLevel::SessionCausal
+            | IsolationLevel::SessionPrefix
+            | IsolationLevel::ParallelSnapshotIsolation
+            | IsolationLevel::StrongSessionSnapshotIsolation
+            | IsolationLevel::StrongSessionSerializable => Order::Session,
+            IsolationLevel::StrongReadUncommitted
+            | IsolationLevel::StrongReadCommitted
+            | IsolationLevel::StrongSnapshotIsolation
+            | IsolationLevel::StrictSerializable => Order::RealTime,
         }
     }
 
     pub(super) fn condition(self) -> Condition {
         match self {
-            Level::ReadUncommitted
-            | Level::StrongSessionReadUncommitted
-            | Level::StrongReadUncommitted => Condition::Writes,
-            Level::ReadCommitted
-            | Level::StrongSessionReadCommitted
-            | Level::StrongReadCommitted => Condition::Dependencies,
-            Level::CursorStability => Condition::Cursor,
-            Level::MonotonicAtomicView => Condition::Monotonic,
-            Level::ReadAtomic => Condition::Atomic,
-            Level::Causal | Level::SessionCausal => Condition::Causal,
-            Level::Prefix | Level::SessionPrefix => Condition::Prefix,
-            Level::ConsistentView | Level::ParallelSnapshotIsolation => Condition::Single,
-            Level::SnapshotIsolation
-            | Level::StrongSessionSnapshotIsolation
-            | Level::StrongSnapshotIsolation => Condition::Snapshot,
-            Level::RepeatableRead
-            | Level::Serializable
-            | Level::StrongSessionSerializable
-            | Level::StrictSerializable => Condition::Serial,
+            IsolationLevel::ReadUncommitted
+            | IsolationLevel::StrongSessionReadUncommitted
+            | IsolationLevel::StrongReadUncommitted => Condition::Writes,
+            IsolationLevel::ReadCommitted
+            | IsolationLevel::StrongSessionReadCommitted
+            | IsolationLevel::StrongReadCommitted => Condition::Dependencies,
+            IsolationLevel::CursorStability => Condition::Cursor,
+            IsolationLevel::MonotonicAtomicView => Condition::Monotonic,
+            IsolationLevel::ReadAtomic => Condition::Atomic,
+            IsolationLevel::Causal | IsolationLevel::SessionCausal => Condition::Causal,
+            IsolationLevel::Prefix | IsolationLevel::SessionPrefix => Condition::Prefix,
+            IsolationLevel::ConsistentView | IsolationLevel::ParallelSnapshotIsolation => {
+                Condition::Single
+            }
+            IsolationLevel::SnapshotIsolation
+            | IsolationLevel::StrongSessionSnapshotIsolation
+            | IsolationLevel::StrongSnapshotIsolation => Condition::Snapshot,
+            IsolationLevel::RepeatableRead
+            | IsolationLevel::Serializable
+            | IsolationLevel::StrongSessionSerializable
+            | IsolationLevel::StrictSerializable => Condition::Serial,
         }
     }
 
     /// Whether every history at this level is also at `other`. A level implies itself.
-    pub fn implies(self, other: Level) -> bool {
+    pub fn implies(self, other: IsolationLevel) -> bool {
         self.order() >= other.order() && self.condition().implies(other.condition())
     }
 
-    /// Whether the level rules out an anomaly that needs no cycle to be seen. Cycles are judged
-    /// by the level's own graph.
+    /// Whether the level forbids a non-cycle anomaly. Cycles are checked on the level's own graph.
     pub(super) fn forbids(self, kind: AnomalyKind) -> bool {
         let condition = self.condition();
         match kind {
@@ -227,7 +227,7 @@ impl Level {
             AnomalyKind::G1a
             | AnomalyKind::G1b
             | AnomalyKind::DirtyUpdate
-            // As Elle has it: a circle of one transaction, G1c.
+            // Like Elle, treat this as a G1c cycle of one transaction.
             | AnomalyKind::FutureRead
             | AnomalyKind::IncompatibleOrder
             | AnomalyKind::CyclicVersions => condition != Condition::Writes,
@@ -284,47 +284,52 @@ impl Condition {
     }
 }
 
-impl fmt::Display for Level {
+impl fmt::Display for IsolationLevel {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.pad(self.name())
     }
 }
 
-/// A text that names no isolation level.
+/// An unknown name of an isolation level.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ParseLevelError {
+pub struct ParseIsolationLevelError {
     text: String,
 }
 
-impl fmt::Display for ParseLevelError {
+impl fmt::Display for ParseIsolationLevelError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<&str> = Level::ALL.iter().map(|level| level.name()).collect();
-        write!(formatter, "`{}` is no isolation level: use {}", self.text, names.join(", "))
+        let names: Vec<&str> = IsolationLevel::ALL.iter().map(|level| level.name()).collect();
+        write!(
+            formatter,
+            "unknown isolation level `{}`: use one of {}",
+            self.text,
+            names.join(", ")
+        )
     }
 }
 
-impl std::error::Error for ParseLevelError {}
+impl std::error::Error for ParseIsolationLevelError {}
 
-impl FromStr for Level {
-    type Err = ParseLevelError;
+impl FromStr for IsolationLevel {
+    type Err = ParseIsolationLevelError;
 
-    /// Takes the names of [`Level::name`], and those of Adya's thesis and of Elle.
-    fn from_str(text: &str) -> Result<Level, ParseLevelError> {
-        if let Some(level) = Level::ALL.into_iter().find(|level| level.name() == text) {
+    /// Takes the names of [`IsolationLevel::name`], and those of Adya's thesis and of Elle.
+    fn from_str(text: &str) -> Result<IsolationLevel, ParseIsolationLevelError> {
+        if let Some(level) = IsolationLevel::ALL.into_iter().find(|level| level.name() == text) {
             return Ok(level);
         }
         match text {
-            "PL-1" => Ok(Level::ReadUncommitted),
-            "PL-2" => Ok(Level::ReadCommitted),
-            "PL-CS" => Ok(Level::CursorStability),
-            "PL-2+" => Ok(Level::ConsistentView),
-            "PL-2.99" => Ok(Level::RepeatableRead),
-            "PL-SI" => Ok(Level::SnapshotIsolation),
-            "PL-3" => Ok(Level::Serializable),
-            "PL-SS" | "strong-serializable" => Ok(Level::StrictSerializable),
-            "monotonic-view" => Ok(Level::MonotonicAtomicView),
-            "causal-cerone" => Ok(Level::SessionCausal),
-            _ => Err(ParseLevelError { text: text.to_owned() }),
+            "PL-1" => Ok(IsolationLevel::ReadUncommitted),
+            "PL-2" => Ok(IsolationLevel::ReadCommitted),
+            "PL-CS" => Ok(IsolationLevel::CursorStability),
+            "PL-2+" => Ok(IsolationLevel::ConsistentView),
+            "PL-2.99" => Ok(IsolationLevel::RepeatableRead),
+            "PL-SI" => Ok(IsolationLevel::SnapshotIsolation),
+            "PL-3" => Ok(IsolationLevel::Serializable),
+            "PL-SS" | "strong-serializable" => Ok(IsolationLevel::StrictSerializable),
+            "monotonic-view" => Ok(IsolationLevel::MonotonicAtomicView),
+            "causal-cerone" => Ok(IsolationLevel::SessionCausal),
+            _ => Err(ParseIsolationLevelError { text: text.to_owned() }),
         }
     }
 }
@@ -334,27 +339,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_go_both_ways() {
-        for level in Level::ALL {
+    fn names_round_trip() {
+        for level in IsolationLevel::ALL {
             assert_eq!(level.to_string().parse(), Ok(level));
             assert_eq!(serde_json::to_string(&level).unwrap(), format!("\"{level}\""));
         }
-        assert_eq!("PL-3".parse(), Ok(Level::Serializable));
-        assert!("serialisable".parse::<Level>().unwrap_err().to_string().contains("serializable"));
+        assert_eq!("PL-3".parse(), Ok(IsolationLevel::Serializable));
+        assert!(
+            "serialisable"
+                .parse::<IsolationLevel>()
+                .unwrap_err()
+                .to_string()
+                .contains("serializable")
+        );
     }
 
     #[test]
     fn implication_is_an_order_from_the_weaker_to_the_stronger() {
-        for (place, level) in Level::ALL.into_iter().enumerate() {
+        for (place, level) in IsolationLevel::ALL.into_iter().enumerate() {
             assert!(level.implies(level));
-            for later in Level::ALL.into_iter().skip(place + 1) {
+            for later in IsolationLevel::ALL.into_iter().skip(place + 1) {
                 assert!(!level.implies(later) || later.implies(level), "{level} before {later}");
             }
         }
-        assert!(Level::StrictSerializable.implies(Level::ReadUncommitted));
-        assert!(Level::ParallelSnapshotIsolation.implies(Level::SessionCausal));
-        assert!(Level::RepeatableRead.implies(Level::CursorStability));
-        assert!(!Level::SnapshotIsolation.implies(Level::SessionPrefix));
-        assert!(!Level::ConsistentView.implies(Level::Prefix));
+        assert!(IsolationLevel::StrictSerializable.implies(IsolationLevel::ReadUncommitted));
+        assert!(IsolationLevel::ParallelSnapshotIsolation.implies(IsolationLevel::SessionCausal));
+        assert!(IsolationLevel::RepeatableRead.implies(IsolationLevel::CursorStability));
+        assert!(!IsolationLevel::SnapshotIsolation.implies(IsolationLevel::SessionPrefix));
+        assert!(!IsolationLevel::ConsistentView.implies(IsolationLevel::Prefix));
     }
 }

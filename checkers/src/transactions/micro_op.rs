@@ -1,4 +1,4 @@
-//! What a transaction does: micro-operations, and their text form.
+//! The micro-operations of a transaction, and their text form.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -17,12 +17,12 @@ pub enum MicroOp<K, V> {
     Append(K, V),
     /// Set the register under a key. Values must be unique for each key.
     Write(K, V),
-    /// Read a key, and what was seen there.
+    /// Read a key. Includes the result.
     Read(K, Seen<V>),
 }
 
 impl<K, V> MicroOp<K, V> {
-    /// The key on which it works.
+    /// The key that this step accesses.
     pub fn key(&self) -> &K {
         match self {
             MicroOp::Append(key, _) | MicroOp::Write(key, _) | MicroOp::Read(key, _) => key,
@@ -30,14 +30,14 @@ impl<K, V> MicroOp<K, V> {
     }
 }
 
-/// What a read saw. In a transaction that did not commit for certain it means nothing.
+/// The result of a read. Ignored unless the transaction is `ok`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Seen<V> {
-    /// The initial state: nobody had written there. An empty list says the same.
+    /// The initial state. Equivalent to an empty list.
     Nothing,
     /// The value of a register.
     Value(V),
-    /// The elements of a list, the first one appended first.
+    /// The elements of a list, in append order.
     List(Vec<V>),
 }
 
@@ -111,13 +111,14 @@ impl<'de, K: Deserialize<'de>, V: Deserialize<'de>> Visitor<'de> for MicroOpVisi
             "w" => MicroOp::Write(key, required(&mut sequence, 2)?),
             "r" => MicroOp::Read(key, required(&mut sequence, 2)?),
             other => {
-                let problem = format!("`{other}` is no micro-operation: use `append`, `w` or `r`");
+                let problem =
+                    format!("unknown micro-operation `{other}`: use `append`, `w` or `r`");
                 return Err(A::Error::custom(problem));
             }
         };
         match sequence.next_element::<serde::de::IgnoredAny>()? {
             None => Ok(op),
-            Some(_) => Err(A::Error::custom("a micro-operation has three parts, this one more")),
+            Some(_) => Err(A::Error::custom("a micro-operation must have 3 elements, found more")),
         }
     }
 }
@@ -126,7 +127,8 @@ fn required<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(
     sequence: &mut A,
     place: usize,
 ) -> Result<T, A::Error> {
-    let missing = || A::Error::custom(format!("a micro-operation has three parts, not {place}"));
+    let missing =
+        || A::Error::custom(format!("a micro-operation must have 3 elements, found {place}"));
     sequence.next_element()?.ok_or_else(missing)
 }
 
@@ -142,7 +144,7 @@ impl<'de, V: Deserialize<'de>> Visitor<'de> for SeenVisitor<V> {
     type Value = Seen<V>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("what a read saw: null, a value or a list of values")
+        formatter.write_str("the result of a read: null, a value or a list of values")
     }
 
     fn visit_unit<E: Error>(self) -> Result<Seen<V>, E> {
@@ -174,8 +176,8 @@ impl<'de, V: Deserialize<'de>> Visitor<'de> for SeenVisitor<V> {
     }
 }
 
-/// What a client asks of a transactional store: `{"transaction": [["r", "x", null], ..]}`. What
-/// its reads have seen is not known when it is asked.
+/// A request to a transactional store: `{"transaction": [["r", "x", null], ..]}`. Its reads have no
+/// results yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[serde(bound(deserialize = "K: Deserialize<'de>, V: Deserialize<'de>"))]
@@ -192,14 +194,13 @@ impl<K, V> TransactionOp<K, V> {
     }
 }
 
-/// The same micro-operations once the transaction is committed, with what its reads saw.
+/// The micro-operations of a committed transaction, with the results of its reads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 #[serde(bound(deserialize = "K: Deserialize<'de>, V: Deserialize<'de>"))]
 pub struct Completed<K, V>(pub Vec<MicroOp<K, V>>);
 
-/// What the checkers of this module judge. `ok` means committed, `fail` aborted, and `info` that
-/// nobody knows.
+/// A history of transactions. `ok` means committed, `fail` aborted, and `info` unknown.
 pub type TransactionHistory<K, V> = History<TransactionOp<K, V>, Completed<K, V>>;
 
 impl<K: fmt::Display, V: fmt::Display> fmt::Display for TransactionOp<K, V> {
@@ -233,7 +234,7 @@ mod tests {
     type Op = MicroOp<String, u64>;
 
     #[test]
-    fn text_goes_both_ways() {
+    fn text_round_trips() {
         let texts = [
             r#"["append","x",1]"#,
             r#"["w","x",1]"#,
@@ -249,11 +250,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_micro_operation_is_refused_with_a_reason() {
+    fn invalid_micro_operations_are_rejected() {
         for (text, reason) in [
-            (r#"["x","y",1]"#, "`x` is no micro-operation"),
-            (r#"["w","y"]"#, "three parts, not 2"),
-            (r#"["w","y",1,2]"#, "three parts, this one more"),
+            (r#"["x","y",1]"#, "unknown micro-operation `x`"),
+            (r#"["w","y"]"#, "3 elements, found 2"),
+            (r#"["w","y",1,2]"#, "3 elements, found more"),
             (r#"["w",[],1]"#, "string"),
             (r#"["r","x","seven"]"#, "u64"),
         ] {

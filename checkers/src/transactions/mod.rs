@@ -1,18 +1,17 @@
-//! Transactions: which isolation levels does a history keep, and what shows that it does not?
+//! Checks transactional histories against isolation levels.
 //!
-//! A history of transactions over lists (append, read all) or registers (write, read) is judged
-//! at any [`Level`], from read uncommitted to strict serializable, each also with the order of
-//! processes and with real time where that is a level of its own. [`check`] judges one level,
-//! [`report`] all of them, with every kind of anomaly that is there and the strongest levels that
-//! hold. Evidence is a shortest cycle of the worst class, each of its edges in words.
+//! Transactions access lists (append, read) or registers (write, read). The [`IsolationLevel`]s
+//! range from read uncommitted to strict serializable. [`check`] checks one level. [`report`]
+//! checks all levels and lists the anomalies. The evidence is a shortest cycle of the most severe
+//! class, with an explanation of each edge.
 //!
 //! ```
 //! use seedbed_checkers::Process;
 //! use seedbed_checkers::transactions::{
-//!     Completed, Level, MicroOp, Options, Seen, TransactionHistory, TransactionOp, check,
+//!     Completed, IsolationLevel, MicroOp, Options, Seen, TransactionHistory, TransactionOp, check,
 //! };
 //!
-//! // Write skew: each reads what the other one is about to write.
+//! // Write skew: each transaction reads the key that the other one writes.
 //! let mut history = TransactionHistory::new();
 //! for (client, read, write) in [(1, "x", "y"), (2, "y", "x")] {
 //!     let ops = vec![MicroOp::Read(read, Seen::Nothing), MicroOp::Write(write, client)];
@@ -21,32 +20,32 @@
 //!     history.ok(id, 20, Completed(ops));
 //! }
 //! let options = Options::default();
-//! assert!(check(Level::SnapshotIsolation, &history, &options).is_pass());
-//! let verdict = check(Level::Serializable, &history, &options).to_string();
+//! assert!(check(IsolationLevel::SnapshotIsolation, &history, &options).is_pass());
+//! let verdict = check(IsolationLevel::Serializable, &history, &options).to_string();
 //! assert!(verdict.contains("T0 read x as nil, before T1 wrote 2"));
 //! ```
 //!
-//! # What a history tells
+//! # Interpreting a history
 //!
-//! Values must be unique for each key, so that a read names the write that it saw. `ok` is
-//! committed and `fail` aborted. `info` may be either: it is committed if a committed transaction
-//! read what it wrote (or a recorded order holds it), and is left out otherwise, which no level
-//! minds. Its end is unknown, so that it is before nothing in real time. Reads count only in
-//! transactions that are committed for certain. A read of a list reads the version that its last
-//! element made.
+//! - Values must be unique for each key, so each read identifies its write.
+//! - `ok` means committed, and `fail` means aborted.
+//! - An `info` transaction counts as committed if a committed read or a recorded order contains one
+//!   of its writes. Otherwise it is ignored. It precedes no transaction in real time.
+//! - Only the reads of `ok` transactions count.
+//! - A read of a list observes the version that its last element created.
 //!
-//! Some anomalies need no order of versions ([`AnomalyKind`] has them all): garbage, aborted and
-//! intermediate reads, transactions that contradict themselves, lists that contradict each other,
-//! lost updates. They are found while the history is read (`reads`, `internal`, `rmw`).
+//! Some anomalies do not depend on the version order: garbage, aborted and intermediate reads,
+//! internal inconsistency, incompatible lists and lost updates (see [`AnomalyKind`]). Preprocessing
+//! finds them (`reads`, `internal`, `rmw`).
 //!
 //! # Levels as cycles
 //!
-//! The rest is Adya's serialization graph (thesis, 1999, chapter 3; Elle, VLDB 2020, does the
-//! same): a transaction depends on whose version it overwrote (ww) or read (wr), and one that read
-//! a version comes before the one that overwrote it (rw). Each level forbids some cycles, or asks
-//! the same of a graph made from this one (`encoding`):
+//! The other checks use Adya's serialization graph (thesis, 1999, chapter 3), as Elle does (VLDB
+//! 2020). The writer of a version precedes the next writer (ww) and the version's readers (wr).
+//! Those readers precede the next writer (rw). Each level forbids some cycles in this graph, or in
+//! a graph derived from it (`encoding`):
 //!
-//! | level | holds if there is an order of the versions of each key without |
+//! | level | holds if some version order avoids |
 //! |---|---|
 //! | read uncommitted | a cycle of ww |
 //! | read committed | a cycle of ww and wr |
@@ -57,35 +56,33 @@
 //! | repeatable read, serializable | a cycle |
 //!
 //! Monotonic atomic view, read atomic and causal follow the axioms of Biswas and Enea (OOPSLA
-//! 2019): what a reader has seen must not be newer than what it reads (`visibility`). Session
-//! levels add edges between the transactions of a process, strong and strict ones also real time;
-//! intervals are closed. From read atomic on, and for consistent view and repeatable read, a
-//! transaction must agree with itself.
+//! 2019): a read must reflect every transaction that the reader has observed (`visibility`).
+//! Session levels add process-order edges. Strong and strict levels also add real-time edges, with
+//! closed intervals. Read atomic and all stronger levels require internal consistency.
 //!
 //! # Cost
 //!
-//! With known orders everything is linear: of lists the longest read gives the order, of what a
-//! simulator recorded ([`Options::version_orders`]) the record. If the whole graph has no cycle,
-//! every level of that order of time holds, and nothing else is looked at; otherwise the strong
-//! components are, which are small unless the store is very wrong. Real time is a chain of moments
-//! (O(1) edges a transaction) to decide, and the usual frontier sweep to explain.
+//! With known version orders, the check takes linear time. The order comes from the longest read of
+//! a list, or from [`Options::version_orders`]. If the whole graph is acyclic, the check ends
+//! there. Otherwise it examines the strongly connected components, which are usually small. The
+//! verdict encodes real time as a chain of time nodes, with O(1) edges per transaction. The
+//! explanation uses direct edges from a frontier sweep.
 //!
 //! # When the order is unknown
 //!
-//! Registers do not tell the order of their versions, nor do lists that of elements nobody read.
-//! A verdict is then for the best order there is, so that pass and fail are both certain. Levels
-//! below the order (read committed, monotonic atomic view, read atomic, causal) need no choice.
-//! For the others a greedy search builds one order of events (`frontier`): it succeeds on most
-//! histories of correct stores, of any size. If it does not, the components in which a cycle is
-//! possible are searched completely (`solver`): saturation, then decisions, depth first, under
-//! the budget. Out of budget is unknown.
+//! A history does not reveal the order of register writes or of unread list elements. A level
+//! passes if any order satisfies it, so both pass and fail are exact. Read committed, monotonic
+//! atomic view, read atomic and causal need no search. For the other levels, a greedy search
+//! (`frontier`) finds an order for most correct histories of any size. If it fails, a complete
+//! backtracking search (`solver`) examines each component that may have a cycle. If the budget runs
+//! out, the verdict is unknown.
 //!
-//! # How this differs from Elle, and what is left out
+//! # Differences from Elle, and limitations
 //!
-//! Elle infers some orders of registers and ignores the rest; it passes what no order can save.
-//! It hardly looks at fractured reads and causality. Predicate reads are left out: there are none
-//! in these histories, so that repeatable read is serializability. Histories with values that
-//! several transactions wrote are not judged (unknown).
+//! Elle infers only part of a register's version order, so it can pass a history that has no valid
+//! order. It also does little to detect fractured reads and causality violations. This checker does
+//! not support predicate reads, so repeatable read equals serializability. If several transactions
+//! write the same value to a key, the verdict is unknown.
 
 mod anomaly;
 mod catalogue;
@@ -113,46 +110,48 @@ mod windows;
 
 use std::fmt;
 
-pub use anomaly::{Anomaly, AnomalyKind, Class, Variant};
-pub use level::{Level, ParseLevelError};
+pub use anomaly::{Anomaly, AnomalyKind, CycleClass, CycleVariant};
+pub use level::{IsolationLevel, ParseIsolationLevelError};
 pub use micro_op::{Completed, MicroOp, Seen, TransactionHistory, TransactionOp};
-pub use options::{Budget, Options, Searches};
-pub use report::Report;
+pub use options::{Options, SearchBudget, Searches};
+pub use report::IsolationReport;
 
 use crate::verdict::Verdict;
-use judge::Judge;
-use model::Model;
+use judge::IsolationChecker;
+use model::IndexedHistory;
 
-/// Judges a history at one level. Unknown if the budget is used up, or if the history cannot be
-/// judged: two transactions wrote the same value, or a recorded order does not fit.
+/// Checks a history at one level. The verdict is unknown if the budget runs out, two transactions
+/// wrote the same value, or a recorded order does not match the history.
 pub fn check<K: Ord + fmt::Display, V: Ord + fmt::Display>(
-    level: Level,
+    level: IsolationLevel,
     history: &TransactionHistory<K, V>,
     options: &Options<K, V>,
 ) -> Verdict {
     match judge_of(history, options) {
         Ok(judge) => judge.verdict(level),
-        Err(unclear) => Verdict::Unknown(unclear),
+        Err(unclear) => Verdict::unknown(unclear),
     }
 }
 
 fn judge_of<'h, K: Ord + fmt::Display, V: Ord + fmt::Display>(
     history: &'h TransactionHistory<K, V>,
     options: &'h Options<K, V>,
-) -> Result<Judge<'h>, String> {
-    Judge::new(Model::of(history, options)?, options.budget, options.searches)
+) -> Result<IsolationChecker<'h>, String> {
+    IsolationChecker::new(IndexedHistory::of(history, options)?, options.budget, options.searches)
 }
 
-/// Judges a history at all levels, and lists everything that is wrong with it.
+/// Checks a history at all levels and lists its anomalies.
 pub fn report<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     history: &TransactionHistory<K, V>,
     options: &Options<K, V>,
-) -> Report {
+) -> IsolationReport {
     match judge_of(history, options) {
         Ok(judge) => report::report(&judge),
-        Err(unclear) => Report {
+        Err(unclear) => IsolationReport {
             anomalies: Vec::new(),
-            verdicts: Level::ALL.map(|level| (level, Verdict::Unknown(unclear.clone()))).to_vec(),
+            verdicts: IsolationLevel::ALL
+                .map(|level| (level, Verdict::unknown(unclear.clone())))
+                .to_vec(),
         },
     }
 }

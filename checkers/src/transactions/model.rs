@@ -1,18 +1,20 @@
-//! A history in numbers: the committed transactions, what they read and wrote, and what is known
-//! of the order of versions. Every level is judged on this.
+//! The indexed history that all levels check: committed transactions, their reads and writes, and
+//! the known version orders.
 
 use std::fmt;
 
-use super::catalogue::{Catalogue, Fate, NONE, Names, Unclear, big, small};
+use super::catalogue::{
+    Catalogue, CommitStatus, NONE, Names, UnsupportedHistory, to_u32, to_usize,
+};
 use super::micro_op::TransactionHistory;
 use super::options::Options;
-use super::reads::{self, Finding, Reading, Reads};
+use super::reads::{self, Finding, Reads, VersionRead};
 use super::{internal, rmw};
 use crate::history::OperationId;
 use crate::process::Process;
 use crate::sorting::sort_by_key;
 
-/// A transaction that is committed, or must be because its writes were seen.
+/// A transaction that is `ok`, or whose writes were observed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Txn {
     pub operation: u32,
@@ -22,22 +24,21 @@ pub(super) struct Txn {
     pub end_ns: Option<u64>,
 }
 
-/// What is known of the order of the committed versions of one key.
+/// The partial order of the committed versions of one key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyOrder {
-    /// Versions in their order, the first one on top of the initial state.
+    /// The versions with a known order, oldest first.
     pub known: Vec<u32>,
-    /// Versions that come after all of those, in an unknown order; the last of each transaction.
-    pub loose: Vec<u32>,
+    /// The later versions, whose order is unknown. Only final writes are included.
+    pub unordered: Vec<u32>,
 }
 
-/// A history, ready to be judged.
-pub(super) struct Model<'h> {
+pub(super) struct IndexedHistory<'h> {
     pub catalogue: Catalogue<'h>,
     pub txns: Vec<Txn>,
-    /// Sorted by transaction, then in program order; without reads of what is not committed.
-    pub readings: Vec<Reading>,
-    /// By transaction, where its readings begin.
+    /// The reads of committed versions, sorted by transaction and then in program order.
+    pub readings: Vec<VersionRead>,
+    /// The offset of each transaction in `readings`.
     pub readings_from: Vec<u32>,
     pub orders: Vec<KeyOrder>,
     pub findings: Vec<Finding>,
@@ -45,29 +46,28 @@ pub(super) struct Model<'h> {
     pub seen: Box<dyn Fn(u32, u32, u32) -> String + 'h>,
 }
 
-impl<'h> Model<'h> {
-    /// Reads a history.
+impl<'h> IndexedHistory<'h> {
     pub fn of<K: Ord + fmt::Display, V: Ord + fmt::Display>(
         history: &'h TransactionHistory<K, V>,
         options: &'h Options<K, V>,
-    ) -> Result<Model<'h>, Unclear> {
+    ) -> Result<IndexedHistory<'h>, UnsupportedHistory> {
         let (names, mut catalogue) = Names::of(history, options)?;
         let mut reads = reads::survey(&names, &mut catalogue);
         internal::check(&names, &catalogue, &mut reads);
         let value_at = |key: usize, place: usize| names.canonical[key][place].to_string();
-        let mut model = Model::new(catalogue, reads, &value_at)?;
+        let mut model = IndexedHistory::new(catalogue, reads, &value_at)?;
         model.seen = Box::new(move |operation, key, version| names.seen(operation, key, version));
         Ok(model)
     }
 
-    /// `value_at` names a value by its place in the canonical list of a key.
+    /// `value_at(key, index)` formats an element of a key's canonical list.
     fn new(
         mut catalogue: Catalogue<'h>,
         reads: Reads,
         value_at: &dyn Fn(usize, usize) -> String,
-    ) -> Result<Model<'h>, Unclear> {
+    ) -> Result<IndexedHistory<'h>, UnsupportedHistory> {
         let (txns, numbers) = number_transactions(&mut catalogue, &reads.observed);
-        let mut model = Model {
+        let mut model = IndexedHistory {
             orders: Vec::new(),
             readings: committed_readings(&catalogue, &numbers, &reads.readings),
             readings_from: Vec::new(),
@@ -83,7 +83,7 @@ impl<'h> Model<'h> {
             let order = key_order(&mut model.catalogue, key, canonical, incompatible, &value_at)?;
             model.orders.push(order);
         }
-        model.add_loose()?;
+        model.add_unordered()?;
         rmw::check(&mut model);
         sort_by_key(&mut model.findings, |finding| finding.kind);
         Ok(model)
@@ -91,72 +91,74 @@ impl<'h> Model<'h> {
 
     /// The versions that a committed transaction wrote, in program order.
     pub fn writes(&self, txn: u32) -> std::ops::Range<u32> {
-        self.catalogue.written_by(self.txns[big(txn)].operation)
+        self.catalogue.written_by(self.txns[to_usize(txn)].operation)
     }
 
-    /// The readings of a committed transaction, in program order.
-    pub fn readings(&self, txn: u32) -> &[Reading] {
-        let from = big(self.readings_from[big(txn)]);
-        &self.readings[from..big(self.readings_from[big(txn) + 1])]
+    /// The reads of a committed transaction, in program order.
+    pub fn readings(&self, txn: u32) -> &[VersionRead] {
+        let from = to_usize(self.readings_from[to_usize(txn)]);
+        &self.readings[from..to_usize(self.readings_from[to_usize(txn) + 1])]
     }
 
     /// The transaction that wrote a version; [`NONE`] for the initial state.
     pub fn writer(&self, version: u32) -> u32 {
-        if version == NONE { NONE } else { self.catalogue.versions[big(version)].txn }
+        if version == NONE { NONE } else { self.catalogue.versions[to_usize(version)].txn }
     }
 
     /// The last version of `key` that `txn` wrote.
     pub fn written(&self, txn: u32, key: u32) -> Option<u32> {
-        self.writes(txn).rev().find(|&version| self.catalogue.versions[big(version)].key == key)
+        self.writes(txn)
+            .rev()
+            .find(|&version| self.catalogue.versions[to_usize(version)].key == key)
     }
 
     /// Whether the order of every key's versions is known.
     pub fn is_ordered(&self) -> bool {
-        self.orders.iter().all(|order| order.loose.len() < 2)
+        self.orders.iter().all(|order| order.unordered.len() < 2)
     }
 
-    /// Adds to each key what is committed and not among its known versions.
-    fn add_loose(&mut self) -> Result<(), Unclear> {
-        for txn in 0..small(self.txns.len()) {
+    /// Fills [`KeyOrder::unordered`] for every key.
+    fn add_unordered(&mut self) -> Result<(), UnsupportedHistory> {
+        for txn in 0..to_u32(self.txns.len()) {
             for version in self.writes(txn) {
-                let written = &self.catalogue.versions[big(version)];
+                let written = &self.catalogue.versions[to_usize(version)];
                 if !written.is_final || written.place != NONE {
                     continue;
                 }
-                let (key, operation) = (&self.catalogue.keys[big(written.key)], written.operation);
+                let (key, operation) =
+                    (&self.catalogue.keys[to_usize(written.key)], written.operation);
                 if key.recorded {
                     let (name, value) = (key.name, written.value);
                     return Err(format!(
                         "the recorded versions of {name} lack {value}, which T{operation} wrote"
                     ));
                 }
-                self.orders[big(written.key)].loose.push(version);
+                self.orders[to_usize(written.key)].unordered.push(version);
             }
         }
         Ok(())
     }
 }
 
-/// Gives the committed transactions their numbers, in the order of the history; with the number
-/// of each operation.
+/// Numbers the committed transactions in history order. Also returns each operation's number.
 fn number_transactions(catalogue: &mut Catalogue<'_>, observed: &[bool]) -> (Vec<Txn>, Vec<u32>) {
     let mut txns = Vec::new();
     let mut numbers = vec![NONE; catalogue.fates.len()];
-    for index in 0..small(catalogue.fates.len()) {
+    for index in 0..to_u32(catalogue.fates.len()) {
         let written = catalogue.written_by(index);
         let committed = match catalogue.fate(index) {
-            Fate::Committed => true,
-            Fate::Unknown => written.clone().any(|version| observed[big(version)]),
-            Fate::Aborted => false,
+            CommitStatus::Committed => true,
+            CommitStatus::Unknown => written.clone().any(|version| observed[to_usize(version)]),
+            CommitStatus::Aborted => false,
         };
         if !committed {
             continue;
         }
         for version in written {
-            catalogue.versions[big(version)].txn = small(txns.len());
+            catalogue.versions[to_usize(version)].txn = to_u32(txns.len());
         }
-        numbers[big(index)] = small(txns.len());
-        let operation = catalogue.history.any(OperationId::at(big(index)));
+        numbers[to_usize(index)] = to_u32(txns.len());
+        let operation = catalogue.history.any(OperationId::at(to_usize(index)));
         txns.push(Txn {
             operation: index,
             process: operation.process,
@@ -167,24 +169,25 @@ fn number_transactions(catalogue: &mut Catalogue<'_>, observed: &[bool]) -> (Vec
     (txns, numbers)
 }
 
-/// Drops readings of aborted writes, which are an anomaly of their own, and names transactions
-/// by their numbers.
+/// Replaces operation indices with transaction numbers. Drops aborted reads, which are reported
+/// separately.
 fn committed_readings(
     catalogue: &Catalogue<'_>,
     numbers: &[u32],
-    readings: &[Reading],
-) -> Vec<Reading> {
-    let committed = |reading: &&Reading| {
-        reading.version == NONE || catalogue.versions[big(reading.version)].txn != NONE
+    readings: &[VersionRead],
+) -> Vec<VersionRead> {
+    let committed = |reading: &&VersionRead| {
+        reading.version == NONE || catalogue.versions[to_usize(reading.version)].txn != NONE
     };
-    let renamed = |reading: &Reading| Reading { txn: numbers[big(reading.txn)], ..*reading };
+    let renamed =
+        |reading: &VersionRead| VersionRead { txn: numbers[to_usize(reading.txn)], ..*reading };
     readings.iter().filter(committed).map(renamed).collect()
 }
 
-fn offsets(txns: usize, readings: &[Reading]) -> Vec<u32> {
+fn offsets(txns: usize, readings: &[VersionRead]) -> Vec<u32> {
     let mut offsets = vec![0; txns + 1];
     for reading in readings {
-        offsets[big(reading.txn) + 1] += 1;
+        offsets[to_usize(reading.txn) + 1] += 1;
     }
     for txn in 0..txns {
         offsets[txn + 1] += offsets[txn];
@@ -192,15 +195,15 @@ fn offsets(txns: usize, readings: &[Reading]) -> Vec<u32> {
     offsets
 }
 
-/// The known versions of a key. A list whose reads contradict each other has none: no level that
-/// looks at them accepts such a history anyway, and read uncommitted promises nothing of reads.
+/// The known version order of a key. It is empty if the reads contradict each other. Only read
+/// uncommitted accepts such a history, and that level ignores reads.
 fn key_order(
     catalogue: &mut Catalogue<'_>,
     key: usize,
     canonical: &[u32],
     incompatible: bool,
     value_at: &dyn Fn(usize) -> String,
-) -> Result<KeyOrder, Unclear> {
+) -> Result<KeyOrder, UnsupportedHistory> {
     let mut order = KeyOrder::default();
     let trusted = !incompatible || catalogue.keys[key].recorded;
     let is_list = catalogue.keys[key].is_list == Some(true);
@@ -209,20 +212,22 @@ fn key_order(
             if catalogue.keys[key].recorded {
                 let (name, value) = (catalogue.keys[key].name, value_at(place));
                 return Err(format!(
-                    "the recorded versions of {name} hold {value}, which nobody wrote"
+                    "the recorded versions of {name} include {value}, which no transaction wrote"
                 ));
             }
             continue;
         }
-        if catalogue.keys[key].recorded && catalogue.versions[big(version)].place != small(place) {
+        if catalogue.keys[key].recorded
+            && catalogue.versions[to_usize(version)].place != to_u32(place)
+        {
             let (name, value) = (catalogue.keys[key].name, value_at(place));
-            return Err(format!("the recorded versions of {name} hold {value} twice"));
+            return Err(format!("the recorded versions of {name} include {value} twice"));
         }
-        let written = &mut catalogue.versions[big(version)];
+        let written = &mut catalogue.versions[to_usize(version)];
         if !trusted {
             written.place = NONE;
         } else if written.txn != NONE
-            && written.place == small(place)
+            && written.place == to_u32(place)
             && (is_list || written.is_final)
         {
             order.known.push(version);

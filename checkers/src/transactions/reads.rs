@@ -1,43 +1,43 @@
-//! What each committed read has seen, and what is wrong with a read that needs no cycle to tell.
+//! Resolves committed reads to versions, and finds the read anomalies that involve no cycle.
 
 use std::fmt;
 
 use crate::sorting::sort_by_key;
 
 use super::anomaly::AnomalyKind;
-use super::catalogue::{Catalogue, Fate, NONE, Names, big, small};
+use super::catalogue::{Catalogue, CommitStatus, NONE, Names, to_u32, to_usize};
 use super::micro_op::{MicroOp, Seen};
 
 /// A read of one version by a committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Reading {
-    /// The operation, later the number among the committed transactions.
+pub(super) struct VersionRead {
+    /// The operation index at first. Later replaced by the number of the committed transaction.
     pub txn: u32,
     pub key: u32,
     /// The version, or [`NONE`] for the initial state.
     pub version: u32,
 }
 
-/// Something wrong, with the operations that show it.
+/// A non-cycle anomaly and the operations involved.
 pub(super) struct Finding {
     pub kind: AnomalyKind,
     pub operations: Vec<u32>,
     pub summary: String,
 }
 
-/// How many findings of one kind are kept: the rest would only repeat them.
+/// Further findings of the same kind would be repetitive.
 const KEPT_PER_KIND: usize = 8;
 
-/// Everything that the reads tell.
 pub(super) struct Reads {
-    /// In the order of the operations, then of the program.
-    pub readings: Vec<Reading>,
+    /// Sorted by operation, then in program order.
+    pub readings: Vec<VersionRead>,
     pub findings: Vec<Finding>,
-    /// By key, whether its reads contradict each other about the order of its versions.
+    /// For each key, whether its reads disagree about the version order.
     pub incompatible: Vec<bool>,
-    /// By version, whether somebody saw it.
+    /// For each version, whether a read or a recorded order contains it.
     pub observed: Vec<bool>,
-    /// By key, the versions of its canonical list; [`NONE`] for a value that nobody wrote.
+    /// For each key, the versions of its canonical list; [`NONE`] for a value that was never
+    /// written.
     pub canonical: Vec<Vec<u32>>,
 }
 
@@ -54,9 +54,9 @@ impl Reads {
     }
 }
 
-/// Where in its canonical list a key has something wrong; reads that are shorter are spared.
+/// The first index of each anomaly in a canonical list. Shorter reads are not affected.
 #[derive(Clone, Copy)]
-struct Flaws {
+struct ListAnomalies {
     garbage: usize,
     duplicate: usize,
     aborted: usize,
@@ -65,11 +65,10 @@ struct Flaws {
 struct Reader<'c, 'h, K, V> {
     names: &'c Names<'h, K, V>,
     catalogue: &'c Catalogue<'h>,
-    flaws: Vec<Flaws>,
+    flaws: Vec<ListAnomalies>,
     reads: Reads,
 }
 
-/// Reads all that committed transactions have read.
 pub(super) fn survey<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     names: &Names<'_, K, V>,
     catalogue: &mut Catalogue<'_>,
@@ -82,27 +81,28 @@ pub(super) fn survey<K: Ord + fmt::Display, V: Ord + fmt::Display>(
         canonical: Vec::with_capacity(catalogue.keys.len()),
     };
     let mut flaws = Vec::with_capacity(catalogue.keys.len());
-    for key in 0..small(catalogue.keys.len()) {
+    for key in 0..to_u32(catalogue.keys.len()) {
         flaws.push(canonical_list(names, catalogue, key, &mut reads));
     }
     let mut reader = Reader { names, catalogue, flaws, reads };
-    for index in 0..small(catalogue.fates.len()) {
-        if catalogue.fate(index) == Fate::Committed {
+    for index in 0..to_u32(catalogue.fates.len()) {
+        if catalogue.fate(index) == CommitStatus::Committed {
             reader.read_transaction(index);
         }
     }
     reader.reads
 }
 
-/// Looks up the canonical list of a key, once for all reads that agree with it.
+/// Resolves the canonical list of a key once, for all reads that are prefixes of it.
 fn canonical_list<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     names: &Names<'_, K, V>,
     catalogue: &mut Catalogue<'_>,
     key: u32,
     reads: &mut Reads,
-) -> Flaws {
-    let values = names.canonical[big(key)];
-    let mut flaws = Flaws { garbage: usize::MAX, duplicate: usize::MAX, aborted: usize::MAX };
+) -> ListAnomalies {
+    let values = names.canonical[to_usize(key)];
+    let mut flaws =
+        ListAnomalies { garbage: usize::MAX, duplicate: usize::MAX, aborted: usize::MAX };
     let mut list = Vec::with_capacity(values.len());
     for (place, value) in values.iter().enumerate() {
         let version = names.version(key, value).unwrap_or(NONE);
@@ -111,14 +111,14 @@ fn canonical_list<K: Ord + fmt::Display, V: Ord + fmt::Display>(
             flaws.garbage = flaws.garbage.min(place);
             continue;
         }
-        reads.observed[big(version)] = true;
-        let writer = catalogue.versions[big(version)].operation;
-        if catalogue.fate(writer) == Fate::Aborted {
+        reads.observed[to_usize(version)] = true;
+        let writer = catalogue.versions[to_usize(version)].operation;
+        if catalogue.fate(writer) == CommitStatus::Aborted {
             flaws.aborted = flaws.aborted.min(place);
         }
-        let known = &mut catalogue.versions[big(version)].place;
+        let known = &mut catalogue.versions[to_usize(version)].place;
         if *known == NONE {
-            *known = small(place);
+            *known = to_u32(place);
         } else {
             flaws.duplicate = flaws.duplicate.min(place);
         }
@@ -128,31 +128,30 @@ fn canonical_list<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     flaws
 }
 
-/// What one transaction appended to a list must be there in the order of its program, and from
-/// the first on.
+/// Checks that the list contains a prefix of each transaction's appends, in program order.
 fn check_program_order(catalogue: &Catalogue<'_>, key: u32, list: &[u32], reads: &mut Reads) {
-    if catalogue.keys[big(key)].is_list != Some(true) {
+    if catalogue.keys[to_usize(key)].is_list != Some(true) {
         return;
     }
     for &version in list.iter().filter(|&&version| version != NONE) {
-        let later = &catalogue.versions[big(version)];
-        if catalogue.fate(later.operation) == Fate::Aborted {
+        let later = &catalogue.versions[to_usize(version)];
+        if catalogue.fate(later.operation) == CommitStatus::Aborted {
             continue;
         }
         let earlier = catalogue.written_by(later.operation).take_while(|&own| own < version);
         let earlier = earlier
-            .map(|own| &catalogue.versions[big(own)])
+            .map(|own| &catalogue.versions[to_usize(own)])
             .filter(|earlier| earlier.key == key)
             .find(|earlier| earlier.place == NONE || earlier.place > later.place);
         if let Some(earlier) = earlier {
-            let (name, operation) = (catalogue.keys[big(key)].name, later.operation);
-            let reader = catalogue.keys[big(key)].canonical_read_by;
+            let (name, operation) = (catalogue.keys[to_usize(key)].name, later.operation);
+            let reader = catalogue.keys[to_usize(key)].canonical_read_by;
             let operations = [reader, operation].into_iter().filter(|&known| known != NONE);
-            reads.incompatible[big(key)] = true;
+            reads.incompatible[to_usize(key)] = true;
             reads.find(AnomalyKind::IncompatibleOrder, operations.collect(), || {
                 format!(
-                    "T{operation} appended {} to {name} and then {}, but the list has the latter \
-                     without the former below it",
+                    "T{operation} appended {0} and then {1} to {name}, but {0} does not precede \
+                     {1} in the list",
                     earlier.value, later.value
                 )
             });
@@ -182,24 +181,24 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Reader<'_, 'h, K, V> {
             if version != NONE {
                 self.read_version(index, position, version);
             }
-            self.reads.readings.push(Reading { txn: index, key, version });
+            self.reads.readings.push(VersionRead { txn: index, key, version });
         }
     }
 
     fn garbage(&mut self, index: u32, key: u32, value: &V) {
-        let name = self.catalogue.keys[big(key)].name;
+        let name = self.catalogue.keys[to_usize(key)].name;
         self.reads.find(AnomalyKind::GarbageRead, vec![index], || {
-            format!("T{index} read {value} in {name}, which nobody wrote")
+            format!("T{index} read {value} from {name}, but no transaction wrote it")
         });
     }
 
     /// The version that a list ends in: [`NONE`] if it is empty, `None` if it is garbage.
     fn read_list(&mut self, index: u32, key: u32, elements: &'h [V]) -> Option<u32> {
-        if self.names.canonical[big(key)].get(..elements.len()) != Some(elements) {
+        if self.names.canonical[to_usize(key)].get(..elements.len()) != Some(elements) {
             return self.read_odd_list(index, key, elements);
         }
-        let flaws = self.flaws[big(key)];
-        let canonical = &self.reads.canonical[big(key)];
+        let flaws = self.flaws[to_usize(key)];
+        let canonical = &self.reads.canonical[to_usize(key)];
         let last = elements
             .len()
             .checked_sub(1)
@@ -219,15 +218,15 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Reader<'_, 'h, K, V> {
         last
     }
 
-    /// A list that is no prefix of the canonical one.
+    /// Handles a list that is not a prefix of the canonical list.
     fn read_odd_list(&mut self, index: u32, key: u32, elements: &'h [V]) -> Option<u32> {
-        let entry = &self.catalogue.keys[big(key)];
-        self.reads.incompatible[big(key)] = true;
+        let entry = &self.catalogue.keys[to_usize(key)];
+        self.reads.incompatible[to_usize(key)] = true;
         let (name, other) = (entry.name, entry.canonical_read_by);
-        let (recorded, canonical) = (entry.recorded, self.names.canonical[big(key)]);
+        let (recorded, canonical) = (entry.recorded, self.names.canonical[to_usize(key)]);
         let operations = if recorded { vec![index] } else { vec![other, index] };
         self.reads.find(AnomalyKind::IncompatibleOrder, operations, || {
-            let (seen, canonical) = (Shown(elements), Shown(canonical));
+            let (seen, canonical) = (DisplayList(elements), DisplayList(canonical));
             if recorded {
                 format!("T{index} read {name} as {seen}, but the recorded order is {canonical}")
             } else {
@@ -249,9 +248,9 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Reader<'_, 'h, K, V> {
                 self.garbage(index, key, value);
                 continue;
             };
-            self.reads.observed[big(version)] = true;
-            let writer = self.catalogue.versions[big(version)].operation;
-            if self.catalogue.fate(writer) == Fate::Aborted {
+            self.reads.observed[to_usize(version)] = true;
+            let writer = self.catalogue.versions[to_usize(version)].operation;
+            if self.catalogue.fate(writer) == CommitStatus::Aborted {
                 self.aborted(index, version);
                 self.dirty_update(index, version, &elements[place + 1..]);
             }
@@ -260,86 +259,84 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Reader<'_, 'h, K, V> {
     }
 
     fn duplicate(&mut self, index: u32, key: u32, value: &V) {
-        let name = self.catalogue.keys[big(key)].name;
+        let name = self.catalogue.keys[to_usize(key)].name;
         self.reads.find(AnomalyKind::DuplicateElements, vec![index], || {
-            format!("T{index} read {value} twice in {name}, which was appended once")
+            format!("T{index} read {value} twice in {name}, but it was appended only once")
         });
     }
 
     fn aborted(&mut self, index: u32, version: u32) {
-        let version = &self.catalogue.versions[big(version)];
+        let version = &self.catalogue.versions[to_usize(version)];
         let (writer, value) = (version.operation, version.value);
-        let name = self.catalogue.keys[big(version.key)].name;
+        let name = self.catalogue.keys[to_usize(version.key)].name;
         self.reads.find(AnomalyKind::G1a, vec![writer, index], || {
-            format!("T{index} read {value} in {name}, which T{writer} wrote, and T{writer} aborted")
+            format!("T{index} read {value} from {name}, but its writer T{writer} aborted")
         });
     }
 
-    /// Blames the first committed element that follows an aborted one in a list.
+    /// Reports the first committed element that follows an aborted one in a list.
     fn dirty_update(&mut self, index: u32, aborted: u32, built_on: &[V]) {
-        let aborted = &self.catalogue.versions[big(aborted)];
+        let aborted = &self.catalogue.versions[to_usize(aborted)];
         let builder = built_on.iter().find_map(|value| {
             let version = self.names.version(aborted.key, value)?;
-            let operation = self.catalogue.versions[big(version)].operation;
-            (self.catalogue.fate(operation) != Fate::Aborted).then_some(version)
+            let operation = self.catalogue.versions[to_usize(version)].operation;
+            (self.catalogue.fate(operation) != CommitStatus::Aborted).then_some(version)
         });
-        let Some(builder) = builder.map(|version| &self.catalogue.versions[big(version)]) else {
+        let Some(builder) = builder.map(|version| &self.catalogue.versions[to_usize(version)])
+        else {
             return;
         };
         let (first, second) = (aborted.operation, builder.operation);
-        let name = self.catalogue.keys[big(aborted.key)].name;
+        let name = self.catalogue.keys[to_usize(aborted.key)].name;
         self.reads.find(AnomalyKind::DirtyUpdate, vec![first, second, index], || {
             let (low, high) = (aborted.value, builder.value);
             format!(
-                "T{second} put {high} on top of {low} in {name}, which T{first} had written, and \
-                 T{first} aborted"
+                "T{second} appended {high} to {name} after {low}, whose writer T{first} aborted"
             )
         });
     }
 
-    /// What may be wrong with reading this version, whatever the order of versions.
+    /// Checks for aborted, intermediate and future reads.
     fn read_version(&mut self, index: u32, position: usize, version: u32) {
-        self.reads.observed[big(version)] = true;
-        let read = &self.catalogue.versions[big(version)];
+        self.reads.observed[to_usize(version)] = true;
+        let read = &self.catalogue.versions[to_usize(version)];
         let (writer, value) = (read.operation, read.value);
-        let name = self.catalogue.keys[big(read.key)].name;
-        let is_list = self.catalogue.keys[big(read.key)].is_list == Some(true);
+        let name = self.catalogue.keys[to_usize(read.key)].name;
+        let is_list = self.catalogue.keys[to_usize(read.key)].is_list == Some(true);
         match self.catalogue.fate(writer) {
-            Fate::Aborted if !is_list => self.aborted(index, version),
-            Fate::Aborted => {}
-            Fate::Committed | Fate::Unknown if writer != index && !read.is_final => {
+            CommitStatus::Aborted if !is_list => self.aborted(index, version),
+            CommitStatus::Aborted => {}
+            CommitStatus::Committed | CommitStatus::Unknown
+                if writer != index && !read.is_final =>
+            {
                 self.reads.find(AnomalyKind::G1b, vec![writer, index], || {
-                    format!(
-                        "T{index} read {value} in {name}, which is not the last that T{writer} \
-                         wrote there"
-                    )
+                    format!("T{index} read {value} from {name}, an intermediate write of T{writer}")
                 });
             }
-            Fate::Committed | Fate::Unknown => {}
+            CommitStatus::Committed | CommitStatus::Unknown => {}
         }
         let own_and_later = |version: u32| {
-            let version = &self.catalogue.versions[big(version)];
-            version.operation == index && big(version.position) > position
+            let version = &self.catalogue.versions[to_usize(version)];
+            version.operation == index && to_usize(version.position) > position
         };
         let from_the_future = self.catalogue.written_by(index).find(|&own| {
-            let within = self.catalogue.versions[big(own)].place <= read.place;
+            let within = self.catalogue.versions[to_usize(own)].place <= read.place;
             own_and_later(own)
-                && self.catalogue.versions[big(own)].key == read.key
+                && self.catalogue.versions[to_usize(own)].key == read.key
                 && (own == version || is_list && within && read.place != NONE)
         });
         if let Some(own) = from_the_future {
-            let value = self.catalogue.versions[big(own)].value;
+            let value = self.catalogue.versions[to_usize(own)].value;
             self.reads.find(AnomalyKind::FutureRead, vec![index], || {
-                format!("T{index} read {value} in {name} before it wrote that itself")
+                format!("T{index} read {value} from {name} before writing it")
             });
         }
     }
 }
 
-/// A list in a sentence.
-pub(super) struct Shown<'a, V>(pub &'a [V]);
+pub(super) struct DisplayList<'a, V>(pub &'a [V]);
 
-impl<V: fmt::Display> fmt::Display for Shown<'_, V> {
+impl<V: fmt::Display> fmt::Display for DisplayList<'_, V> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("[")?;
         for (place, value) in self.0.iter().enumerate() {

@@ -1,67 +1,70 @@
-//! Everything that is wrong with a history, and the strongest levels that it keeps.
+//! All anomalies of a history, and the strongest levels that it satisfies.
 
 use std::fmt;
 
-use super::anomaly::{Anomaly, Class};
-use super::explain::Words;
-use super::judge::{Judge, globally};
-use super::level::{Level, Order};
+use super::anomaly::{Anomaly, CycleClass};
+use super::explain::Explainer;
+use super::judge::{IsolationChecker, to_global};
+use super::level::{IsolationLevel, Order};
 use crate::verdict::Verdict;
 
 /// A history judged at all levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
-    /// What is wrong: anomalies that need no cycle, then the shortest cycle of each class that
-    /// certain dependencies have, then what vanished. A class whose cycles need the order of
-    /// processes or real time is listed so only if there is one that needs it.
+pub struct IsolationReport {
+    /// The non-cycle anomalies, then the shortest cycle of each class, then any other violations. A
+    /// cycle uses process order or real time only if its class has no cycle without them.
     pub anomalies: Vec<Anomaly>,
-    /// The verdict at each of [`Level::ALL`].
-    pub verdicts: Vec<(Level, Verdict)>,
+    /// The verdict at each of [`IsolationLevel::ALL`].
+    pub verdicts: Vec<(IsolationLevel, Verdict)>,
 }
 
-impl Report {
+impl IsolationReport {
     /// The verdict at one level.
-    pub fn verdict(&self, level: Level) -> &Verdict {
+    pub fn verdict(&self, level: IsolationLevel) -> &Verdict {
         let found = self.verdicts.iter().find(|(other, _)| *other == level);
         &found.expect("a report has a verdict for every level").1
     }
 
-    /// The levels that hold and that no other level that holds implies.
-    pub fn strongest(&self) -> Vec<Level> {
-        let holds = |level: Level| self.verdict(level).is_pass();
-        let stronger = |level: Level| {
-            let mut others = Level::ALL.into_iter();
+    /// The satisfied levels that no stronger satisfied level implies.
+    pub fn strongest(&self) -> Vec<IsolationLevel> {
+        let holds = |level: IsolationLevel| self.verdict(level).is_pass();
+        let stronger = |level: IsolationLevel| {
+            let mut others = IsolationLevel::ALL.into_iter();
             others.any(|other| other.implies(level) && !level.implies(other) && holds(other))
         };
-        Level::ALL.into_iter().filter(|&level| holds(level) && !stronger(level)).collect()
+        IsolationLevel::ALL.into_iter().filter(|&level| holds(level) && !stronger(level)).collect()
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for IsolationReport {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for anomaly in &self.anomalies {
             writeln!(formatter, "{anomaly}")?;
         }
         let names: Vec<&str> = self.strongest().iter().map(|level| level.name()).collect();
-        let names = if names.is_empty() { "no level".to_owned() } else { names.join(", ") };
-        write!(formatter, "strongest levels kept: {names}")
+        let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        write!(formatter, "strongest levels satisfied: {names}")
     }
 }
 
-pub(super) fn report(judge: &Judge<'_>) -> Report {
-    let words = Words { model: &judge.model };
+pub(super) fn report(judge: &IsolationChecker<'_>) -> IsolationReport {
+    let words = Explainer { model: &judge.model };
     let mut anomalies: Vec<Anomaly> =
         judge.model.findings.iter().map(|finding| words.finding(finding)).collect();
     anomalies.extend(cycles(judge));
-    // From the strongest, so that what holds there is not looked at again.
-    let mut violations: Vec<(Level, Result<Option<Anomaly>, String>)> =
-        Level::ALL.into_iter().rev().map(|level| (level, judge.violation(level))).collect();
+    // Start with the strongest level, so weaker levels can reuse its cached results.
+    let mut violations: Vec<(IsolationLevel, Result<Option<Anomaly>, String>)> =
+        IsolationLevel::ALL
+            .into_iter()
+            .rev()
+            .map(|level| (level, judge.violation(level)))
+            .collect();
     violations.reverse();
     let mut verdicts = Vec::new();
     for (level, violation) in violations {
         let verdict = match violation {
             Ok(None) => Verdict::Pass,
-            Err(reason) => Verdict::Unknown(reason),
+            Err(reason) => Verdict::out_of_budget(reason),
             Ok(Some(anomaly)) => {
                 if !anomalies.iter().any(|known| known.kind.covers(anomaly.kind)) {
                     anomalies.push(anomaly.clone());
@@ -71,24 +74,24 @@ pub(super) fn report(judge: &Judge<'_>) -> Report {
         };
         verdicts.push((level, verdict));
     }
-    Report { anomalies, verdicts }
+    IsolationReport { anomalies, verdicts }
 }
 
-/// The shortest cycle of each class that certain dependencies have.
-fn cycles(judge: &Judge<'_>) -> Vec<Anomaly> {
-    let words = Words { model: &judge.model };
+/// The shortest cycle of each class among the certain edges.
+fn cycles(judge: &IsolationChecker<'_>) -> Vec<Anomaly> {
+    let words = Explainer { model: &judge.model };
     let mut anomalies: Vec<Anomaly> = Vec::new();
-    let mut known: Vec<Class> = Vec::new();
+    let mut known: Vec<CycleClass> = Vec::new();
     for order in [Order::Free, Order::Session, Order::RealTime] {
         let components = judge.forced_components(order);
-        for class in Class::ALL {
+        for class in CycleClass::ALL {
             if known.contains(&class) {
                 continue;
             }
             let shortest = components
                 .iter()
-                .filter_map(|local| Some(globally(local, local.shortest_cycle(class, order)?)))
-                .filter(|cycle| Class::of(cycle) == class)
+                .filter_map(|local| Some(to_global(local, local.shortest_cycle(class, order)?)))
+                .filter(|cycle| CycleClass::of(cycle) == class)
                 .min_by_key(Vec::len);
             if let Some(cycle) = shortest {
                 known.push(class);

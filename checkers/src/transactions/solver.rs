@@ -1,50 +1,53 @@
-//! The search for an order of versions under which a level holds, when the history leaves some
-//! of it open.
+//! A complete search for a version order that satisfies a level.
 //!
-//! An open *choice* is a pair of versions of one key. Either decision adds edges: the write
-//! dependency, and an anti-dependency from each reader of the earlier one. The search first
-//! saturates: where one decision would close a cycle the other one is forced, until nothing more
-//! follows. Most histories end there. Then it tries the order in which transactions ended, as far
-//! as the forced edges let it, which a correct store's history often fits. Only then it branches,
-//! depth first, saturating after each decision. It is complete: it ends with an order, with the
-//! proof that there is none, or with its budget used up.
+//! A *choice* is an unordered pair of versions of one key. Ordering the pair adds a write
+//! dependency, and an anti-dependency from each reader of the earlier version. The search has three
+//! phases:
+//!
+//! 1. Saturate: if one order of a pair creates a cycle, force the other, and repeat. This decides
+//!    most histories.
+//! 2. Try completion order, adjusted for the forced edges. It often fits a correct store.
+//! 3. Branch depth first, and saturate after each decision.
+//!
+//! The search ends with an order, a proof that none exists, or an exhausted budget.
 
 use std::collections::BTreeMap;
 
-use super::catalogue::{NONE, big, small};
-use super::closure::{Closure, Conflict, Mark};
-use super::cycles::Local;
-use super::dependencies::{Edge, Link};
+use super::catalogue::{NONE, to_u32, to_usize};
+use super::closure::{Checkpoint, Closure, Conflict};
+use super::cycles::Subgraph;
+use super::dependencies::{Edge, EdgeKind};
 use super::encoding::Encoding;
 use super::graph::{Graph, is_acyclic, topological_order};
 use super::level::Condition;
-use super::model::Model;
-use super::options::Budget;
+use super::model::IndexedHistory;
+use super::options::SearchBudget;
 
-/// Two versions of one key, and the places of the transactions that wrote them.
+/// Two versions of one key, and the local indices of their writers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Choice {
     pub versions: [u32; 2],
     pub writers: [u32; 2],
 }
 
-/// What came of a search.
 pub(super) enum Solution {
-    /// There is an order.
     Found,
-    /// There is none: this choice cannot be made after what is forced. The edges are those that
-    /// were forced before.
-    Refuted { choice: Choice, forced: Vec<Edge> },
-    /// There is none, but it took this many decisions to see.
-    Exhausted { decisions: u64 },
-    /// The budget is used up.
+    /// Both orders of `choice` conflict with the `forced` edges.
+    Refuted {
+        choice: Choice,
+        forced: Vec<Edge>,
+    },
+    /// Every branch ended in a conflict.
+    Exhausted {
+        decisions: u64,
+    },
     Unknown,
 }
 
-/// A decision that may yet be taken the other way.
+/// A backtracking point.
 struct Branch {
-    mark: Mark,
-    /// How many choices were made, and how many edges added, before it.
+    mark: Checkpoint,
+    /// The numbers of decided choices and added edges before this branch.
     made: usize,
     added: usize,
     choice: usize,
@@ -52,24 +55,23 @@ struct Branch {
 }
 
 pub(super) struct Solver<'m, 'h> {
-    model: &'m Model<'h>,
-    local: &'m Local,
+    model: &'m IndexedHistory<'h>,
+    local: &'m Subgraph,
     encoding: Encoding,
     choices: &'m [Choice],
-    /// By version of a choice, the places of its readers.
+    /// The local indices of the readers of each version in `choices`.
     readers: BTreeMap<u32, Vec<u32>>,
     closure: Closure,
-    /// Choices that are not made yet come after those that are; see `made`.
+    /// Indices into `choices`. The first `made` are decided.
     sequence: Vec<usize>,
     made: usize,
-    /// Whether something may be taken back.
+    /// Whether the undo log is needed.
     branching: bool,
     added: Vec<Edge>,
-    budget: Budget,
+    budget: SearchBudget,
     steps: u64,
 }
 
-/// What stops a saturation.
 enum Stop {
     Conflict(Choice),
     Budget,
@@ -77,11 +79,11 @@ enum Stop {
 
 /// Looks for an order of the versions of `choices`.
 pub(super) fn solve(
-    model: &Model<'_>,
-    local: &Local,
+    model: &IndexedHistory<'_>,
+    local: &Subgraph,
     condition: Condition,
     choices: &[Choice],
-    budget: Budget,
+    budget: SearchBudget,
 ) -> (Solution, u64) {
     let encoding = Encoding { condition };
     let events = encoding.events(local.members.len());
@@ -89,8 +91,8 @@ pub(super) fn solve(
         return (Solution::Unknown, 0);
     }
     let graph = Graph::of(events, &encoding.arcs(model, local));
-    let sorted = topological_order(&graph, &vec![0; events])
-        .expect("forced edges were found free of cycles before");
+    let sorted =
+        topological_order(&graph, &vec![0; events]).expect("the certain edges are acyclic");
     let mut solver = Solver {
         model,
         local,
@@ -110,8 +112,8 @@ pub(super) fn solve(
 }
 
 pub(super) fn readers(
-    model: &Model<'_>,
-    local: &Local,
+    model: &IndexedHistory<'_>,
+    local: &Subgraph,
     choices: &[Choice],
 ) -> BTreeMap<u32, Vec<u32>> {
     let mut readers: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
@@ -120,7 +122,7 @@ pub(super) fn readers(
     }
     for (place, &txn) in (0_u32..).zip(&local.members) {
         for reading in model.readings(txn).iter().filter(|reading| reading.version != NONE) {
-            // Whoever reads an intermediate version is taken to have read its transaction's last.
+            // A read of an intermediate version counts as a read of the writer's final version.
             let writer = model.writer(reading.version);
             let read = model.written(writer, reading.key).unwrap_or(reading.version);
             if let Some(readers) = readers.get_mut(&read)
@@ -133,15 +135,15 @@ pub(super) fn readers(
     readers
 }
 
-/// The edges of putting the version at `way` before the other one.
+/// The edges that result from ordering `choice.versions[way]` first.
 pub(super) fn decide(choice: Choice, way: usize, readers: &BTreeMap<u32, Vec<u32>>) -> Vec<Edge> {
     let [earlier, later] = [way, 1 - way];
     let (from, to) = (choice.writers[earlier], choice.writers[later]);
     let version = choice.versions[later];
-    let mut edges = vec![Edge { from, to, link: Link::Ww, version }];
+    let mut edges = vec![Edge { from, to, link: EdgeKind::Ww, version }];
     for &reader in &readers[&choice.versions[earlier]] {
         if reader != from && reader != to {
-            edges.push(Edge { from: reader, to, link: Link::Rw, version });
+            edges.push(Edge { from: reader, to, link: EdgeKind::Rw, version });
         }
     }
     edges
@@ -149,10 +151,10 @@ pub(super) fn decide(choice: Choice, way: usize, readers: &BTreeMap<u32, Vec<u32
 
 impl Solver<'_, '_> {
     fn run(&mut self) -> Solution {
-        for edge in self.local.edges().iter().filter(|edge| edge.link == Link::Rw) {
+        for edge in self.local.edges().iter().filter(|edge| edge.link == EdgeKind::Rw) {
             if self.encoding.condition == Condition::Single {
                 let forbidden = self.closure.forbid(edge.to, edge.from);
-                forbidden.expect("forced edges were found free of cycles before");
+                forbidden.expect("the certain edges are acyclic");
             }
         }
         match self.saturate() {
@@ -168,7 +170,7 @@ impl Solver<'_, '_> {
         self.search()
     }
 
-    /// Branches until all choices are made or no way is left.
+    /// Branches until all choices are decided or all alternatives fail.
     fn search(&mut self) -> Solution {
         let mut branches: Vec<Branch> = Vec::new();
         let mut decisions = 0;
@@ -193,7 +195,7 @@ impl Solver<'_, '_> {
                     Err(Stop::Budget) => return Solution::Unknown,
                     Err(Stop::Conflict(_)) => {}
                 }
-                outcome = match self.turn_back(&mut branches) {
+                outcome = match self.backtrack(&mut branches) {
                     Some(outcome) => outcome,
                     None => return Solution::Exhausted { decisions },
                 };
@@ -201,8 +203,8 @@ impl Solver<'_, '_> {
         }
     }
 
-    /// Takes the last decision that has another way that way; `None` if there is none left.
-    fn turn_back(&mut self, branches: &mut Vec<Branch>) -> Option<Result<(), Stop>> {
+    /// Backtracks to the last untried alternative and applies it; `None` if none remains.
+    fn backtrack(&mut self, branches: &mut Vec<Branch>) -> Option<Result<(), Stop>> {
         while let Some(branch) = branches.last_mut() {
             self.closure.undo(branch.mark);
             self.made = branch.made;
@@ -219,7 +221,7 @@ impl Solver<'_, '_> {
         None
     }
 
-    /// Makes the choice that is next in the sequence, and all that follows from it.
+    /// Decides the next choice in `sequence`, and then saturates.
     fn take(&mut self, choice: usize, way: usize) -> Result<(), Stop> {
         self.made += 1;
         self.apply(choice, way)?;
@@ -235,7 +237,7 @@ impl Solver<'_, '_> {
     }
 
     fn add(&mut self, edge: Edge) -> Result<(), Conflict> {
-        if self.encoding.condition == Condition::Single && edge.link == Link::Rw {
+        if self.encoding.condition == Condition::Single && edge.link == EdgeKind::Rw {
             return self.closure.forbid(edge.to, edge.from);
         }
         match self.encoding.arc(self.model, self.local, &edge) {
@@ -244,28 +246,28 @@ impl Solver<'_, '_> {
         }
     }
 
-    /// Whether a decision is possible, as far as can be told without taking it.
+    /// A quick check for conflicts. Applying the decision can still fail.
     fn admits(&self, choice: usize, way: usize) -> bool {
         let [earlier, later] = [way, 1 - way];
         let choice = self.choices[choice];
         let (from, to) = (choice.writers[earlier], choice.writers[later]);
         let version = choice.versions[later];
         let possible = |edge: Edge| {
-            if self.encoding.condition == Condition::Single && edge.link == Link::Rw {
+            if self.encoding.condition == Condition::Single && edge.link == EdgeKind::Rw {
                 return !self.closure.reaches(edge.to, edge.from);
             }
             let arc = self.encoding.arc(self.model, self.local, &edge);
             arc.is_none_or(|(from, to)| self.closure.admits(from, to))
         };
-        possible(Edge { from, to, link: Link::Ww, version })
+        possible(Edge { from, to, link: EdgeKind::Ww, version })
             && self.readers[&choice.versions[earlier]].iter().all(|&reader| {
                 reader == from
                     || reader == to
-                    || possible(Edge { from: reader, to, link: Link::Rw, version })
+                    || possible(Edge { from: reader, to, link: EdgeKind::Rw, version })
             })
     }
 
-    /// Makes every choice that has one way left, until no more has.
+    /// Applies forced choices until a fixed point is reached.
     fn saturate(&mut self) -> Result<(), Stop> {
         loop {
             let made_before = self.made;
@@ -297,17 +299,17 @@ impl Solver<'_, '_> {
     }
 
     fn end_ns(&self, member: u32) -> u64 {
-        let txn = &self.model.txns[big(self.local.members[big(member)])];
+        let txn = &self.model.txns[to_usize(self.local.members[to_usize(member)])];
         txn.end_ns.unwrap_or(u64::MAX)
     }
 
-    /// The decision to try first: what ended first was probably installed first.
+    /// The writer that completed first probably installed its version first.
     fn first_way(&self, choice: usize) -> usize {
         let [first, second] = self.choices[choice].writers;
         usize::from((self.end_ns(first), first) > (self.end_ns(second), second))
     }
 
-    /// Whether the order of ends, bent to what is forced, is a solution.
+    /// Whether completion order, adjusted for the forced edges, is a solution.
     fn fits_time(&self) -> bool {
         let members = self.local.members.len();
         let events = self.encoding.events(members);
@@ -315,14 +317,14 @@ impl Solver<'_, '_> {
         let arc = |edge: &Edge| self.encoding.arc(self.model, self.local, edge);
         arcs.extend(self.added.iter().filter_map(arc));
         let parts = self.encoding.parts();
-        let ranks: Vec<u64> = (0..small(events)).map(|event| self.end_ns(event / parts)).collect();
+        let ranks: Vec<u64> = (0..to_u32(events)).map(|event| self.end_ns(event / parts)).collect();
         let graph = Graph::of(events, &arcs);
         let sorted = topological_order(&graph, &ranks).expect("the closure has no cycle");
         let mut places = vec![0; events];
         for (place, &event) in (0_u32..).zip(&sorted) {
-            places[big(event)] = place;
+            places[to_usize(event)] = place;
         }
-        let commit = |member: u32| places[big(self.encoding.commit(member))];
+        let commit = |member: u32| places[to_usize(self.encoding.commit(member))];
         let mut edges: Vec<Edge> = self.local.edges().to_vec();
         edges.extend(&self.added);
         for &choice in &self.sequence[self.made..] {
@@ -331,7 +333,7 @@ impl Solver<'_, '_> {
             let way = usize::from(commit(first) > commit(second));
             edges.extend(decide(choice, way, &self.readers));
         }
-        let whole = Local::new(self.local.members.clone(), edges);
+        let whole = Subgraph::new(self.local.members.clone(), edges);
         let arcs = self.encoding.arcs(self.model, &whole);
         is_acyclic(&Graph::of(events, &arcs))
             && (self.encoding.condition != Condition::Single

@@ -1,29 +1,29 @@
-//! The order of transactions that dependencies do not show: that of each process, and real time.
+//! Process order and real-time order of transactions.
 //!
 //! Intervals are closed: a transaction comes before another one in real time only if it ends
 //! strictly before the other one starts. Within a process the order is that of the history.
 
-use super::catalogue::{NONE, big, small};
-use super::dependencies::{Edge, Link};
+use super::catalogue::{NONE, to_u32, to_usize};
+use super::dependencies::{Edge, EdgeKind};
 use super::level::Order;
 use super::model::Txn;
 use crate::linearizable::Interner;
 use crate::sorting::sort_by_words;
 
-/// Arcs that say who comes before whom, for graphs in which only reachability counts.
+/// A compact encoding of an order that preserves only reachability.
 pub(super) struct TimeArcs {
-    /// From a transaction to another one, or to and from moments.
+    /// Arcs between transactions and time nodes.
     pub arcs: Vec<(u32, u32)>,
-    /// Moments are nodes beyond the transactions: how many nodes there are in all.
+    /// The total number of nodes: the transactions, followed by the time nodes.
     pub nodes: usize,
 }
 
-/// Orders all transactions with O(1) arcs each. The moment after the k-th end is a node: ends lead
-/// to it, it leads to the next moment and to what starts before that.
+/// Encodes `order` with O(1) arcs per transaction. Each completion points to a time node. That node
+/// points to the next time node, and to the transactions that start between the two.
 pub(super) fn arcs(txns: &[Txn], order: Order) -> TimeArcs {
     let mut arcs = Vec::new();
     if order >= Order::Session {
-        let all: Vec<u32> = (0..small(txns.len())).collect();
+        let all: Vec<u32> = (0..to_u32(txns.len())).collect();
         session_pairs(txns, &all, |from, to| arcs.push((from, to)));
     }
     if order < Order::RealTime {
@@ -34,7 +34,7 @@ pub(super) fn arcs(txns: &[Txn], order: Order) -> TimeArcs {
         .filter_map(|(index, txn)| txn.end_ns.map(|end_ns| (end_ns, index)))
         .collect();
     sort_by_words(&mut ends, |&(end_ns, _)| (end_ns, 0));
-    let moment = |place: usize| small(txns.len() + place);
+    let moment = |place: usize| to_u32(txns.len() + place);
     for (place, &(_, txn)) in ends.iter().enumerate() {
         arcs.push((txn, moment(place)));
         if place > 0 {
@@ -50,12 +50,12 @@ pub(super) fn arcs(txns: &[Txn], order: Order) -> TimeArcs {
     TimeArcs { nodes: txns.len() + ends.len(), arcs }
 }
 
-/// Each two neighbours in a process. Only the last of a process can have an unknown end.
+/// Calls `pair` for consecutive transactions of each process.
 fn session_pairs(txns: &[Txn], members: &[u32], mut pair: impl FnMut(u32, u32)) {
     let mut processes = Interner::default();
     let mut last: Vec<u32> = Vec::new();
     for (place, &member) in (0_u32..).zip(members) {
-        let process = big(processes.intern(txns[big(member)].process));
+        let process = to_usize(processes.intern(txns[to_usize(member)].process));
         match last.get_mut(process) {
             Some(last) => pair(std::mem::replace(last, place), place),
             None => last.push(place),
@@ -63,20 +63,20 @@ fn session_pairs(txns: &[Txn], members: &[u32], mut pair: impl FnMut(u32, u32)) 
     }
 }
 
-/// The order of some transactions as edges between their places in `members`, which is sorted:
-/// enough of them that paths give the whole order. Real time sweeps once over all starts and
-/// ends with the frontier of what has ended and is before nothing else that has.
+/// Edges between indices of the sorted `members` whose transitive closure is `order`. For real
+/// time, one sweep maintains the frontier: the completed transactions without a completed
+/// successor.
 pub(super) fn edges(txns: &[Txn], members: &[u32], order: Order) -> Vec<Edge> {
     let mut edges = Vec::new();
     let mut push = |from, to, link| edges.push(Edge { from, to, link, version: NONE });
     if order >= Order::Session {
-        session_pairs(txns, members, |from, to| push(from, to, Link::Session));
+        session_pairs(txns, members, |from, to| push(from, to, EdgeKind::Session));
     }
     if order < Order::RealTime {
         return edges;
     }
-    let txn = |place: u32| &txns[big(members[big(place)])];
-    let places = 0..small(members.len());
+    let txn = |place: u32| &txns[to_usize(members[to_usize(place)])];
+    let places = 0..to_u32(members.len());
     let mut starts: Vec<u32> = places.clone().collect();
     sort_by_words(&mut starts, |&place| (txn(place).start_ns, 0));
     let mut ends: Vec<u32> = places.filter(|&place| txn(place).end_ns.is_some()).collect();
@@ -92,7 +92,7 @@ pub(super) fn edges(txns: &[Txn], members: &[u32], order: Order) -> Vec<Edge> {
             frontier.push(ended);
         }
         for &before in &frontier {
-            push(before, place, Link::RealTime);
+            push(before, place, EdgeKind::RealTime);
         }
     }
     edges
@@ -108,7 +108,7 @@ mod tests {
     }
 
     fn pairs(txns: &[Txn], order: Order) -> Vec<(u32, u32)> {
-        let members: Vec<u32> = (0..small(txns.len())).collect();
+        let members: Vec<u32> = (0..to_u32(txns.len())).collect();
         edges(txns, &members, order).iter().map(|edge| (edge.from, edge.to)).collect()
     }
 
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_before_something_that_ended_leaves_the_frontier() {
+    fn transitive_real_time_edges_are_omitted() {
         let txns = [txn(1, 0, Some(1)), txn(2, 2, Some(3)), txn(3, 4, Some(5)), txn(4, 0, None)];
         assert_eq!(pairs(&txns, Order::RealTime), [(0, 1), (1, 2)]);
     }

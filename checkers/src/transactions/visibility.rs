@@ -1,38 +1,37 @@
-//! What a reader has seen must not vanish: monotonic atomic view, read atomic and causal.
+//! The visibility levels: monotonic atomic view, read atomic and causal.
 //!
-//! The axioms of Biswas and Enea (OOPSLA 2019, figure 2) have one form: if a transaction reads
-//! `x` from `writer`, and has seen another one that wrote `x` too, then that one must be before
-//! `writer` in the order of commits. They differ in what "has seen" means, which the reads tell
-//! alone; so all edges are forced, and the level holds exactly if there is no cycle.
+//! The axioms of Biswas and Enea (OOPSLA 2019, figure 2) share one form. If a transaction reads `x`
+//! from A and has observed another writer B of `x`, then B commits before A. The levels differ only
+//! in the meaning of "observed", which does not depend on the version order. So all edges are
+//! forced, and a level holds if and only if they are acyclic.
 
 use std::collections::BTreeMap;
 
-use super::catalogue::{NONE, big, small};
-use super::cycles::Local;
-use super::dependencies::{Edge, Link};
+use super::catalogue::{NONE, to_u32, to_usize};
+use super::cycles::Subgraph;
+use super::dependencies::{Edge, EdgeKind};
 use super::graph::{Graph, topological_order};
 use super::level::Condition;
-use super::model::Model;
-use super::options::Budget;
-use super::reads::Reading;
+use super::model::IndexedHistory;
+use super::options::SearchBudget;
+use super::reads::VersionRead;
 
-/// A reader that has seen `seen`, which wrote a key, and read that key from somebody else.
+/// A read from one writer, by a transaction that also observed `seen`, another writer of the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Sighting {
-    pub reading: Reading,
+pub(super) struct Observation {
+    pub reading: VersionRead,
     pub seen: u32,
 }
 
-/// All sightings that are not plainly in order; `None` if the budget is used up. What is seen by
-/// way of others is looked at only within the components in which a cycle is possible, whose
-/// local edges have the order of processes where the level has it: such a sighting is part of a
-/// cycle of its own past, the read, and the order of versions.
-pub(super) fn sightings(
-    model: &Model<'_>,
-    components: &[Local],
+/// The observations that constrain the commit order; `None` if the budget runs out. Transitive
+/// observations are computed only within `components`, because a violation always lies on a
+/// possible cycle. For session levels, the components must include process-order edges.
+pub(super) fn observations(
+    model: &IndexedHistory<'_>,
+    components: &[Subgraph],
     condition: Condition,
-    budget: &Budget,
-) -> Option<Vec<Sighting>> {
+    budget: &SearchBudget,
+) -> Option<Vec<Observation>> {
     match condition {
         Condition::Monotonic => Some(direct(model, |at, other| other < at)),
         Condition::Atomic => Some(direct(model, |_, _| true)),
@@ -44,34 +43,33 @@ pub(super) fn sightings(
         | Condition::Single
         | Condition::Snapshot
         | Condition::Serial => {
-            let mut sightings = Vec::new();
+            let mut observations = Vec::new();
             let mut steps_left = budget.steps;
             for local in components {
-                causal(model, local, budget.bytes, &mut steps_left, &mut sightings)?;
+                causal(model, local, budget.bytes, &mut steps_left, &mut observations)?;
             }
-            Some(sightings)
+            Some(observations)
         }
     }
 }
 
-/// The edges of sightings that have a writer to come before; those that do not, because the
-/// reader saw the initial state, are violations by themselves.
-pub(super) fn edges(model: &Model<'_>, sightings: &[Sighting]) -> Vec<Edge> {
+/// The edges that the observations force. Skips reads of the initial state, which are violations by
+/// themselves.
+pub(super) fn edges(model: &IndexedHistory<'_>, observations: &[Observation]) -> Vec<Edge> {
     let mut edges = Vec::new();
-    for (place, sighting) in (0_u32..).zip(sightings) {
-        let to = model.writer(sighting.reading.version);
+    for (place, observation) in (0_u32..).zip(observations) {
+        let to = model.writer(observation.reading.version);
         if to != NONE {
-            edges.push(Edge { from: sighting.seen, to, link: Link::Seen, version: place });
+            edges.push(Edge { from: observation.seen, to, link: EdgeKind::Seen, version: place });
         }
     }
     edges
 }
 
-/// Sightings by reads of the same transaction: `sees` says, by their places, whether a read is
-/// bound by another one.
-fn direct(model: &Model<'_>, sees: impl Fn(usize, usize) -> bool) -> Vec<Sighting> {
-    let mut sightings = Vec::new();
-    for txn in 0..small(model.txns.len()) {
+/// Direct observations. `sees(a, b)` is true if read `b` constrains read `a` of its transaction.
+fn direct(model: &IndexedHistory<'_>, sees: impl Fn(usize, usize) -> bool) -> Vec<Observation> {
+    let mut observations = Vec::new();
+    for txn in 0..to_u32(model.txns.len()) {
         let readings = model.readings(txn);
         for (at, reading) in readings.iter().enumerate() {
             let from = model.writer(reading.version);
@@ -86,53 +84,53 @@ fn direct(model: &Model<'_>, sees: impl Fn(usize, usize) -> bool) -> Vec<Sightin
                     && sees(at, other_at)
                     && model.written(seen, reading.key).is_some()
                 {
-                    sightings.push(Sighting { reading: *reading, seen });
+                    observations.push(Observation { reading: *reading, seen });
                 }
             }
         }
     }
-    sightings
+    observations
 }
 
-/// Pasts of all transactions, as far as they lie in one block of columns.
-struct Pasts {
+/// One block of columns of the causal-past bit matrix.
+struct CausalPasts {
     words: usize,
     bits: Vec<u64>,
 }
 
-impl Pasts {
+impl CausalPasts {
     fn has(&self, txn: u32, column: usize) -> bool {
-        self.bits[big(txn) * self.words + column / 64] >> (column % 64) & 1 == 1
+        self.bits[to_usize(txn) * self.words + column / 64] >> (column % 64) & 1 == 1
     }
 
     fn set(&mut self, txn: u32, column: usize) {
-        self.bits[big(txn) * self.words + column / 64] |= 1 << (column % 64);
+        self.bits[to_usize(txn) * self.words + column / 64] |= 1 << (column % 64);
     }
 
     fn inherit(&mut self, from: u32, to: u32) {
         for word in 0..self.words {
-            let inherited = self.bits[big(from) * self.words + word];
-            self.bits[big(to) * self.words + word] |= inherited;
+            let inherited = self.bits[to_usize(from) * self.words + word];
+            self.bits[to_usize(to) * self.words + word] |= inherited;
         }
     }
 }
 
-/// Sightings by reads and sessions, transitively. The pasts are bit sets, made for as many
-/// columns at a time as there is room for.
+/// Transitive observations through reads and sessions. The bit matrix is computed in blocks that
+/// fit in `bytes`.
 fn causal(
-    model: &Model<'_>,
-    local: &Local,
+    model: &IndexedHistory<'_>,
+    local: &Subgraph,
     bytes: u64,
     steps_left: &mut u64,
-    sightings: &mut Vec<Sighting>,
+    observations: &mut Vec<Observation>,
 ) -> Option<()> {
     let members = local.members.len();
-    let is_past = |edge: &&Edge| matches!(edge.link, Link::Wr | Link::Session);
+    let is_past = |edge: &&Edge| matches!(edge.link, EdgeKind::Wr | EdgeKind::Session);
     let past = local.edges().iter().filter(is_past);
     let arcs: Vec<(u32, u32)> = past.map(|edge| (edge.from, edge.to)).collect();
     let graph = Graph::of(members, &arcs);
     let sorted = topological_order(&graph, &vec![0; members])
-        .expect("a cycle of dependencies was found before");
+        .expect("dependency cycles were already ruled out");
     let room = usize::try_from(bytes / 8).unwrap_or(usize::MAX);
     let words = (room / members).clamp(1, members.div_ceil(64));
     let blocks = members.div_ceil(words * 64);
@@ -140,29 +138,30 @@ fn causal(
     *steps_left = steps_left.checked_sub(u64::try_from(work).ok()?)?;
     let columns = words * 64;
     let writers = writers_by_key(model, local);
-    let mut pasts = Pasts { words, bits: vec![0; members * words] };
+    let mut pasts = CausalPasts { words, bits: vec![0; members * words] };
     for first in (0..members).step_by(columns) {
         pasts.bits.fill(0);
         for &member in &sorted {
             for &target in graph.targets(member) {
                 pasts.inherit(member, target);
-                if (first..first + columns).contains(&big(member)) {
-                    pasts.set(target, big(member) - first);
+                if (first..first + columns).contains(&to_usize(member)) {
+                    pasts.set(target, to_usize(member) - first);
                 }
             }
         }
         let block = first..(first + columns).min(members);
-        find_in_block(model, local, &pasts, block, &writers, sightings, steps_left)?;
+        find_in_block(model, local, &pasts, block, &writers, observations, steps_left)?;
     }
     Some(())
 }
 
-/// By key, the places of those who wrote it.
-fn writers_by_key(model: &Model<'_>, local: &Local) -> BTreeMap<u32, Vec<u32>> {
+/// The local indices of the writers of each key.
+fn writers_by_key(model: &IndexedHistory<'_>, local: &Subgraph) -> BTreeMap<u32, Vec<u32>> {
     let mut writers: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for (place, &member) in (0_u32..).zip(&local.members) {
         for version in model.writes(member) {
-            let writers = writers.entry(model.catalogue.versions[big(version)].key).or_default();
+            let writers =
+                writers.entry(model.catalogue.versions[to_usize(version)].key).or_default();
             if writers.last() != Some(&place) {
                 writers.push(place);
             }
@@ -172,12 +171,12 @@ fn writers_by_key(model: &Model<'_>, local: &Local) -> BTreeMap<u32, Vec<u32>> {
 }
 
 fn find_in_block(
-    model: &Model<'_>,
-    local: &Local,
-    pasts: &Pasts,
+    model: &IndexedHistory<'_>,
+    local: &Subgraph,
+    pasts: &CausalPasts,
     block: std::ops::Range<usize>,
     writers: &BTreeMap<u32, Vec<u32>>,
-    sightings: &mut Vec<Sighting>,
+    observations: &mut Vec<Observation>,
     steps_left: &mut u64,
 ) -> Option<()> {
     for (reader, &member) in (0_u32..).zip(&local.members) {
@@ -186,19 +185,22 @@ fn find_in_block(
             let Some(writers) = writers.get(&reading.key).filter(|_| from != member) else {
                 continue;
             };
-            // A writer outside the component is in no cycle with what is inside.
-            let from_place = local.members.binary_search(&from).map_or(NONE, small);
-            let low = writers.partition_point(|&writer| big(writer) < block.start);
-            let high = writers.partition_point(|&writer| big(writer) < block.end);
-            *steps_left = steps_left.checked_sub(u64::from(small(high - low)))?;
+            // A writer outside the component shares no cycle with its members.
+            let from_place = local.members.binary_search(&from).map_or(NONE, to_u32);
+            let low = writers.partition_point(|&writer| to_usize(writer) < block.start);
+            let high = writers.partition_point(|&writer| to_usize(writer) < block.end);
+            *steps_left = steps_left.checked_sub(u64::from(to_u32(high - low)))?;
             for &seen in &writers[low..high] {
-                let column = big(seen) - block.start;
-                // What the writer has in its own past is before it anyway.
+                let column = to_usize(seen) - block.start;
+                // The writer's own causal past already precedes it.
                 if seen != from_place
                     && pasts.has(reader, column)
                     && (from_place == NONE || !pasts.has(from_place, column))
                 {
-                    sightings.push(Sighting { reading: *reading, seen: local.members[big(seen)] });
+                    observations.push(Observation {
+                        reading: *reading,
+                        seen: local.members[to_usize(seen)],
+                    });
                 }
             }
         }

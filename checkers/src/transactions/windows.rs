@@ -1,39 +1,37 @@
-//! When, at the latest, must each transaction take place if it does so at one instant between its
-//! start and its end? The answer steers the greedy search; nothing is judged by it.
+//! Estimates the time window in which each transaction must take effect. The windows only guide the
+//! greedy search, and never cause a failure.
 //!
-//! The windows start as the intervals of the history and shrink. What reads a version comes after
-//! its writer. While a register holds a version for its readers nobody else can write it: from
-//! the earliest end of its writer and readers to the latest start of them (the forward zone of
-//! Gibbons and Korach, 1997), if those are in that order.
+//! Each window starts as the transaction's interval, and two rules narrow it. A reader comes after
+//! its writer. No other write falls in a version's forward zone (Gibbons and Korach 1997), which
+//! runs from the earliest completion to the latest start of its writer and readers.
 
 use crate::sorting::sort_by_words;
 
-use super::catalogue::{NONE, big};
-use super::dependencies::{Edge, Link};
+use super::catalogue::{NONE, to_usize};
+use super::dependencies::{Edge, EdgeKind};
 use super::graph::{Graph, topological_order};
-use super::model::Model;
+use super::model::IndexedHistory;
 
-/// How often the windows are shrunk: zones that moved may move others.
+/// Narrowing one window can narrow others, so it is repeated.
 const ROUNDS: usize = 4;
 
-/// What the windows tell.
 pub(super) struct Windows {
     earliest: Vec<u64>,
-    /// By transaction, the latest instant.
+    /// The deadline of each transaction.
     pub latest: Vec<u64>,
-    /// Writers of one register of which the first must come first.
+    /// Ordered pairs of writers of one register.
     pub orders: Vec<(u32, u32)>,
 }
 
-/// Shrinks the windows; they stay what they were if the dependencies have a cycle.
-pub(super) fn shrink(model: &Model<'_>, edges: &[Edge]) -> Windows {
+/// Narrows the windows, unless the dependencies have a cycle.
+pub(super) fn shrink(model: &IndexedHistory<'_>, edges: &[Edge]) -> Windows {
     let txns = model.txns.iter();
     let mut windows = Windows {
         earliest: txns.clone().map(|txn| txn.start_ns).collect(),
         latest: txns.map(|txn| txn.end_ns.unwrap_or(u64::MAX)).collect(),
         orders: Vec::new(),
     };
-    let reads = edges.iter().filter(|edge| edge.link != Link::Rw);
+    let reads = edges.iter().filter(|edge| edge.link != EdgeKind::Rw);
     let arcs: Vec<(u32, u32)> = reads.map(|edge| (edge.from, edge.to)).collect();
     let graph = Graph::of(model.txns.len(), &arcs);
     let Some(sorted) = topological_order(&graph, &windows.earliest) else {
@@ -46,8 +44,8 @@ pub(super) fn shrink(model: &Model<'_>, edges: &[Edge]) -> Windows {
     sort_by_words(&mut readers, |&(version, txn)| (version.into(), txn.into()));
     for _ in 0..ROUNDS {
         windows.follow(&graph, &sorted);
-        for order in model.orders.iter().filter(|order| order.loose.len() > 1) {
-            windows.keep_out(model, &order.loose, &readers);
+        for order in model.orders.iter().filter(|order| order.unordered.len() > 1) {
+            windows.keep_out(model, &order.unordered, &readers);
         }
     }
     windows.follow(&graph, &sorted);
@@ -57,32 +55,32 @@ pub(super) fn shrink(model: &Model<'_>, edges: &[Edge]) -> Windows {
 }
 
 impl Windows {
-    /// Whoever depends on another one comes no earlier.
+    /// Propagates the bounds along the dependencies.
     fn follow(&mut self, graph: &Graph, sorted: &[u32]) {
         for &txn in sorted {
             for &target in graph.targets(txn) {
-                let earliest = self.earliest[big(target)].max(self.earliest[big(txn)]);
-                self.earliest[big(target)] = earliest;
+                let earliest = self.earliest[to_usize(target)].max(self.earliest[to_usize(txn)]);
+                self.earliest[to_usize(target)] = earliest;
             }
         }
         for &txn in sorted.iter().rev() {
             for &target in graph.targets(txn) {
-                let latest = self.latest[big(txn)].min(self.latest[big(target)]);
-                self.latest[big(txn)] = latest;
+                let latest = self.latest[to_usize(txn)].min(self.latest[to_usize(target)]);
+                self.latest[to_usize(txn)] = latest;
             }
         }
     }
 
     /// Moves the writers of a register out of the zones of other versions.
-    fn keep_out(&mut self, model: &Model<'_>, versions: &[u32], readers: &[(u32, u32)]) {
+    fn keep_out(&mut self, model: &IndexedHistory<'_>, versions: &[u32], readers: &[(u32, u32)]) {
         let mut zones: Vec<(u64, u64, u32)> = Vec::new();
         for &version in versions {
             let from = readers.partition_point(|&(read, _)| read < version);
             let to = readers.partition_point(|&(read, _)| read <= version);
             let writer = model.writer(version);
             let members = readers[from..to].iter().map(|&(_, reader)| reader).chain([writer]);
-            let first_end = members.clone().map(|txn| self.latest[big(txn)]).min();
-            let last_start = members.map(|txn| self.earliest[big(txn)]).max();
+            let first_end = members.clone().map(|txn| self.latest[to_usize(txn)]).min();
+            let last_start = members.map(|txn| self.earliest[to_usize(txn)]).max();
             if let (Some(first_end), Some(last_start)) = (first_end, last_start)
                 && first_end < last_start
             {
@@ -92,7 +90,7 @@ impl Windows {
         zones.sort_unstable();
         for &version in versions {
             let writer = model.writer(version);
-            let place = big(writer);
+            let place = to_usize(writer);
             let after = zones.partition_point(|zone| zone.0 < self.earliest[place]);
             if let Some(&(_, last_start, owner)) = zones[..after].last()
                 && owner != writer

@@ -1,60 +1,57 @@
-//! A history of registers, sorted into sessions of reads and writes.
+//! The reads and writes of a register history, grouped by session.
 
 use crate::history::{History, OperationId, Outcome};
 use crate::linearizable::table::Interner;
 
-use super::registers::{Access, Registers};
+use super::registers::{RegisterAccess, Registers};
 
 /// The number of an access in [`Accesses`].
-pub(super) type Number = u32;
+pub(super) type AccessId = u32;
 
-/// Stands for an access that there is not.
-pub(super) const NONE: Number = u32::MAX;
+pub(super) const NONE: AccessId = u32::MAX;
 
-/// A read that was answered, or a write that may have taken place.
+/// A successful read, or a write that may have taken effect.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Item {
+pub(super) struct IndexedAccess {
     pub id: OperationId,
     pub session: u32,
-    /// Its place among the accesses of its session, from 0.
+    /// The index within the session.
     pub place: u32,
     pub key: u32,
-    /// The number of the key with the value: different values of different keys never share one.
+    /// The interned pair of key and value.
     pub value: u32,
     pub is_write: bool,
-    /// Whether it is a write that nobody saw the end of.
+    /// Whether this is a write with an unknown outcome.
     pub is_pending: bool,
 }
 
 /// Where the value of a read comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
-    /// Several writes may have put it there, and none has been chosen.
+pub(super) enum ReadSource {
+    /// There are several candidates, and none is chosen yet.
     Unknown,
-    /// Nobody wrote it: the register began with it.
+    /// The initial value of the register.
     Initial,
-    /// This write.
-    Write(Number),
+    Write(AccessId),
 }
 
-/// A history of registers. Left out are the operations that say nothing: reads without an answer
-/// and writes that failed.
+/// A register history without failed writes and without reads that have no result.
 #[derive(Clone, Debug)]
 pub(super) struct Accesses {
-    pub items: Vec<Item>,
-    /// The accesses of each session, that is of each process, in its order.
-    pub sessions: Vec<Vec<Number>>,
+    pub items: Vec<IndexedAccess>,
+    /// The accesses of each session (process), in order.
+    pub sessions: Vec<Vec<AccessId>>,
     pub key_count: usize,
-    /// For each value of a key, the writes that may have put it there.
-    pub writers: Vec<Vec<Number>>,
-    /// For each value of a key, whether the key began with it.
+    /// For each key and value, the writes that did not fail.
+    pub writers: Vec<Vec<AccessId>>,
+    /// For each key and value, whether it is the initial value.
     pub is_initial: Vec<bool>,
-    /// For each value of a key, a failed write of it.
+    /// For each key and value, one failed write.
     pub failed: Vec<Option<OperationId>>,
 }
 
 impl Accesses {
-    /// Sorts a history.
+    /// Indexes a history.
     ///
     /// # Errors
     /// The first operation that is neither a read nor a write of one register.
@@ -81,9 +78,9 @@ impl Accesses {
             };
             let access = model.access(&operation.op, ret);
             let (value, is_write) = match access {
-                Some(Access::Read(value)) => (value, false),
-                Some(Access::Write(value)) => (value, true),
-                Some(Access::ReadUnanswered) => continue,
+                Some(RegisterAccess::Read(value)) => (value, false),
+                Some(RegisterAccess::Write(value)) => (value, true),
+                Some(RegisterAccess::ReadUnanswered) => continue,
                 None if operation.outcome == Outcome::Fail => continue,
                 None => return Err(id),
             };
@@ -100,13 +97,21 @@ impl Accesses {
             }
             let session = sessions.intern(operation.process);
             let is_pending = operation.outcome == Outcome::Info;
-            accesses.add(Item { id, session, place: 0, key, value: number, is_write, is_pending });
+            accesses.add(IndexedAccess {
+                id,
+                session,
+                place: 0,
+                key,
+                value: number,
+                is_write,
+                is_pending,
+            });
         }
         accesses.key_count = keys.len();
         Ok(accesses)
     }
 
-    fn add(&mut self, item: Item) {
+    fn add(&mut self, item: IndexedAccess) {
         let number = u32::try_from(self.items.len()).expect("fewer than 2^32 operations");
         if item.session as usize == self.sessions.len() {
             self.sessions.push(Vec::new());
@@ -117,63 +122,61 @@ impl Accesses {
         if item.is_write {
             self.writers[item.value as usize].push(number);
         }
-        self.items.push(Item { place, ..item });
+        self.items.push(IndexedAccess { place, ..item });
     }
 
-    /// The access of this number.
-    pub fn item(&self, number: Number) -> &Item {
+    pub fn item(&self, number: AccessId) -> &IndexedAccess {
         &self.items[number as usize]
     }
 
-    /// How many accesses there are.
     pub fn len(&self) -> usize {
         self.items.len()
     }
 
-    /// The numbers of all accesses.
-    pub fn numbers(&self) -> impl Iterator<Item = Number> + use<> {
+    pub fn numbers(&self) -> impl Iterator<Item = AccessId> + use<> {
         0..u32::try_from(self.items.len()).expect("fewer than 2^32 operations")
     }
 
     /// The reads, in the order of the history.
-    pub fn reads(&self) -> impl Iterator<Item = Number> {
+    pub fn reads(&self) -> impl Iterator<Item = AccessId> {
         self.numbers().filter(|&number| !self.item(number).is_write)
     }
 
-    /// Where the value of a read can come from: the initial value first, then the writes in the
-    /// order of the history.
-    pub fn candidates(&self, read: Number) -> Vec<Source> {
+    /// The possible sources of a read: the initial value, then the writes in history order.
+    pub fn candidates(&self, read: AccessId) -> Vec<ReadSource> {
         let value = self.item(read).value as usize;
-        let initial = self.is_initial[value].then_some(Source::Initial);
-        initial.into_iter().chain(self.writers[value].iter().copied().map(Source::Write)).collect()
+        let initial = self.is_initial[value].then_some(ReadSource::Initial);
+        initial
+            .into_iter()
+            .chain(self.writers[value].iter().copied().map(ReadSource::Write))
+            .collect()
     }
 
-    /// The first read of a value that no operation can have put there.
-    pub fn unfounded_read(&self) -> Option<Number> {
+    /// The first read of a value that was never written.
+    pub fn thin_air_read(&self) -> Option<AccessId> {
         self.reads().find(|&read| {
             let value = self.item(read).value as usize;
             !self.is_initial[value] && self.writers[value].is_empty()
         })
     }
 
-    /// The source of each access: chosen where there is one candidate, unknown where there are
-    /// several, and unknown for writes, which nobody asks about.
-    pub fn sources(&self) -> Vec<Source> {
+    /// The source of each access. [`ReadSource::Unknown`] for writes and ambiguous reads.
+    pub fn sources(&self) -> Vec<ReadSource> {
         self.numbers()
             .map(|number| {
                 let item = self.item(number);
                 let writers = &self.writers[item.value as usize];
                 match (item.is_write, self.is_initial[item.value as usize], writers.as_slice()) {
-                    (false, true, []) => Source::Initial,
-                    (false, false, &[write]) => Source::Write(write),
-                    (true | false, true | false, _) => Source::Unknown,
+                    (false, true, []) => ReadSource::Initial,
+                    (false, false, &[write]) => ReadSource::Write(write),
+                    (true | false, true | false, _) => ReadSource::Unknown,
                 }
             })
             .collect()
     }
 
-    /// The reads whose value several writes, or a write and nobody, may have put there.
-    pub fn ambiguous_reads(&self) -> Vec<Number> {
+    /// The reads with more than one possible source.
+    pub fn ambiguous_reads(&self) -> Vec<AccessId> {
         self.reads()
             .filter(|&read| {
                 let value = self.item(read).value as usize;

@@ -1,10 +1,10 @@
-//! Which accesses of each session precede each access: vector clocks.
+//! Vector clocks over sessions.
 
-use super::accesses::{Accesses, Number};
-use super::graph::Graph;
+use super::accesses::{AccessId, Accesses};
+use super::graph::AccessGraph;
 
-/// For each access, how many accesses of each session precede it. That describes all of them only
-/// if sessions are chains, as in [`super::graph::Order::Everything`].
+/// For each access, the number of its predecessors in each session. Requires totally ordered
+/// sessions, as in [`super::graph::SessionOrder::Everything`].
 #[derive(Clone, Debug)]
 pub(super) struct Clocks {
     width: usize,
@@ -16,11 +16,11 @@ impl Clocks {
     ///
     /// # Errors
     /// An access on a cycle, if there is one.
-    pub fn of(graph: &Graph<'_>) -> Result<Clocks, Number> {
+    pub fn of(graph: &AccessGraph<'_>) -> Result<Clocks, AccessId> {
         let accesses = graph.accesses;
         let width = accesses.sessions.len();
         let mut clocks = Clocks { width, counts: vec![0; width * accesses.len()] };
-        let all: Vec<Number> = accesses.numbers().collect();
+        let all: Vec<AccessId> = accesses.numbers().collect();
         for number in graph.sorted(&all)? {
             graph.links_to(number, |link| clocks.join(accesses, link.from, number));
         }
@@ -28,22 +28,21 @@ impl Clocks {
     }
 
     /// How many accesses of `session` precede `number`.
-    pub fn count(&self, number: Number, session: u32) -> u32 {
+    pub fn count(&self, number: AccessId, session: u32) -> u32 {
         self.counts[number as usize * self.width + session as usize]
     }
 
     /// How many accesses of each session precede `number`.
-    pub fn counts(&self, number: Number) -> &[u32] {
+    pub fn counts(&self, number: AccessId) -> &[u32] {
         &self.counts[number as usize * self.width..][..self.width]
     }
 
-    /// Whether one access precedes another.
-    pub fn precedes(&self, accesses: &Accesses, first: Number, second: Number) -> bool {
+    pub fn precedes(&self, accesses: &Accesses, first: AccessId, second: AccessId) -> bool {
         let item = accesses.item(first);
         self.count(second, item.session) > item.place
     }
 
-    fn join(&mut self, accesses: &Accesses, from: Number, to: Number) {
+    fn join(&mut self, accesses: &Accesses, from: AccessId, to: AccessId) {
         let (from_start, to_start) = (from as usize * self.width, to as usize * self.width);
         for session in 0..self.width {
             let count = self.counts[from_start + session];
@@ -60,12 +59,12 @@ impl Clocks {
 #[derive(Clone, Debug)]
 pub(super) struct WritesByKey {
     /// For each key, the sessions that write it.
-    keys: Vec<Vec<(u32, Vec<Number>)>>,
+    keys: Vec<Vec<(u32, Vec<AccessId>)>>,
 }
 
 impl WritesByKey {
     pub fn of(accesses: &Accesses) -> WritesByKey {
-        let mut keys: Vec<Vec<(u32, Vec<Number>)>> = vec![Vec::new(); accesses.key_count];
+        let mut keys: Vec<Vec<(u32, Vec<AccessId>)>> = vec![Vec::new(); accesses.key_count];
         for (session, numbers) in (0_u32..).zip(&accesses.sessions) {
             for &number in numbers.iter().filter(|&&number| accesses.item(number).is_write) {
                 let sessions = &mut keys[accesses.item(number).key as usize];
@@ -79,7 +78,7 @@ impl WritesByKey {
     }
 
     /// The sessions that write `key`, with their writes in order.
-    pub fn of_key(&self, key: u32) -> impl Iterator<Item = (u32, &[Number])> {
+    pub fn of_key(&self, key: u32) -> impl Iterator<Item = (u32, &[AccessId])> {
         self.keys[key as usize].iter().map(|(session, writes)| (*session, writes.as_slice()))
     }
 }

@@ -1,31 +1,30 @@
-//! Eventual convergence: once writing stops, all replicas come to hold one and the same value.
+//! Eventual convergence: once writes stop, all replicas eventually hold the same value.
 //!
-//! Of a history that means: after a *quiet point* the answered reads of a key (the *final* ones),
-//! whichever replica answered them, agree; what they agree on was written; and if a write of the
-//! key was acknowledged, it is not the initial value. (Which write wins is not said.) A read is
-//! final if it was invoked after the quiet point and after the last acknowledged write of its key
-//! had ended; replicas need time, so a quiet point some way behind the last write is fairer.
+//! A read is *final* if it starts after the *quiet point* and after the last acknowledged write of
+//! its key. The final reads of a key must all return the same value. Any write may win. The initial
+//! value is valid only if no write was acknowledged. Choose a quiet point that gives the replicas
+//! time to converge.
 //!
-//! A write of unknown fate may take effect at any time after its invocation, also between two
-//! final reads: a value that such a write may have put there is no disagreement.
+//! A write with an unknown outcome can take effect at any time, even between two final reads. Reads
+//! of its value are therefore always accepted.
 //!
-//! *Strong* convergence, "replicas that have seen the same writes hold the same values", is not
-//! judged: reads of registers do not show which writes a replica has seen. What it amounts to for
-//! causally ordered writes is [`super::Level::CausalConvergence`].
+//! *Strong* convergence (replicas that received the same writes agree) is not checked, because
+//! reads do not show which writes a replica received. For causally ordered writes, use
+//! [`super::ConsistencyLevel::CausalConvergence`].
 
 use crate::history::{AnyHistory, History, OperationId};
 use crate::verdict::{Explanation, Verdict};
 
-use super::accesses::{Accesses, Number};
-use super::clash::{Clash, Teller};
+use super::accesses::{AccessId, Accesses};
+use super::inconsistency::{Describer, Inconsistency};
 use super::not_registers;
 use super::registers::Registers;
 
-/// The name under which scenarios and reports know this checker.
+/// The name of this checker in scenarios and reports.
 pub const EVENTUAL_CONVERGENCE: &str = "eventual-convergence";
 
-/// Judges whether a history of registers converged. Reads invoked before `quiet_ns` are no final
-/// ones. Without any final read the verdict is unknown.
+/// Checks whether a register history converged. Ignores reads invoked before `quiet_ns`. Without a
+/// final read, the verdict is unknown.
 pub fn eventually_converges<M: Registers>(
     model: &M,
     history: &History<M::Op, M::Ret>,
@@ -38,24 +37,26 @@ pub fn eventually_converges<M: Registers>(
 }
 
 fn judge(accesses: &Accesses, history: &dyn AnyHistory, quiet_ns: u64) -> Verdict {
-    let settled = Settled::of(accesses, history);
-    let mut agreed: Vec<Option<Number>> = vec![None; accesses.key_count];
+    let writes = FinalWrites::of(accesses, history);
+    let mut agreed: Vec<Option<AccessId>> = vec![None; accesses.key_count];
     let mut is_judged = false;
     for read in accesses.reads() {
         let item = accesses.item(read);
         let invoked_ns = history.any(item.id).invoked_ns;
-        let last_write = settled.last_writes[item.key as usize];
+        let last_write = writes.last_writes[item.key as usize];
         if invoked_ns < quiet_ns || last_write.is_some_and(|(end_ns, _)| invoked_ns <= end_ns) {
             continue;
         }
         is_judged = true;
         let value = item.value as usize;
-        if settled.is_pending[value] {
+        if writes.is_pending[value] {
             continue;
         }
         if !accesses.is_initial[value] && accesses.writers[value].is_empty() {
-            let teller = Teller { accesses, history };
-            return Verdict::Fail(teller.explain(EVENTUAL_CONVERGENCE, &Clash::Unfounded(read)));
+            let describer = Describer { accesses, history };
+            return Verdict::Fail(
+                describer.explain(EVENTUAL_CONVERGENCE, &Inconsistency::ThinAirRead(read)),
+            );
         }
         if let (true, Some((_, write))) = (accesses.writers[value].is_empty(), last_write) {
             let summary = "a final read returned the initial value, although a write had been \
@@ -70,9 +71,9 @@ fn judge(accesses: &Accesses, history: &dyn AnyHistory, quiet_ns: u64) -> Verdic
     }
     match is_judged {
         true => Verdict::Pass,
-        false => Verdict::Unknown(format!(
-            "{EVENTUAL_CONVERGENCE}: no read was answered that was invoked after the quiet point \
-             and after all writes of its key"
+        false => Verdict::unknown(format!(
+            "{EVENTUAL_CONVERGENCE}: no successful read started after both the quiet point and \
+             the last write of its key"
         )),
     }
 }
@@ -82,16 +83,15 @@ fn fail(summary: &str, history: &dyn AnyHistory, ids: [OperationId; 2]) -> Verdi
     Verdict::Fail(Explanation::of(EVENTUAL_CONVERGENCE, summary, history, &mut ids))
 }
 
-/// What is known of writes once all is over.
-struct Settled {
+struct FinalWrites {
     /// For each key, the acknowledged write that ended last, and when.
     last_writes: Vec<Option<(u64, OperationId)>>,
-    /// For each value of a key, whether a write of unknown fate may put it there at any time.
+    /// For each key and value, whether it has a write with an unknown outcome.
     is_pending: Vec<bool>,
 }
 
-impl Settled {
-    fn of(accesses: &Accesses, history: &dyn AnyHistory) -> Settled {
+impl FinalWrites {
+    fn of(accesses: &Accesses, history: &dyn AnyHistory) -> FinalWrites {
         let mut last_writes: Vec<Option<(u64, OperationId)>> = vec![None; accesses.key_count];
         let mut is_pending = vec![false; accesses.writers.len()];
         for number in accesses.numbers() {
@@ -105,6 +105,6 @@ impl Settled {
                 Some(_) | None => is_pending[item.value as usize] = true,
             }
         }
-        Settled { last_writes, is_pending }
+        FinalWrites { last_writes, is_pending }
     }
 }

@@ -1,85 +1,81 @@
-//! What must come before what, and why.
+//! The graph of ordering constraints between accesses.
 
 use std::collections::VecDeque;
 
-use super::accesses::{Accesses, NONE, Number, Source};
+use super::accesses::{AccessId, Accesses, NONE, ReadSource};
 
-/// From how many members of a cycle a shorter one is looked for.
+/// The number of cycle members from which to search for a shorter cycle.
 const CYCLE_TRIES: usize = 64;
 
 /// Why one access comes before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Why {
-    /// Their process did them in this order.
+pub(super) enum LinkReason {
+    /// Session order.
     Session,
-    /// The second one read what the first one wrote.
+    /// `to` read the value that `from` wrote.
     Read,
-    /// Both write the register that this read returned, the first one comes before the read, and
-    /// the second one is what it returned.
-    Overwritten(Number),
-    /// The first one is a read, of what the second one overwrites.
-    NotYet,
+    /// Both write one register. This read follows `from` but returned the value of `to`.
+    Overwritten(AccessId),
+    /// `from` read a value that `to` overwrites.
+    ReadBeforeWrite,
 }
 
-impl Why {
-    /// Whether it is what causality consists of.
+impl LinkReason {
     pub fn is_causal(self) -> bool {
         match self {
-            Why::Session | Why::Read => true,
-            Why::Overwritten(_) | Why::NotYet => false,
+            LinkReason::Session | LinkReason::Read => true,
+            LinkReason::Overwritten(_) | LinkReason::ReadBeforeWrite => false,
         }
     }
 }
 
-/// One access before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Link {
-    pub from: Number,
-    pub to: Number,
-    pub why: Why,
-    /// Greater than those of the links it was concluded from; 0 if it is a premise.
+    pub from: AccessId,
+    pub to: AccessId,
+    pub why: LinkReason,
+    /// 0 for a premise. A derived link ranks above the links that it was derived from.
     pub rank: u32,
 }
 
 impl Link {
-    /// A link that follows from nothing else.
-    pub fn premise(from: Number, to: Number, why: Why) -> Link {
+    /// A link that comes directly from the history.
+    pub fn premise(from: AccessId, to: AccessId, why: LinkReason) -> Link {
         Link { from, to, why, rank: 0 }
     }
 }
 
-/// Which accesses of a session precede which.
+/// The part of the session order that a level respects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Order {
-    /// None: each guarantee about reads alone.
+pub(super) enum SessionOrder {
+    /// No session edges.
     Nothing,
     /// Writes precede later writes.
     Writes,
-    /// Reads precede later reads and writes, so that what they read precedes those writes too.
+    /// Reads precede later reads and writes, and so do the sources of those reads.
     WritesAfterReads,
-    /// Writes precede later writes; in one session, the observer's, everything later.
+    /// Writes precede later writes, and the given session is totally ordered.
     WritesAndOwn(u32),
-    /// Everything precedes what is later.
+    /// Every session is totally ordered.
     Everything,
 }
 
-impl Order {
-    /// Whether the observer's reads have predecessors and successors in the graph; else only the
-    /// writes that they return are in it, for they have no other.
+impl SessionOrder {
+    /// Whether the graph orders the observer's reads. If not, their sources stand in for them.
     pub fn has_own_reads(self) -> bool {
         match self {
-            Order::Nothing | Order::Writes | Order::WritesAfterReads => false,
-            Order::WritesAndOwn(_) | Order::Everything => true,
+            SessionOrder::Nothing | SessionOrder::Writes | SessionOrder::WritesAfterReads => false,
+            SessionOrder::WritesAndOwn(_) | SessionOrder::Everything => true,
         }
     }
 }
 
-/// Predecessors within sessions, precomputed for every [`Order`].
+/// Predecessors within sessions, precomputed for every [`SessionOrder`].
 #[derive(Clone, Debug)]
 pub(super) struct Neighbours {
-    previous: Vec<Number>,
-    previous_write: Vec<Number>,
-    previous_read: Vec<Number>,
+    previous: Vec<AccessId>,
+    previous_write: Vec<AccessId>,
+    previous_read: Vec<AccessId>,
 }
 
 impl Neighbours {
@@ -105,52 +101,51 @@ impl Neighbours {
     }
 
     /// The nearest access of the same session that precedes `number`, or [`NONE`].
-    fn before(&self, order: Order, session: u32, number: Number) -> Number {
+    fn before(&self, order: SessionOrder, session: u32, number: AccessId) -> AccessId {
         let list = match order {
-            Order::Nothing => return NONE,
-            Order::WritesAndOwn(own) if own == session => &self.previous,
-            Order::Writes | Order::WritesAndOwn(_) => &self.previous_write,
-            Order::WritesAfterReads => &self.previous_read,
-            Order::Everything => &self.previous,
+            SessionOrder::Nothing => return NONE,
+            SessionOrder::WritesAndOwn(own) if own == session => &self.previous,
+            SessionOrder::Writes | SessionOrder::WritesAndOwn(_) => &self.previous_write,
+            SessionOrder::WritesAfterReads => &self.previous_read,
+            SessionOrder::Everything => &self.previous,
         };
         list[number as usize]
     }
 }
 
-/// A link that was found while looking, kept with the access it leads to.
+/// A derived link, stored in a linked list at its target.
 #[derive(Clone, Copy, Debug)]
-struct Found {
-    from: Number,
-    why: Why,
-    /// The next one with the same end.
+struct DerivedLink {
+    from: AccessId,
+    why: LinkReason,
+    /// The next link with the same target.
     next: u32,
 }
 
-/// The accesses of a history with what precedes each: in its session, as the source of a read,
-/// and by links that were found.
+/// The predecessors of each access: by session order, by reads-from, and by derived links.
 #[derive(Clone, Debug)]
-pub(super) struct Graph<'a> {
+pub(super) struct AccessGraph<'a> {
     pub accesses: &'a Accesses,
     pub neighbours: &'a Neighbours,
-    pub sources: &'a [Source],
-    pub order: Order,
-    found: Vec<Found>,
+    pub sources: &'a [ReadSource],
+    pub order: SessionOrder,
+    found: Vec<DerivedLink>,
     first: Vec<u32>,
 }
 
-impl<'a> Graph<'a> {
+impl<'a> AccessGraph<'a> {
     pub fn new(
         accesses: &'a Accesses,
         neighbours: &'a Neighbours,
-        sources: &'a [Source],
-        order: Order,
-    ) -> Graph<'a> {
+        sources: &'a [ReadSource],
+        order: SessionOrder,
+    ) -> AccessGraph<'a> {
         let first = vec![NONE; accesses.len()];
-        Graph { accesses, neighbours, sources, order, found: Vec::new(), first }
+        AccessGraph { accesses, neighbours, sources, order, found: Vec::new(), first }
     }
 
-    /// Forgets the links found, to look at the same accesses in another order.
-    pub fn reset(&mut self, order: Order, touched: &[Number]) {
+    /// Clears the derived links, so the graph can be reused with another order.
+    pub fn reset(&mut self, order: SessionOrder, touched: &[AccessId]) {
         self.order = order;
         self.found.clear();
         for &number in touched {
@@ -158,45 +153,44 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Adds a link, unless the last one added with this end is the same.
-    pub fn add(&mut self, from: Number, to: Number, why: Why) {
+    /// Adds a link, unless it repeats the last link added to `to`.
+    pub fn add(&mut self, from: AccessId, to: AccessId, why: LinkReason) {
         let first = &mut self.first[to as usize];
         if *first != NONE && self.found[*first as usize].from == from {
             return;
         }
         let place = u32::try_from(self.found.len()).expect("fewer than 2^32 links");
-        self.found.push(Found { from, why, next: *first });
+        self.found.push(DerivedLink { from, why, next: *first });
         *first = place;
     }
 
-    /// How many links were found.
     pub fn found_count(&self) -> usize {
         self.found.len()
     }
 
     /// Calls `take` with each link that leads to `number`.
-    pub fn links_to(&self, number: Number, mut take: impl FnMut(Link)) {
+    pub fn links_to(&self, number: AccessId, mut take: impl FnMut(Link)) {
         let item = self.accesses.item(number);
         let before = self.neighbours.before(self.order, item.session, number);
         if before != NONE {
-            take(Link::premise(before, number, Why::Session));
+            take(Link::premise(before, number, LinkReason::Session));
         }
-        if let Source::Write(write) = self.sources[number as usize] {
-            take(Link::premise(write, number, Why::Read));
+        if let ReadSource::Write(write) = self.sources[number as usize] {
+            take(Link::premise(write, number, LinkReason::Read));
         }
         let mut place = self.first[number as usize];
         while place != NONE {
-            let Found { from, why, next } = self.found[place as usize];
+            let DerivedLink { from, why, next } = self.found[place as usize];
             take(Link { from, to: number, why, rank: place + 1 });
             place = next;
         }
     }
 
-    /// A cycle among `numbers` and what precedes them, if there is one: as short as is easy.
-    pub fn cycle(&self, numbers: &[Number]) -> Option<Vec<Link>> {
+    /// A short cycle among `numbers` and their predecessors, if one exists.
+    pub fn cycle(&self, numbers: &[AccessId]) -> Option<Vec<Link>> {
         let member = self.sorted(numbers).err()?;
         let around = self.path(member, &[member], u32::MAX);
-        // The shortest cycle through one member is not the shortest through any of them.
+        // Another member may lie on a shorter cycle.
         let others = around
             .iter()
             .take(CYCLE_TRIES)
@@ -204,41 +198,41 @@ impl<'a> Graph<'a> {
         others.min_by_key(Vec::len)
     }
 
-    /// `numbers` and what precedes them, each after its predecessors. Goes depth first, with a
-    /// stack of its own: histories are longer than call stacks are deep.
+    /// Sorts `numbers` and their predecessors topologically. Iterative, because recursion would
+    /// overflow the stack on long histories.
     ///
     /// # Errors
     /// An access on a cycle, if there is one.
-    pub fn sorted(&self, numbers: &[Number]) -> Result<Vec<Number>, Number> {
+    pub fn sorted(&self, numbers: &[AccessId]) -> Result<Vec<AccessId>, AccessId> {
         #[derive(Clone, Copy, PartialEq)]
-        enum Mark {
+        enum VisitState {
             Unseen,
             Open,
             Done,
         }
-        let mut marks = vec![Mark::Unseen; self.accesses.len()];
+        let mut marks = vec![VisitState::Unseen; self.accesses.len()];
         let (mut sorted, mut stack) = (Vec::new(), Vec::new());
         for &start in numbers {
             stack.push(start);
             while let Some(&number) = stack.last() {
                 match marks[number as usize] {
-                    Mark::Unseen => marks[number as usize] = Mark::Open,
-                    Mark::Open => {
-                        marks[number as usize] = Mark::Done;
+                    VisitState::Unseen => marks[number as usize] = VisitState::Open,
+                    VisitState::Open => {
+                        marks[number as usize] = VisitState::Done;
                         sorted.push(number);
                         stack.pop();
                         continue;
                     }
-                    Mark::Done => {
+                    VisitState::Done => {
                         stack.pop();
                         continue;
                     }
                 }
                 let mut closing = None;
                 self.links_to(number, |link| match marks[link.from as usize] {
-                    Mark::Unseen => stack.push(link.from),
-                    Mark::Open => closing = Some(link.from),
-                    Mark::Done => {}
+                    VisitState::Unseen => stack.push(link.from),
+                    VisitState::Open => closing = Some(link.from),
+                    VisitState::Done => {}
                 });
                 if let Some(member) = closing {
                     return Err(member);
@@ -248,11 +242,11 @@ impl<'a> Graph<'a> {
         Ok(sorted)
     }
 
-    /// The shortest way from one access to one of several others, by links of rank below `rank`;
-    /// none if there is no way, or if it begins at its end and there is no cycle.
-    pub fn path(&self, from: Number, to: &[Number], rank: u32) -> Vec<Link> {
+    /// The shortest non-empty path from `from` to any of `to`, over links below `rank`. Empty if
+    /// there is none.
+    pub fn path(&self, from: AccessId, to: &[AccessId], rank: u32) -> Vec<Link> {
         let mut onward: Vec<Option<Link>> = vec![None; self.accesses.len()];
-        let mut queue: VecDeque<Number> = to.iter().copied().collect();
+        let mut queue: VecDeque<AccessId> = to.iter().copied().collect();
         while let (None, Some(number)) = (onward[from as usize], queue.pop_front()) {
             self.links_to(number, |link| {
                 let known = &mut onward[link.from as usize];
@@ -264,13 +258,13 @@ impl<'a> Graph<'a> {
         }
         let mut links: Vec<Link> = onward[from as usize].into_iter().collect();
         while let Some(last) = links.last().copied().filter(|last| !to.contains(&last.to)) {
-            links.push(onward[last.to as usize].expect("the search came from there"));
+            links.push(onward[last.to as usize].expect("the search visited this access"));
         }
         links
     }
 
-    /// The links of sessions and of reads that lead from one access to another.
-    pub fn causal_path(&self, from: Number, to: Number) -> Vec<Link> {
+    /// A path of only session-order and reads-from links.
+    pub fn causal_path(&self, from: AccessId, to: AccessId) -> Vec<Link> {
         self.path(from, &[to], 1)
     }
 }

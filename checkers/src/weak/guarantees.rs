@@ -1,38 +1,38 @@
-//! What each level demands, once it is known where the values of reads come from.
+//! Checks each level, given the source of every read.
 
 use crate::budget::Spent;
 use crate::sorting::sort_by_words;
 
-use super::accesses::{Accesses, Number, Source};
-use super::clash::Clash;
+use super::accesses::{AccessId, Accesses, ReadSource};
 use super::clocks::{Clocks, WritesByKey};
-use super::graph::{Graph, Link, Neighbours, Order, Why};
+use super::graph::{AccessGraph, Link, LinkReason, Neighbours, SessionOrder};
+use super::inconsistency::Inconsistency;
 use super::view::{EarlyWrite, Mode, Observer};
 
-/// A history's accesses with what all levels need to know of them.
 #[derive(Clone, Debug)]
-pub(super) struct Judge<'a> {
+pub(super) struct WeakChecker<'a> {
     pub accesses: &'a Accesses,
     neighbours: Neighbours,
     writes: WritesByKey,
 }
 
-impl<'a> Judge<'a> {
-    pub fn new(accesses: &'a Accesses) -> Judge<'a> {
+impl<'a> WeakChecker<'a> {
+    pub fn new(accesses: &'a Accesses) -> WeakChecker<'a> {
         let (neighbours, writes) = (Neighbours::of(accesses), WritesByKey::of(accesses));
-        Judge { accesses, neighbours, writes }
+        WeakChecker { accesses, neighbours, writes }
     }
 
-    /// Whether each of the `sessions` has a view of all writes and its own reads in this order.
+    /// Checks that each session has a valid view of all writes and its own reads.
     pub fn views(
         &self,
-        sources: &[Source],
+        sources: &[ReadSource],
         sessions: impl Iterator<Item = u32>,
-        order_of: impl Fn(u32) -> Order,
+        order_of: impl Fn(u32) -> SessionOrder,
         spent: &mut Spent,
         with_reasons: bool,
-    ) -> Result<(), Clash> {
-        let mut graph = Graph::new(self.accesses, &self.neighbours, sources, Order::Nothing);
+    ) -> Result<(), Inconsistency> {
+        let mut graph =
+            AccessGraph::new(self.accesses, &self.neighbours, sources, SessionOrder::Nothing);
         let mut observer = Observer::new(&mut graph, Mode::Closed);
         for session in sessions {
             let early = observer.links(session, order_of(session));
@@ -40,17 +40,21 @@ impl<'a> Judge<'a> {
             if let Err(EarlyWrite { write, read }) = early {
                 let reasons =
                     if with_reasons { observer.reasons(write, read, u32::MAX) } else { Vec::new() };
-                return Err(Clash::InitialRead { write, read, reasons });
+                return Err(Inconsistency::InitialRead { write, read, reasons });
             }
             if observer.graph.sorted(&observer.touched).is_err() {
                 let cycle =
                     if with_reasons { observer.graph.cycle(&observer.touched) } else { None };
                 let links = cycle.into_iter().flatten();
                 let with_reasons = links.map(|link| match link.why {
-                    Why::Overwritten(read) => (link, observer.reasons(link.from, read, link.rank)),
-                    Why::Session | Why::Read | Why::NotYet => (link, Vec::new()),
+                    LinkReason::Overwritten(read) => {
+                        (link, observer.reasons(link.from, read, link.rank))
+                    }
+                    LinkReason::Session | LinkReason::Read | LinkReason::ReadBeforeWrite => {
+                        (link, Vec::new())
+                    }
                 });
-                return Err(Clash::Cycle(with_reasons.collect()));
+                return Err(Inconsistency::Cycle(with_reasons.collect()));
             }
         }
         Ok(())
@@ -61,15 +65,16 @@ impl<'a> Judge<'a> {
     /// consistency).
     pub fn convergent(
         &self,
-        sources: &[Source],
+        sources: &[ReadSource],
         spent: &mut Spent,
         with_reasons: bool,
-    ) -> Result<(), Clash> {
-        let mut graph = Graph::new(self.accesses, &self.neighbours, sources, Order::Everything);
+    ) -> Result<(), Inconsistency> {
+        let mut graph =
+            AccessGraph::new(self.accesses, &self.neighbours, sources, SessionOrder::Everything);
         let mut observer = Observer::new(&mut graph, Mode::Open);
         let mut early = Ok(());
         for session in self.sessions() {
-            early = observer.links(session, Order::Everything);
+            early = observer.links(session, SessionOrder::Everything);
             spent.steps += observer.cost();
             if early.is_err() {
                 break;
@@ -80,37 +85,40 @@ impl<'a> Judge<'a> {
             false => Vec::new(),
         };
         if let Err(EarlyWrite { write, read }) = early {
-            return Err(Clash::InitialRead { write, read, reasons: causal(write, read) });
+            return Err(Inconsistency::InitialRead { write, read, reasons: causal(write, read) });
         }
-        let all: Vec<Number> = self.accesses.numbers().collect();
+        let all: Vec<AccessId> = self.accesses.numbers().collect();
         if graph.sorted(&all).is_ok() {
             return Ok(());
         }
         let links = if with_reasons { graph.cycle(&all) } else { None };
         let with_reasons = links.into_iter().flatten().map(|link| match link.why {
-            Why::Overwritten(read) => (link, causal(link.from, read)),
-            Why::Session | Why::Read | Why::NotYet => (link, Vec::new()),
+            LinkReason::Overwritten(read) => (link, causal(link.from, read)),
+            LinkReason::Session | LinkReason::Read | LinkReason::ReadBeforeWrite => {
+                (link, Vec::new())
+            }
         });
-        Err(Clash::Cycle(with_reasons.collect()))
+        Err(Inconsistency::Cycle(with_reasons.collect()))
     }
 
-    /// Weak causal consistency (CC): no causal cycle, and no read of what was overwritten in its
-    /// causal past (the same table: `CyclicCO`, `WriteCOInitRead`, `WriteCORead`; `ThinAirRead`
-    /// is found before).
+    /// Weak causal consistency (CC): no causal cycle, and no read of a value overwritten in its
+    /// causal past. These are the patterns `CyclicCO`, `WriteCOInitRead` and `WriteCORead`. The
+    /// caller checks `ThinAirRead`.
     pub fn causal(
         &self,
-        sources: &[Source],
+        sources: &[ReadSource],
         spent: &mut Spent,
         with_reasons: bool,
-    ) -> Result<(), Clash> {
-        let graph = Graph::new(self.accesses, &self.neighbours, sources, Order::Everything);
+    ) -> Result<(), Inconsistency> {
+        let graph =
+            AccessGraph::new(self.accesses, &self.neighbours, sources, SessionOrder::Everything);
         spent.steps += (self.accesses.len() * self.accesses.sessions.len()) as u64;
         let clocks = match Clocks::of(&graph) {
             Ok(clocks) => clocks,
             Err(member) => {
                 let links = if with_reasons { graph.cycle(&[member]) } else { None };
                 let bare = links.into_iter().flatten().map(|link| (link, Vec::new()));
-                return Err(Clash::Cycle(bare.collect()));
+                return Err(Inconsistency::Cycle(bare.collect()));
             }
         };
         let causal = |from, to| match with_reasons {
@@ -120,31 +128,31 @@ impl<'a> Judge<'a> {
         for read in self.accesses.reads() {
             for write in self.last_writes_before(&clocks, read) {
                 match sources[read as usize] {
-                    Source::Initial => {
-                        return Err(Clash::InitialRead {
+                    ReadSource::Initial => {
+                        return Err(Inconsistency::InitialRead {
                             write,
                             read,
                             reasons: causal(write, read),
                         });
                     }
-                    Source::Write(source) if clocks.precedes(self.accesses, source, write) => {
+                    ReadSource::Write(source) if clocks.precedes(self.accesses, source, write) => {
                         let mut reasons: Vec<Link> = causal(source, write);
                         reasons.extend(causal(write, read));
-                        return Err(Clash::Overwritten { source, write, read, reasons });
+                        return Err(Inconsistency::Overwritten { source, write, read, reasons });
                     }
-                    Source::Write(_) | Source::Unknown => {}
+                    ReadSource::Write(_) | ReadSource::Unknown => {}
                 }
             }
         }
         Ok(())
     }
 
-    /// Of each session, the last write of the read's register that precedes the read.
+    /// For each session, its last write to the same register that precedes `read`.
     fn last_writes_before<'b>(
         &'b self,
         clocks: &'b Clocks,
-        read: Number,
-    ) -> impl Iterator<Item = Number> + 'b {
+        read: AccessId,
+    ) -> impl Iterator<Item = AccessId> + 'b {
         let key = self.accesses.item(read).key;
         self.writes.of_key(key).filter_map(move |(session, writes)| {
             let before = clocks.count(read, session);
@@ -156,13 +164,13 @@ impl<'a> Judge<'a> {
     /// Read your writes, in one session: see [`super`].
     pub fn reads_own_writes(
         &self,
-        sources: &[Source],
+        sources: &[ReadSource],
         session: u32,
         spent: &mut Spent,
-    ) -> Result<(), Clash> {
+    ) -> Result<(), Inconsistency> {
         let numbers = &self.accesses.sessions[session as usize];
         spent.steps += numbers.len() as u64;
-        let mut by_key: Vec<Number> = numbers.clone();
+        let mut by_key: Vec<AccessId> = numbers.clone();
         sort_by_words(&mut by_key, |&number| (self.accesses.item(number).key.into(), 0));
         by_key
             .chunk_by(|&one, &other| self.accesses.item(one).key == self.accesses.item(other).key)
@@ -170,24 +178,28 @@ impl<'a> Judge<'a> {
     }
 
     /// `numbers` are the accesses of one session to one register.
-    fn reads_own_writes_of_key(&self, sources: &[Source], numbers: &[Number]) -> Result<(), Clash> {
+    fn reads_own_writes_of_key(
+        &self,
+        sources: &[ReadSource],
+        numbers: &[AccessId],
+    ) -> Result<(), Inconsistency> {
         let mut last_write = None;
-        // Own writes that own reads returned, with the last such read.
-        let mut returned: Vec<(Number, Number)> = Vec::new();
+        // The session's writes that it later read, each with the last such read.
+        let mut returned: Vec<(AccessId, AccessId)> = Vec::new();
         for &number in numbers {
             match (self.accesses.item(number).is_write, sources[number as usize], last_write) {
                 (true, _, _) => last_write = Some(number),
-                (false, Source::Initial, Some(write)) => {
-                    return Err(Clash::OwnWriteMissed { write, read: number });
+                (false, ReadSource::Initial, Some(write)) => {
+                    return Err(Inconsistency::OwnWriteMissed { write, read: number });
                 }
-                (false, Source::Write(source), _) => returned.push((source, number)),
-                (false, Source::Initial | Source::Unknown, _) => {}
+                (false, ReadSource::Write(source), _) => returned.push((source, number)),
+                (false, ReadSource::Initial | ReadSource::Unknown, _) => {}
             }
         }
         let session = numbers.first().map(|&number| self.accesses.item(number).session);
         returned.retain(|&(source, _)| Some(self.accesses.item(source).session) == session);
         sort_by_words(&mut returned, |&(source, read)| (source.into(), read.into()));
-        // Numbers grow along a session: of each write, the last read comes last.
+        // Numbers increase within a session, so this keeps the last read of each write.
         returned.dedup_by(|later, kept| {
             let is_same = later.0 == kept.0;
             if is_same {
@@ -195,15 +207,15 @@ impl<'a> Judge<'a> {
             }
             is_same
         });
-        // For each of them, which of those up to it was read last.
-        let mut latest: Vec<(Number, Number)> = Vec::new();
+        // Prefix maximum of `returned`, by read.
+        let mut latest: Vec<(AccessId, AccessId)> = Vec::new();
         for &(write, read) in &returned {
             let before = returned.partition_point(|&(other, _)| other < write.min(read));
             if let Some(&(other, other_read)) = before.checked_sub(1).map(|last| &latest[last])
                 && other_read > write
             {
                 let (writes, reads) = ([other, write], [other_read, read]);
-                return Err(Clash::OwnWritesSwapped { writes, reads });
+                return Err(Inconsistency::OwnWritesSwapped { writes, reads });
             }
             let best = latest.last().copied().filter(|&(_, other)| other > read);
             latest.push(best.unwrap_or((write, read)));
@@ -211,7 +223,6 @@ impl<'a> Judge<'a> {
         Ok(())
     }
 
-    /// All sessions.
     pub fn sessions(&self) -> std::ops::Range<u32> {
         0..u32::try_from(self.accesses.sessions.len()).expect("fewer sessions than operations")
     }

@@ -5,107 +5,123 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// How weak a level of consistency a history is held to; the module page says what each demands.
+/// A consistency level weaker than linearizability. The module documentation has the definitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Level {
-    /// One order of all operations for all, in which each process's are in its order.
+pub enum ConsistencyLevel {
+    /// All operations have one total order that respects process order.
     Sequential,
-    /// For each process an order of all writes and its own reads that respects causality.
+    /// Each process sees all writes and its own reads in an order that respects causality.
     CausalMemory,
-    /// One order of all writes for all that respects causality: each read returns the last write
-    /// of its causal past.
+    /// All writes have one total order that respects causality. Each read returns the last write in
+    /// its causal past.
     CausalConvergence,
-    /// No read returns what was overwritten in its causal past.
+    /// No read returns a value that was overwritten in its causal past.
     Causal,
-    /// For each process an order of all writes and its own operations, in which every process's
-    /// are in its order.
+    /// Each process sees all writes and its own reads in an order that respects process order.
     Pram,
-    /// A process's reads see what it wrote before.
+    /// A process's reads reflect its own earlier writes.
     ReadYourWrites,
-    /// A process's reads do not go back.
+    /// A process never reads an older value after a newer one.
     MonotonicReads,
-    /// Processes see each process's writes in its order.
+    /// Every process sees the writes of each process in the order in which they were issued.
     MonotonicWrites,
-    /// Processes see what a writer had read before they see what it wrote then.
+    /// A write becomes visible only after the writes that its process had read.
     WritesFollowReads,
 }
 
-impl Level {
+impl ConsistencyLevel {
     /// All levels; a level comes before those that it implies.
-    pub const ALL: [Level; 9] = [
-        Level::Sequential,
-        Level::CausalMemory,
-        Level::CausalConvergence,
-        Level::Causal,
-        Level::Pram,
-        Level::ReadYourWrites,
-        Level::MonotonicReads,
-        Level::MonotonicWrites,
-        Level::WritesFollowReads,
+    pub const ALL: [ConsistencyLevel; 9] = [
+        ConsistencyLevel::Sequential,
+        ConsistencyLevel::CausalMemory,
+        ConsistencyLevel::CausalConvergence,
+        ConsistencyLevel::Causal,
+        ConsistencyLevel::Pram,
+        ConsistencyLevel::ReadYourWrites,
+        ConsistencyLevel::MonotonicReads,
+        ConsistencyLevel::MonotonicWrites,
+        ConsistencyLevel::WritesFollowReads,
     ];
 
-    /// The name under which scenarios and reports know it.
+    /// The name of the level in scenarios and reports.
     pub fn name(self) -> &'static str {
         match self {
-            Level::Sequential => "sequential",
-            Level::CausalMemory => "causal-memory",
-            Level::CausalConvergence => "causal-convergence",
-            Level::Causal => "causal",
-            Level::Pram => "pram",
-            Level::ReadYourWrites => "read-your-writes",
-            Level::MonotonicReads => "monotonic-reads",
-            Level::MonotonicWrites => "monotonic-writes",
-            Level::WritesFollowReads => "writes-follow-reads",
+            ConsistencyLevel::Sequential => "sequential",
+            ConsistencyLevel::CausalMemory => "causal-memory",
+            ConsistencyLevel::CausalConvergence => "causal-convergence",
+            ConsistencyLevel::Causal => "causal",
+            ConsistencyLevel::Pram => "pram",
+            ConsistencyLevel::ReadYourWrites => "read-your-writes",
+            ConsistencyLevel::MonotonicReads => "monotonic-reads",
+            ConsistencyLevel::MonotonicWrites => "monotonic-writes",
+            ConsistencyLevel::WritesFollowReads => "writes-follow-reads",
         }
     }
 
     /// Whether every history at this level is at the other one too.
-    pub fn implies(self, other: Level) -> bool {
+    pub fn implies(self, other: ConsistencyLevel) -> bool {
         self == other || self.directly_implies().iter().any(|&weaker| weaker.implies(other))
     }
 
-    fn directly_implies(self) -> &'static [Level] {
+    fn directly_implies(self) -> &'static [ConsistencyLevel] {
         match self {
-            Level::Sequential => &[Level::CausalMemory, Level::CausalConvergence],
-            Level::CausalMemory => &[Level::Causal, Level::Pram, Level::WritesFollowReads],
-            Level::CausalConvergence => &[Level::Causal, Level::MonotonicReads],
-            Level::Causal => &[Level::ReadYourWrites],
-            Level::Pram => &[Level::ReadYourWrites, Level::MonotonicWrites],
-            Level::MonotonicWrites | Level::WritesFollowReads => &[Level::MonotonicReads],
-            Level::ReadYourWrites | Level::MonotonicReads => &[],
+            ConsistencyLevel::Sequential => {
+                &[ConsistencyLevel::CausalMemory, ConsistencyLevel::CausalConvergence]
+            }
+            ConsistencyLevel::CausalMemory => &[
+                ConsistencyLevel::Causal,
+                ConsistencyLevel::Pram,
+                ConsistencyLevel::WritesFollowReads,
+            ],
+            ConsistencyLevel::CausalConvergence => {
+                &[ConsistencyLevel::Causal, ConsistencyLevel::MonotonicReads]
+            }
+            ConsistencyLevel::Causal => &[ConsistencyLevel::ReadYourWrites],
+            ConsistencyLevel::Pram => {
+                &[ConsistencyLevel::ReadYourWrites, ConsistencyLevel::MonotonicWrites]
+            }
+            ConsistencyLevel::MonotonicWrites | ConsistencyLevel::WritesFollowReads => {
+                &[ConsistencyLevel::MonotonicReads]
+            }
+            ConsistencyLevel::ReadYourWrites | ConsistencyLevel::MonotonicReads => &[],
         }
     }
 }
 
-impl fmt::Display for Level {
+impl fmt::Display for ConsistencyLevel {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(self.name())
     }
 }
 
-/// A text that names no level.
+/// An unknown name of a consistency level.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ParseLevelError {
+pub struct ParseConsistencyLevelError {
     text: String,
 }
 
-impl fmt::Display for ParseLevelError {
+impl fmt::Display for ParseConsistencyLevelError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<&str> = Level::ALL.iter().map(|level| level.name()).collect();
-        write!(formatter, "`{}` is no level: expected {}", self.text, names.join(", "))
+        let names: Vec<&str> = ConsistencyLevel::ALL.iter().map(|level| level.name()).collect();
+        write!(
+            formatter,
+            "unknown consistency level `{}`: use one of {}",
+            self.text,
+            names.join(", ")
+        )
     }
 }
 
-impl std::error::Error for ParseLevelError {}
+impl std::error::Error for ParseConsistencyLevelError {}
 
-/// Capital letters are as good as small ones: the literature writes PRAM.
-impl FromStr for Level {
-    type Err = ParseLevelError;
+/// Ignores case, because the literature writes PRAM.
+impl FromStr for ConsistencyLevel {
+    type Err = ParseConsistencyLevelError;
 
-    fn from_str(text: &str) -> Result<Level, ParseLevelError> {
+    fn from_str(text: &str) -> Result<ConsistencyLevel, ParseConsistencyLevelError> {
         let name = text.to_ascii_lowercase();
-        let found = Level::ALL.into_iter().find(|level| level.name() == name);
-        found.ok_or_else(|| ParseLevelError { text: text.to_owned() })
+        let found = ConsistencyLevel::ALL.into_iter().find(|level| level.name() == name);
+        found.ok_or_else(|| ParseConsistencyLevelError { text: text.to_owned() })
     }
 }

@@ -1,36 +1,36 @@
-//! What makes an object a family of registers: all that it does is reading and writing, by key.
+//! Views a model as a set of read/write registers, one per key.
 
 use std::fmt;
 use std::hash::Hash;
 
 use crate::models::{Keyed, KeyedOp, Kv, KvOp, KvRet, Model, Register, RegisterOp, RegisterRet};
 
-/// An operation as registers know it.
+/// A read or write of a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access<'a, V> {
+pub enum RegisterAccess<'a, V> {
     /// A read that returned this value.
     Read(&'a V),
-    /// A read without an answer: it says nothing.
+    /// A read without a result, which is ignored.
     ReadUnanswered,
     /// The register is set to this value.
     Write(&'a V),
 }
 
-/// A [`Model`] whose operations may be plain reads and writes of registers, one for each
-/// [`Model::Key`]. Whether they are is asked for each operation.
+/// A [`Model`] in which some operations are plain reads and writes of one register per
+/// [`Model::Key`].
 pub trait Registers: Model {
-    /// What a register holds.
+    /// The value of a register.
     type Value: Clone + Eq + Hash + fmt::Debug;
 
-    /// What a register holds before anybody writes it.
+    /// The value before the first write.
     fn initial(&self) -> &Self::Value;
 
-    /// What `op`, answered with `ret`, does. `None` is "something else", such as appending.
+    /// Interprets `op` with the result `ret`. `None` if it is not a plain read or write.
     fn access<'a>(
         &'a self,
         op: &'a Self::Op,
         ret: Option<&'a Self::Ret>,
-    ) -> Option<Access<'a, Self::Value>>;
+    ) -> Option<RegisterAccess<'a, Self::Value>>;
 }
 
 impl<V: Clone + Eq + Hash + fmt::Debug> Registers for Register<V> {
@@ -44,12 +44,14 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Registers for Register<V> {
         &'a self,
         op: &'a RegisterOp<V>,
         ret: Option<&'a RegisterRet<V>>,
-    ) -> Option<Access<'a, V>> {
+    ) -> Option<RegisterAccess<'a, V>> {
         match (op, ret) {
-            (RegisterOp::Read, Some(RegisterRet::Value(value))) => Some(Access::Read(value)),
-            (RegisterOp::Read, None) => Some(Access::ReadUnanswered),
+            (RegisterOp::Read, Some(RegisterRet::Value(value))) => {
+                Some(RegisterAccess::Read(value))
+            }
+            (RegisterOp::Read, None) => Some(RegisterAccess::ReadUnanswered),
             (RegisterOp::Write(value), None | Some(RegisterRet::Done)) => {
-                Some(Access::Write(value))
+                Some(RegisterAccess::Write(value))
             }
             (RegisterOp::Read | RegisterOp::Write(_) | RegisterOp::CompareAndSet(..), _) => None,
         }
@@ -72,12 +74,14 @@ where
         &'a self,
         op: &'a KvOp<K, V>,
         ret: Option<&'a KvRet<V>>,
-    ) -> Option<Access<'a, V>> {
+    ) -> Option<RegisterAccess<'a, V>> {
         match (op, ret) {
-            (KvOp::Get(_), Some(KvRet::Value(value))) => Some(Access::Read(value)),
-            (KvOp::Get(_), None) => Some(Access::ReadUnanswered),
-            (KvOp::Put(_, value), None | Some(KvRet::Done)) => Some(Access::Write(value)),
-            (KvOp::Delete(_), None | Some(KvRet::Done)) => Some(Access::Write(self.missing())),
+            (KvOp::Get(_), Some(KvRet::Value(value))) => Some(RegisterAccess::Read(value)),
+            (KvOp::Get(_), None) => Some(RegisterAccess::ReadUnanswered),
+            (KvOp::Put(_, value), None | Some(KvRet::Done)) => Some(RegisterAccess::Write(value)),
+            (KvOp::Delete(_), None | Some(KvRet::Done)) => {
+                Some(RegisterAccess::Write(self.missing()))
+            }
             (
                 KvOp::Get(_)
                 | KvOp::Put(..)
@@ -101,7 +105,7 @@ impl<K: Clone + Eq + Hash + fmt::Debug, M: Registers> Registers for Keyed<K, M> 
         &'a self,
         op: &'a KeyedOp<K, M::Op>,
         ret: Option<&'a M::Ret>,
-    ) -> Option<Access<'a, M::Value>> {
+    ) -> Option<RegisterAccess<'a, M::Value>> {
         self.model().access(&op.op, ret)
     }
 }

@@ -1,70 +1,68 @@
-//! One process's view: an order of all writes and of its own reads, in which each read returns
-//! what the last write of its register before it wrote.
+//! The view of one process: an order of all writes and the process's own reads. Each read must
+//! return the latest preceding write of its register.
 //!
-//! Number the reads of the process 0, 1, 2 ... in its order. Of each write it is computed which
-//! read it *enters* the view with: the first one that it must precede. At first that follows from
-//! the order that the level demands and from what the reads returned. If write `w` has entered
-//! when a read returns the value of another write `v` of the same register, then `w` must precede
-//! `v`: a link, by which `w` and what precedes it may enter earlier, so that more links follow,
-//! until none is left. The view exists if no cycle came out of this and no write entered before a
-//! read of the initial value. For then the view can be built read by read: all that enters with a
-//! read, in any order that the links allow, and then the read; the last write of its register is
-//! the one it returned, because all others link to it.
+//! A write *enters* the view at the first read that it must precede. The initial entry points
+//! follow from the level's order and the sources of the reads. Suppose that write `w` has entered
+//! when a read returns another write `v` of the same register. Then `w` must precede `v`. This link
+//! can make `w` and its predecessors enter earlier, so the rule repeats until a fixed point.
+//!
+//! The view exists if the links are acyclic and no write enters before a read of its register's
+//! initial value. To build it, place each read after the writes that enter at it, in topological
+//! order. The read's source is then the latest write of its register, because all others link to
+//! it.
 //!
 //! This is the relation `HB_o` of Bouajjani, Enea, Guerraoui & Hamza ("On verifying causal
-//! consistency", POPL 2017, section 3.3) for the last operation `o` of the process, stored as one
-//! number for each access instead of as pairs, and over whichever order a level demands.
+//! consistency", POPL 2017, section 3.3), for the last operation `o` of the process. Here it is
+//! stored as one number per access, and generalized to the order of any level.
 
 use crate::sorting::sort_by_words;
 
-use super::accesses::{Number, Source};
-use super::graph::{Graph, Link, Order, Why};
+use super::accesses::{AccessId, ReadSource};
+use super::graph::{AccessGraph, Link, LinkReason, SessionOrder};
 
-/// Never entered.
 const NEVER: u32 = u32::MAX;
 
 /// A read of the observer.
 #[derive(Clone, Copy, Debug)]
 struct OwnRead {
     key: u32,
-    /// Its place among the observer's reads.
+    /// The index among the observer's reads.
     index: u32,
-    read: Number,
-    source: Source,
+    read: AccessId,
+    source: ReadSource,
 }
 
-/// What [`Observer::links`] does with the links that it finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// They let accesses enter earlier, until nothing changes: the observer's own view.
+    /// Derived links move entry points until a fixed point. This gives the observer's own view.
     Closed,
-    /// They do not: the links of all observers are joined in one graph afterwards.
+    /// Derived links only accumulate, in one graph for all observers.
     Open,
 }
 
 /// A write that must precede a read of its register's initial value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EarlyWrite {
-    pub write: Number,
-    pub read: Number,
+    pub write: AccessId,
+    pub read: AccessId,
 }
 
-/// Computes the views of one process after the other.
+/// Computes the view of one process at a time.
 #[derive(Debug)]
 pub(super) struct Observer<'g, 'a> {
-    pub graph: &'g mut Graph<'a>,
+    pub graph: &'g mut AccessGraph<'a>,
     mode: Mode,
     enter: Vec<u32>,
-    /// What has entered, in the order in which it first did.
-    pub touched: Vec<Number>,
+    /// The accesses that have entered, in discovery order.
+    pub touched: Vec<AccessId>,
     reads: Vec<OwnRead>,
-    /// Writes that entered, or entered earlier, and have not been held against the reads yet.
-    pending: Vec<Number>,
-    stack: Vec<(Number, u32)>,
+    /// Writes whose entry point changed and must be compared with the reads again.
+    pending: Vec<AccessId>,
+    stack: Vec<(AccessId, u32)>,
 }
 
 impl<'g, 'a> Observer<'g, 'a> {
-    pub fn new(graph: &'g mut Graph<'a>, mode: Mode) -> Observer<'g, 'a> {
+    pub fn new(graph: &'g mut AccessGraph<'a>, mode: Mode) -> Observer<'g, 'a> {
         Observer {
             enter: vec![NEVER; graph.accesses.len()],
             graph,
@@ -80,13 +78,13 @@ impl<'g, 'a> Observer<'g, 'a> {
     ///
     /// # Errors
     /// A write that entered before a read of the initial value.
-    pub fn links(&mut self, session: u32, order: Order) -> Result<(), EarlyWrite> {
+    pub fn links(&mut self, session: u32, order: SessionOrder) -> Result<(), EarlyWrite> {
         self.begin(order);
         self.enter_all(session);
         self.link_all()
     }
 
-    fn begin(&mut self, order: Order) {
+    fn begin(&mut self, order: SessionOrder) {
         for &number in &self.touched {
             self.enter[number as usize] = NEVER;
         }
@@ -99,10 +97,10 @@ impl<'g, 'a> Observer<'g, 'a> {
         self.pending.clear();
     }
 
-    /// Lets everything enter that follows from the order and from what reads returned.
+    /// Sets the initial entry points.
     fn enter_all(&mut self, session: u32) {
         let accesses = self.graph.accesses;
-        let is_read = |&&number: &&Number| !accesses.item(number).is_write;
+        let is_read = |&&number: &&AccessId| !accesses.item(number).is_write;
         let has_reads = self.graph.order.has_own_reads();
         let own = accesses.sessions[session as usize].iter().filter(is_read);
         for (index, &read) in own.enumerate() {
@@ -110,18 +108,18 @@ impl<'g, 'a> Observer<'g, 'a> {
             let source = self.graph.sources[read as usize];
             match source {
                 _ if has_reads => self.enter_by(read, index),
-                Source::Write(write) => self.enter_by(write, index),
-                Source::Initial | Source::Unknown => {}
+                ReadSource::Write(write) => self.enter_by(write, index),
+                ReadSource::Initial | ReadSource::Unknown => {}
             }
-            if source != Source::Unknown {
+            if source != ReadSource::Unknown {
                 self.reads.push(OwnRead { key: accesses.item(read).key, index, read, source });
             }
         }
         sort_by_words(&mut self.reads, |read| (read.key.into(), read.index.into()));
     }
 
-    /// Lets `number`, and all that precedes it, enter with the read of this index at the latest.
-    fn enter_by(&mut self, number: Number, index: u32) {
+    /// Lowers the entry point of `number` and its predecessors to at most `index`.
+    fn enter_by(&mut self, number: AccessId, index: u32) {
         self.stack.push((number, index));
         while let Some((number, index)) = self.stack.pop() {
             let enter = &mut self.enter[number as usize];
@@ -147,16 +145,16 @@ impl<'g, 'a> Observer<'g, 'a> {
         }
     }
 
-    /// Holds what entered against the reads, until nothing more follows.
+    /// Derives links until a fixed point is reached.
     fn link_all(&mut self) -> Result<(), EarlyWrite> {
         for place in 1..self.reads.len() {
             let (before, after) = (self.reads[place - 1], self.reads[place]);
-            if let (true, Source::Write(write)) = (before.key == after.key, before.source) {
+            if let (true, ReadSource::Write(write)) = (before.key == after.key, before.source) {
                 self.overwritten(write, after)?;
             }
         }
         while let Some(write) = self.pending.pop() {
-            // The first read is enough: what it returned is linked to what later ones returned.
+            // The first read is enough, because its source is linked to those of later reads.
             let key = self.graph.accesses.item(write).key;
             let enter = self.enter[write as usize];
             let place = self.reads.partition_point(|read| (read.key, read.index) < (key, enter));
@@ -168,20 +166,20 @@ impl<'g, 'a> Observer<'g, 'a> {
         Ok(())
     }
 
-    /// Takes down that `write` precedes `read`, which returned this or another value.
-    fn overwritten(&mut self, write: Number, read: OwnRead) -> Result<(), EarlyWrite> {
+    /// Records that `write` precedes `read`.
+    fn overwritten(&mut self, write: AccessId, read: OwnRead) -> Result<(), EarlyWrite> {
         match read.source {
-            Source::Write(source) if source == write => Ok(()),
-            Source::Write(source) => {
-                self.graph.add(write, source, Why::Overwritten(read.read));
+            ReadSource::Write(source) if source == write => Ok(()),
+            ReadSource::Write(source) => {
+                self.graph.add(write, source, LinkReason::Overwritten(read.read));
                 let enter = self.enter[source as usize];
                 if self.mode == Mode::Closed && enter < self.enter[write as usize] {
                     self.enter_by(write, enter);
                 }
                 Ok(())
             }
-            Source::Initial => Err(EarlyWrite { write, read: read.read }),
-            Source::Unknown => unreachable!("only reads with a source are kept"),
+            ReadSource::Initial => Err(EarlyWrite { write, read: read.read }),
+            ReadSource::Unknown => unreachable!("only reads with a source are kept"),
         }
     }
 
@@ -190,30 +188,30 @@ impl<'g, 'a> Observer<'g, 'a> {
         (self.touched.len() + self.graph.found_count()) as u64
     }
 
-    /// Why `write` precedes `read` in the view of the read's session, computed last, by links of
-    /// rank below `rank`.
-    pub fn reasons(&self, write: Number, read: Number, rank: u32) -> Vec<Link> {
+    /// The path from `write` to `read` in the last computed view, over links below `rank`.
+    pub fn reasons(&self, write: AccessId, read: AccessId, rank: u32) -> Vec<Link> {
         let accesses = self.graph.accesses;
         if self.graph.order.has_own_reads() {
             return self.graph.path(write, &[read], rank);
         }
-        // The write precedes what this read or an earlier one returned, or is that itself.
+        // The write is, or precedes, the source of this read or of an earlier read.
         let session = &accesses.sessions[accesses.item(read).session as usize];
-        let source_of = |&read: &Number| match self.graph.sources[read as usize] {
-            Source::Write(source) => Some((source, read)),
-            Source::Initial | Source::Unknown => None,
+        let source_of = |&read: &AccessId| match self.graph.sources[read as usize] {
+            ReadSource::Write(source) => Some((source, read)),
+            ReadSource::Initial | ReadSource::Unknown => None,
         };
         let upto = session.iter().take_while(|&&own| own <= read).filter_map(source_of);
-        let (sources, reads): (Vec<Number>, Vec<Number>) = upto.unzip();
+        let (sources, reads): (Vec<AccessId>, Vec<AccessId>) = upto.unzip();
         let mut links = match sources.contains(&write) {
             true => Vec::new(),
             false => self.graph.path(write, &sources, rank),
         };
         let last = links.last().map_or(write, |link| link.to);
-        let place = sources.iter().position(|&source| source == last).expect("the way leads there");
-        links.push(Link::premise(last, reads[place], Why::Read));
+        let place =
+            sources.iter().position(|&source| source == last).expect("the path ends at a source");
+        links.push(Link::premise(last, reads[place], LinkReason::Read));
         if reads[place] != read {
-            links.push(Link::premise(reads[place], read, Why::Session));
+            links.push(Link::premise(reads[place], read, LinkReason::Session));
         }
         links
     }

@@ -93,12 +93,12 @@ fn times_are_whole_nanoseconds_up_to_the_last() {
 }
 
 #[test]
-fn lines_that_are_no_records_are_named() {
+fn invalid_records_report_their_line() {
     let good = r#"{"time_ns":10,"process":"c1","kind":"invoke","op":"x"}"#;
     let wrong = [
-        (r#"{"time_ns":20,"process":"c1","kind":"ok","op":"x"}"#, "without an answer"),
+        (r#"{"time_ns":20,"process":"c1","kind":"ok","op":"x"}"#, "requires a result"),
         (r#"{"time_ns":20,"process":"c1","kind":"done","op":"x"}"#, "unknown variant `done`"),
-        (r#"{"time_ns":20,"process":"x1","kind":"fail","op":"x"}"#, "names no process"),
+        (r#"{"time_ns":20,"process":"x1","kind":"fail","op":"x"}"#, "invalid process"),
         (r#"{"time_ns":20,"process":"c1","kind":"fail","op":"x","f":1}"#, "unknown field `f`"),
         (r#"{"process":"c1","kind":"fail","op":"x"}"#, "missing field `time_ns`"),
         (r#"{"time_ns":-1,"process":"c1","kind":"fail","op":"x"}"#, "invalid value"),
@@ -117,26 +117,29 @@ fn records_that_do_not_pair_are_refused() {
     use Kind::{Fail, Info, Invoke};
     let with_answer = |kind| Record { kind, ..answer(20, C1, "x", None) };
     let wrong = [
-        (vec![answer(20, C1, "x", None)], "c1 ends (`ok`) an operation, but none is outstanding"),
+        (vec![answer(20, C1, "x", None)], "c1 has a completion (`ok`) without an invocation"),
         (vec![record(5, C1, Invoke, "x"), record(6, C1, Invoke, "y")], "while one is outstanding"),
-        (vec![record(5, C1, Invoke, "x"), record(6, C2, Fail, "x")], "c2 ends (`fail`)"),
-        (vec![record(5, C1, Invoke, "x"), record(6, C1, Fail, "y")], "another operation than"),
+        (
+            vec![record(5, C1, Invoke, "x"), record(6, C2, Fail, "x")],
+            "c2 has a completion (`fail`) without",
+        ),
+        (vec![record(5, C1, Invoke, "x"), record(6, C1, Fail, "y")], "a different operation than"),
         (vec![record(5, C1, Invoke, "x"), record(4, C1, Info, "x")], "before its invocation"),
         (
             vec![record(5, C1, Invoke, "x"), record(6, C1, Info, "x"), record(7, C1, Invoke, "y")],
-            "it should be c1.2",
+            "use the process name c1.2",
         ),
         (
             vec![record(5, C1, Invoke, "x"), record(6, C1, Info, "x"), answer(7, C1, "x", None)],
-            "none is outstanding",
+            "without an invocation",
         ),
         (
             vec![record(5, C1, Invoke, "x"), record(7, C1, Fail, "x"), record(6, C1, Invoke, "y")],
-            "before the end of its last operation at 7 ns",
+            "before its previous one completes at 7 ns",
         ),
-        (vec![record(5, C1, Invoke, "x"), with_answer(Fail)], "`fail` with an answer"),
-        (vec![record(5, C1, Invoke, "x"), with_answer(Info)], "`info` with an answer"),
-        (vec![with_answer(Invoke)], "`invoke` with an answer"),
+        (vec![record(5, C1, Invoke, "x"), with_answer(Fail)], "`fail` cannot have a result"),
+        (vec![record(5, C1, Invoke, "x"), with_answer(Info)], "`info` cannot have a result"),
+        (vec![with_answer(Invoke)], "`invoke` cannot have a result"),
     ];
     for (records, problem) in wrong {
         let last = records.len();
@@ -156,7 +159,7 @@ fn a_refused_record_leaves_no_trace() {
 }
 
 #[test]
-#[should_panic(expected = "an operation of c1 ends a second time")]
+#[should_panic(expected = "an operation of c1 completes twice")]
 fn an_operation_ends_once() {
     let mut history = Texts::new();
     let id = history.invoke(C1, 10, "x".to_owned());
@@ -165,7 +168,7 @@ fn an_operation_ends_once() {
 }
 
 #[test]
-#[should_panic(expected = "c1 goes on after an `info`; it should be c1.2")]
+#[should_panic(expected = "c1 invokes an operation after an `info`; use the process name c1.2")]
 fn an_info_retires_its_process() {
     let mut history = Texts::new();
     let id = history.invoke(C1, 10, "x".to_owned());

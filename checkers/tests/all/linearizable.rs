@@ -1,4 +1,4 @@
-//! The public histories get the verdicts that porcupine gives them.
+//! The checker agrees with Porcupine on Porcupine's test histories.
 
 use seedbed_checkers::linearizable::{Rules, check_linearizable, is_linearizable};
 use seedbed_checkers::models::{Kv, Model, Register};
@@ -6,7 +6,7 @@ use seedbed_checkers::{Budget, History};
 
 use crate::support::public;
 
-/// What is expected of each file.
+/// The name and model of each file, and whether it is linearizable.
 fn expected() -> Vec<(String, String, bool)> {
     let verdicts: serde_json::Value = serde_json::from_str(&public::text("verdicts.json")).unwrap();
     let files = verdicts.as_object().unwrap().iter().map(|(name, file)| {
@@ -42,7 +42,7 @@ fn verdicts_are_those_of_porcupine() {
     assert_eq!(verdicts.len(), 57);
     for (name, is_ok, verdict, spent) in verdicts {
         assert_eq!(verdict, Some(is_ok), "{name}");
-        // They are easy: a hundredth of the default budget is enough for each.
+        // Each file needs less than 1 % of the default budget.
         assert!(spent.steps * 100 < Budget::default().steps, "{name}: {spent}");
     }
 }
@@ -54,13 +54,13 @@ fn the_search_alone_comes_to_the_same_verdicts() {
     }
 }
 
-/// Two appends change places in what one late read saw: few operations are enough to say so.
+/// Swaps two appends in the result of a late read.
 #[test]
 fn a_read_in_the_wrong_order_is_explained_by_few_operations() {
     let text = public::text("c50-ok.txt");
     let saw = |line: &&str| line.contains(":ok, :f :get, :key \"5\"");
     let line = text.lines().rfind(saw).expect("a read of the key");
-    let value = line.split('"').nth(3).expect("what it saw");
+    let value = line.split('"').nth(3).expect("the value read");
     let mut appends: Vec<&str> = value.split_inclusive('y').collect();
     let middle = appends.len() / 2;
     appends.swap(middle - 1, middle);

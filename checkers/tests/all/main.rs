@@ -1,5 +1,5 @@
-//! All tests of this crate but those of private items, and the random ones: one program, so that
-//! the checkers of every object are compiled for them once.
+//! The integration tests of this crate, except those in `random`. They share one binary so that the
+//! generic checkers are compiled only once.
 
 mod support;
 

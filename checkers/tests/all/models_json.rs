@@ -1,4 +1,4 @@
-//! The JSON forms of operations and answers, which are documented.
+//! The documented JSON encoding of operations and results.
 
 use std::fmt::Debug;
 

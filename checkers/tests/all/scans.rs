@@ -1,4 +1,4 @@
-//! Each scan bites on each planted violation, and not on its near miss; and its numbers are right.
+//! Each scan detects planted violations, accepts near misses, and reports correct statistics.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -13,7 +13,7 @@ use seedbed_checkers::{
     Verdict,
 };
 
-/// How an operation ends: when and with what.
+/// The completion time and result of an operation.
 #[derive(Clone, Debug)]
 enum End<R> {
     Ok(u64, R),
@@ -21,7 +21,7 @@ enum End<R> {
     Never,
 }
 
-/// Each operation by a process of its own: when it is asked, what, and how it ends.
+/// Builds a history from (invocation time, operation, completion), with one process per operation.
 fn history_of<O: Clone, R: Clone>(operations: &[(u64, O, End<R>)]) -> History<O, R> {
     let mut history = History::new();
     for (client, (invoked_ns, op, end)) in (0..).zip(operations) {
@@ -68,7 +68,7 @@ mod sets {
     }
 
     #[test]
-    fn what_stays_is_stable() {
+    fn retained_elements_are_stable() {
         let found = scan(&[add(0, 1, 5), add(0, 2, 5), read(10, &[1, 2], 15)]);
         passes(&found);
         assert_eq!((found.report.stable, found.report.acknowledged, found.report.stale), (2, 2, 0));
@@ -76,16 +76,16 @@ mod sets {
     }
 
     #[test]
-    fn what_is_gone_is_lost() {
+    fn missing_elements_are_lost() {
         let found = scan(&[add(0, 1, 5), add(0, 2, 5), read(10, &[1, 2], 15), read(20, &[1], 25)]);
-        fails(&found, "kept: 2 was known to be in the set, and then it is gone");
+        fails(&found, "kept: 2 was in the set and was then lost");
         assert_eq!((found.report.stable, found.report.lost), (1, 1));
         assert_eq!(found.report.lost_latency.greatest_ns, 5);
-        // Never read by anybody, although it was acknowledged.
+        // Acknowledged, but never read.
         let found = scan(&[add(0, 1, 5), add(0, 2, 5), read(10, &[1], 15)]);
         fails(&found, "kept: 2");
         assert_eq!(found.report.lost_latency.greatest_ns, 0);
-        // Of unknown fate, and then seen: it has been added.
+        // An indeterminate add took effect if a read saw it.
         let unknown = (0, SetOp::Add(2), Never);
         let found = scan(&[add(0, 1, 5), unknown, read(10, &[1, 2], 15), read(20, &[1], 25)]);
         fails(&found, "kept: 2");
@@ -96,38 +96,38 @@ mod sets {
         let found = scan(&[add(0, 1, 5), add(8, 2, 20), read(10, &[1], 15)]);
         passes(&found);
         assert_eq!((found.report.stable, found.report.never_read), (1, 1));
-        // The end of the add and the invocation of the read at one instant: concurrent.
+        // A read invoked at the instant the add completes is concurrent with it.
         passes(&scan(&[add(0, 1, 5), add(8, 2, 10), read(10, &[1], 15)]));
         fails(&scan(&[add(0, 1, 5), add(8, 2, 9), read(10, &[1], 15)]), "kept: 2");
-        // A fate that nobody knows.
+        // An indeterminate add need not take effect.
         passes(&scan(&[add(0, 1, 5), (8, SetOp::Add(2), Never), read(10, &[1], 15)]));
     }
 
     #[test]
-    fn what_comes_late_is_stale() {
+    fn late_elements_are_stale() {
         let operations = [add(0, 1, 5), add(0, 2, 5), read(12, &[1], 15), read(20, &[1, 2], 25)];
         let found = scan(&operations);
         passes(&found);
         assert_eq!((found.report.stable, found.report.stale), (2, 1));
         assert_eq!(found.report.stable_latency.greatest_ns, 7);
         let found = set_full(&history_of(&operations), StaleReads::Forbidden);
-        fails(&found, "fresh: 2 was known to be in the set, and a later read misses it");
+        fails(&found, "fresh: 2 was in the set, but a later read missed it");
     }
 
     #[test]
-    fn what_is_there_was_added_once() {
-        fails(&scan(&[add(0, 1, 5), read(10, &[1, 7], 15)]), "expected: 7 was read, but nobody");
+    fn unexpected_and_duplicate_elements_fail() {
+        fails(&scan(&[add(0, 1, 5), read(10, &[1, 7], 15)]), "expected: 7 was read, but no client");
         let failed = (0, SetOp::Add(7), Fail(5));
         fails(&scan(&[failed.clone(), add(0, 1, 5), read(10, &[1, 7], 15)]), "expected: 7 was re");
         passes(&scan(&[failed.clone(), add(0, 1, 5), add(0, 7, 5), read(10, &[1, 7], 15)]));
-        fails(&scan(&[add(0, 1, 5), read(10, &[1, 1], 15)]), "once: a read has 1 twice");
+        fails(&scan(&[add(0, 1, 5), read(10, &[1, 1], 15)]), "once: a read contains 1 twice");
         let found = scan(&[(0, SetOp::Add(1), Never), read(10, &[1], 15)]);
         passes(&found);
         assert_eq!(found.report.recovered, 1);
     }
 
     #[test]
-    fn nothing_read_is_nothing_known() {
+    fn no_elements_read_is_unknown() {
         is_unknown(&scan(&[add(0, 1, 5)]));
         is_unknown(&scan(&[read(0, &[], 5)]));
     }
@@ -143,7 +143,7 @@ fn identifiers_are_given_once() {
     passes(&found);
     assert_eq!((found.report.least, found.report.greatest), (Some(1), Some(3)));
     let found = scan(&[3, 1, 3, 3, 1]);
-    fails(&found, "unique: 1 was given 2 times\n  c1 generate");
+    fails(&found, "unique: 1 was returned 2 times\n  c1 generate");
     assert_eq!((found.report.duplicated, found.report.acknowledged), (2, 5));
     passes(&unique_ids(&history_of(&[(0, "generate", Done(1, 5)), (0, "generate", Never)])));
 }
@@ -168,25 +168,25 @@ mod counters {
     #[test]
     fn counts_stay_within_bounds() {
         for (value, fits) in [(0, false), (1, true), (3, true), (4, false)] {
-            // One add is done, one under way, one not begun.
+            // The three adds are before, concurrent with, and after the read.
             let found = scan(&[add(0, 1, 5), add(8, 2, 12), add(20, 4, 25), read(10, value, 15)]);
             assert_eq!(found.verdict.is_pass(), fits, "{value}");
             assert_eq!(found.report.wrong_reads, u64::from(!fits));
         }
         // Equal times are concurrent.
         passes(&scan(&[add(0, 1, 10), read(10, 0, 15)]));
-        fails(&scan(&[add(0, 1, 9), read(10, 0, 15)]), "bounds: the count was 0, but");
+        fails(&scan(&[add(0, 1, 9), read(10, 0, 15)]), "bounds: an operation returned 0, but");
         passes(&scan(&[add(15, 1, 20), read(10, 1, 15)]));
-        fails(&scan(&[add(16, 1, 20), read(10, 1, 15)]), "bounds: the count was 1, but");
+        fails(&scan(&[add(16, 1, 20), read(10, 1, 15)]), "bounds: an operation returned 1, but");
     }
 
     #[test]
-    fn decrements_and_fates_count() {
+    fn decrements_and_indeterminate_adds() {
         passes(&scan(&[add(0, 5, 1), add(10, -3, 20), read(12, 2, 13)]));
         passes(&scan(&[add(0, 5, 1), add(10, -3, 20), read(12, 5, 13)]));
         fails(&scan(&[add(0, 5, 1), add(2, -3, 4), read(12, 5, 13)]), "bounds");
         fails(&scan(&[add(0, 5, 1), add(14, -3, 16), read(12, 2, 13)]), "bounds");
-        // Bounds that rise and fall during one read: either extreme may be seen.
+        // If the counter rises and falls during a read, the read may return either extreme.
         let swing = [add(10, 5, 12), add(14, -5, 16)];
         let during = |value| scan(&[swing[0].clone(), swing[1].clone(), read(9, value, 20)]);
         passes(&during(5));
@@ -205,7 +205,7 @@ mod counters {
         let answered = |value| (10, CounterOp::Add(2), Done(15, CounterRet::Value(value)));
         for (value, fits) in [(2, false), (3, true), (4, false), (7, true), (8, false)] {
             let found = scan(&[add(0, 1, 5), add(12, 4, 20), answered(value)]);
-            // 4 is within the bounds, though no selection of adds gives it.
+            // 4 is within the bounds, although no subset of the adds sums to it.
             assert_eq!(found.verdict.is_pass(), fits || value == 4, "{value}");
         }
     }
@@ -233,11 +233,12 @@ mod queues {
     }
 
     #[test]
-    fn what_is_never_taken_out_of_an_empty_queue_is_lost() {
+    fn lost_values_fail() {
         let found = scan(&[put(0, 1, 5), put(0, 2, 5), take(10, 1, 15), empty(20, 25)]);
-        fails(&found, "kept: 2 was put in and never taken out, yet the queue was empty");
+        fails(&found, "kept: 2 was enqueued and never dequeued, yet the queue was empty");
         assert_eq!(found.report.lost, 1);
-        // It was not empty yet, or not asked; or a dequeue without an answer may have it.
+        // A value is lost only if a later dequeue finds the queue empty and no pending dequeue can
+        // have taken it.
         passes(&scan(&[put(0, 1, 5), take(10, 1, 15)]));
         passes(&scan(&[put(0, 1, 20), empty(20, 25)]));
         let unanswered = (25, QueueOp::Dequeue, Never);
@@ -252,14 +253,14 @@ mod queues {
     }
 
     #[test]
-    fn what_is_taken_was_put_in_once() {
-        fails(&scan(&[take(0, 1, 5)]), "expected: 1 was taken out, but nobody put it in");
+    fn unexpected_and_duplicate_values_fail() {
+        fails(&scan(&[take(0, 1, 5)]), "expected: 1 was dequeued, but no client enqueued it");
         let failed = (0, QueueOp::Enqueue(1), Fail(5));
-        fails(&scan(&[failed, take(10, 1, 15)]), "expected: 1 was taken out, but its enqueue fai");
-        fails(&scan(&[put(6, 1, 9), take(0, 1, 5)]), "expected: 1 was taken out before it was");
+        fails(&scan(&[failed, take(10, 1, 15)]), "expected: 1 was dequeued, but its enqueue fai");
+        fails(&scan(&[put(6, 1, 9), take(0, 1, 5)]), "expected: 1 was dequeued before it was");
         passes(&scan(&[put(5, 1, 9), take(0, 1, 5)]));
         let found = scan(&[put(0, 1, 5), take(10, 1, 15), take(20, 1, 25)]);
-        fails(&found, "once: 1 was taken out more often than it was put in");
+        fails(&found, "once: 1 was dequeued more often than it was enqueued");
         passes(&scan(&[put(0, 1, 5), put(0, 1, 5), take(10, 1, 15), take(20, 1, 25)]));
         let found = scan(&[(0, QueueOp::Enqueue(1), Never), take(10, 1, 15)]);
         passes(&found);
@@ -267,10 +268,10 @@ mod queues {
     }
 
     #[test]
-    fn what_is_first_in_is_first_out() {
+    fn reordered_values_violate_fifo() {
         let operations = [put(0, 1, 5), put(6, 2, 9), take(10, 2, 15), take(16, 1, 20)];
         let found = scan(&operations);
-        fails(&found, "first-in-first-out: 1 was put in before 2, and taken out after it");
+        fails(&found, "first-in-first-out: 1 was enqueued before 2, but dequeued after it");
         assert_eq!(found.report.reordered, 1);
         passes(&queue(&history_of(&operations), QueueOrder::Any));
         passes(&scan(&[put(0, 1, 6), put(6, 2, 9), take(10, 2, 15), take(16, 1, 20)]));
@@ -302,9 +303,9 @@ mod logs {
         let with = |poll: Op| scan(&[&sends[..], &[poll]].concat());
         passes(&with(poll(20, 0, &[(0, 10), (1, 11), (3, 12)], 25)));
         let found = with(poll(20, 0, &[(0, 10), (3, 12)], 25));
-        fails(&found, "kept: a poll of \"k\" passes over the message at offset 1");
+        fails(&found, "kept: a poll of \"k\" skipped the acknowledged message at offset 1");
         assert_eq!(found.report.lost, 1);
-        // It had not been asked for, or not been acknowledged.
+        // A poll may skip a message that is below its start offset or not yet acknowledged.
         passes(&with(poll(20, 2, &[(3, 12)], 25)));
         passes(&with(poll(9, 0, &[(0, 10), (3, 12)], 25)));
         // A poll may end early.
@@ -319,7 +320,10 @@ mod logs {
         fails(&scan(&[send(0, 1, 0, 5), send(6, 2, 1, 9), poll(20, 0, &[(0, 2)], 25)]), "one-off");
         let twice = poll(20, 0, &[(0, 1), (1, 1)], 25);
         let found = scan(&[send(0, 1, 0, 5), twice.clone()]);
-        fails(&found, "one-message-one-offset: 1 is at 2 offsets of \"k\", and was sent 1 times");
+        fails(
+            &found,
+            "one-message-one-offset: 1 is at 2 offsets of \"k\", but was sent only 1 time",
+        );
         passes(&scan(&[send(0, 1, 0, 5), (0, MessageOp::Send("k", 1), Never), twice]));
         fails(&scan(&[send(0, 1, 1, 5), send(6, 2, 0, 9)]), "send-order");
         passes(&scan(&[send(0, 1, 1, 6), send(6, 2, 0, 9)]));
@@ -330,7 +334,10 @@ mod logs {
 
     #[test]
     fn messages_were_sent() {
-        fails(&scan(&[poll(0, 0, &[(0, 1)], 5)]), "expected: 1 was polled from \"k\", but nobody");
+        fails(
+            &scan(&[poll(0, 0, &[(0, 1)], 5)]),
+            "expected: 1 was polled from \"k\", but no client",
+        );
         let failed = (0, MessageOp::Send("k", 1), Fail(5));
         fails(&scan(&[failed, poll(6, 0, &[(0, 1)], 9)]), "expected: 1 was polled from \"k\", but");
         let found = scan(&[send(0, 1, 0, 5), poll(6, 1, &[(0, 1)], 9)]);
@@ -361,11 +368,14 @@ fn money_is_moved_and_never_made() {
     let found = scan([(1, 5), (2, 4)], rules);
     fails(&found, "total: a read found a total of 9 instead of 10");
     assert_eq!(found.report.totals, Some((9, 9)));
-    fails(&scan([(1, -1), (2, 11)], rules), "no-debt: 1 has -1");
+    fails(&scan([(1, -1), (2, 11)], rules), "no-debt: account 1 has a negative balance of -1");
     let found = scan([(1, -1), (2, 11)], BankRules { may_be_negative: true, ..rules });
     passes(&found);
     assert_eq!((found.report.negatives, found.report.least_balance), (1, Some(-1)));
-    fails(&scan([(1, 5), (2, 5)], BankRules { accounts: 3, ..rules }), "accounts: a read found 2");
+    fails(
+        &scan([(1, 5), (2, 5)], BankRules { accounts: 3, ..rules }),
+        "accounts: a read has the wrong number of accounts: 2",
+    );
     is_unknown(&bank::<u32>(&History::new(), rules));
 }
 
@@ -391,11 +401,11 @@ mod locks {
         let one = [acquire(0, 1, 5), release(20, 1, 25)];
         let with = |more: &[Op]| scan(&[&one[..], more].concat());
         let found = with(&[acquire(10, 2, 15), release(30, 2, 35)]);
-        fails(&found, "one-holder: 2 acquired the lock while 1 held it");
+        fails(&found, "one-holder: owner 2 acquired the lock while owner 1 held it");
         assert_eq!((found.report.overlaps, found.report.held.greatest_ns), (1, 15));
-        // Acquired at the earliest while it was being released.
+        // The acquire is concurrent with owner 1's release.
         passes(&with(&[acquire(10, 2, 20), release(30, 2, 35)]));
-        // Gave it back before the first one had it.
+        // Owner 2 may have released the lock before owner 1 acquired it.
         passes(&with(&[acquire(0, 2, 1), release(3, 2, 4)]));
         passes(&with(&[acquire(0, 2, 1), release(5, 2, 40)]));
         let refused = (10, LockOp::Acquire(2), Done(15, LockRet::Refused));
@@ -409,12 +419,12 @@ mod locks {
         let operations = [acquire(0, 1, 5), acquire(1000, 2, 1005)];
         fails(&scan(&operations), "one-holder");
         passes(&mutual_exclusion(&history_of(&operations), CrashedHolders::MayLoseIt));
-        // An acquire, or a release, of unknown fate holds nothing for certain.
+        // After an indeterminate acquire or release, the owner is not known to hold the lock.
         passes(&scan(&[(0, LockOp::Acquire(1), Never), acquire(1000, 2, 1005)]));
         let unanswered = (10, LockOp::Release(1), Never);
         passes(&scan(&[acquire(0, 1, 5), unanswered.clone(), acquire(1000, 2, 1005)]));
         fails(&scan(&[acquire(0, 1, 5), unanswered.clone(), acquire(6, 2, 9)]), "one-holder");
-        // It may have been late for the first hold, and end the second.
+        // An indeterminate release can match either acquire, but not both.
         let again = [acquire(0, 1, 5), unanswered, acquire(12, 1, 15)];
         fails(&scan(&[&again[..], &[acquire(20, 2, 25)]].concat()), "one-holder");
         let twice = [(10, LockOp::Release(1), Never), (10, LockOp::Release(1), Never)];
@@ -422,10 +432,16 @@ mod locks {
     }
 
     #[test]
-    fn owners_take_turns_with_themselves() {
-        fails(&scan(&[acquire(0, 1, 5), acquire(6, 1, 9)]), "not-twice: 1 acquired the lock while");
+    fn an_owner_alternates_acquire_and_release() {
+        fails(
+            &scan(&[acquire(0, 1, 5), acquire(6, 1, 9)]),
+            "not-twice: owner 1 acquired the lock while",
+        );
         passes(&scan(&[acquire(0, 1, 5), release(6, 1, 7), acquire(8, 1, 9)]));
-        fails(&scan(&[release(6, 1, 7)]), "own-release: 1 released the lock, which it had not");
+        fails(
+            &scan(&[release(6, 1, 7)]),
+            "own-release: owner 1 released the lock without acquiring",
+        );
         fails(&scan(&[acquire(8, 1, 9), release(6, 1, 7)]), "own-release");
         passes(&scan(&[(0, LockOp::Acquire(1), Never), release(6, 1, 7)]));
     }
@@ -456,15 +472,14 @@ fn availability_is_counted_by_window() {
         availability(&history, 10, AvailabilityDemand { ok_per_mille_min, gap_ns_max })
     };
     passes(&demand(600, Some(37)));
-    fails(&demand(601, None), "ok-share: 3 of 5 operations were answered");
-    fails(&demand(0, Some(36)), "longest-gap: nothing was answered for 37 ns from 13 ns on");
+    fails(&demand(601, None), "ok-share: 3 of 5 operations succeeded");
+    fails(&demand(0, Some(36)), "longest-gap: no operation succeeded for 37 ns, starting at 13 ns");
     is_unknown(&availability(&History::<&str, u32>::new(), 10, AvailabilityDemand::default()));
 }
 
-/// Whatever a history is of, its records go through JSON.
 #[test]
 fn operations_and_answers_have_a_json_form() {
-    fn there_and_back<O, R>(history: &History<O, R>, first: &str)
+    fn assert_round_trip<O, R>(history: &History<O, R>, first: &str)
     where
         O: serde::Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug + Display,
         R: serde::Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug,
@@ -473,7 +488,7 @@ fn operations_and_answers_have_a_json_form() {
         assert!(text.lines().nth(1).unwrap().contains(first), "{text}");
         assert_eq!(History::from_json_lines(&text).as_ref(), Ok(history));
     }
-    there_and_back(
+    assert_round_trip(
         &history_of(&[(
             1,
             MessageOp::<_, u32>::Poll("k".to_owned(), 3),
@@ -481,7 +496,7 @@ fn operations_and_answers_have_a_json_form() {
         )]),
         r#""op":{"poll":["k",3]},"ret":{"messages":[[3,7]]}}"#,
     );
-    there_and_back(
+    assert_round_trip(
         &history_of(&[(
             1,
             BankOp::Transfer { from: 1_u32, to: 2, amount: 5 },
@@ -489,7 +504,7 @@ fn operations_and_answers_have_a_json_form() {
         )]),
         r#""op":{"transfer":{"from":1,"to":2,"amount":5}},"ret":"done"}"#,
     );
-    there_and_back(
+    assert_round_trip(
         &history_of(&[(
             1,
             BankOp::<u32>::Read,

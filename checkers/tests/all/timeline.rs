@@ -1,4 +1,4 @@
-//! Violations as text and as a page.
+//! Rendering of violations as text and HTML.
 
 use seedbed_checkers::linearizable::check_linearizable;
 use seedbed_checkers::models::{Kv, KvOp, KvRet, Register, RegisterOp, RegisterRet};
@@ -7,7 +7,7 @@ use seedbed_checkers::{Budget, History, Process};
 
 type Registers = History<RegisterOp<u64>, RegisterRet<u64>>;
 
-/// A read that finds what had been overwritten before it was invoked, among other things.
+/// A history with one stale read and some irrelevant operations.
 fn stale_read() -> Registers {
     let mut history = Registers::new();
     let (c1, c2, c3) = (Process::client(1), Process::client(2), Process::client(3));
@@ -26,17 +26,18 @@ fn stale_read() -> Registers {
 
 fn timeline_of(history: &Registers) -> Timeline {
     let report = check_linearizable(&Register::new(0), history, Budget::default());
-    report.violation.expect("it is wrong").timeline(history)
+    report.violation.expect("a violation").timeline(history)
 }
 
 #[test]
 fn a_violation_is_drawn_in_lanes() {
     let expected = "\
-no order explains the answers of 3 operations: at best the state is 2 when `read: 1` must take place
+cannot linearize 3 operations: the longest valid order ends in state 2, where \
+`read: 1` is impossible
 c1  |-- (1) write 1: done --|   |-- (2) write 2: done --|
 c2                                                          |-- XX read: 1 XX --|
-After the numbered operations the state is 2. The blocked one has to take place before \
-anything that has not, and cannot.
+After the numbered operations the state is 2. The blocked operation must come next, but \
+its result is impossible in that state.
 ";
     assert_eq!(timeline_of(&stale_read()).to_text(), expected);
 }
@@ -47,31 +48,31 @@ fn the_verdict_names_the_operations() {
     let report = check_linearizable(&Register::new(0), &history, Budget::default());
     let text = report.verdict.to_string();
     let expected = "\
-fail: linearizable: no order explains the answers of 3 operations: at best the state is 2 when \
-`read: 1` must take place (two values were in force at the same time)
-  c1 write 1 from 0.000010ms to 0.000020ms: ok, done
-  c1 write 2 from 0.000030ms to 0.000040ms: ok, done
-  c2 read from 0.000050ms to 0.000060ms: ok, 1";
+fail: linearizable: cannot linearize 3 operations: the longest valid order ends in state 2, where \
+`read: 1` is impossible (two values would have to be current at the same time)
+  c1 write 1 from 10 ns to 20 ns: ok, done
+  c1 write 2 from 30 ns to 40 ns: ok, done
+  c2 read from 50 ns to 60 ns: ok, 1";
     assert_eq!(text, expected);
 }
 
 #[test]
-fn a_page_needs_nothing_else() {
+fn html_is_self_contained() {
     let page = timeline_of(&stale_read()).to_html();
     assert!(page.starts_with("<!DOCTYPE html>") && page.ends_with("</html>\n"));
     for forbidden in ["<script", "<link", "src=", "href=", "@import", "url("] {
         assert!(!page.contains(forbidden), "{forbidden} in the page");
     }
-    // The only address is the name of SVG, which nobody asks for.
+    // The only URL is the SVG namespace, which browsers do not fetch.
     assert_eq!(page.matches("http").count(), page.matches("http://www.w3.org/2000/svg").count());
-    // What is blocked is said in words, not by colour alone.
+    // The blocked operation is marked by a label as well as by colour.
     assert!(page.contains(">blocked: read: 1</text>") && page.contains("stroke-dasharray"));
     assert_eq!(page.matches("<rect ").count(), 3);
     assert_eq!(page.matches("<circle ").count(), 2);
 }
 
 #[test]
-fn a_page_cannot_be_broken_by_what_it_shows() {
+fn html_escapes_values() {
     let mut history: History<KvOp<String, String>, KvRet<String>> = History::new();
     let evil = "</title><script>alert('1')</script>&\"";
     let put = history.invoke(Process::client(1), 1, KvOp::Put("k".to_owned(), evil.to_owned()));
@@ -79,7 +80,7 @@ fn a_page_cannot_be_broken_by_what_it_shows() {
     let get = history.invoke(Process::client(1), 3, KvOp::Get("k".to_owned()));
     history.ok(get, 4, KvRet::Value(format!("{evil}?")));
     let report = check_linearizable(&Kv::new(String::new()), &history, Budget::default());
-    let page = report.violation.expect("it is wrong").timeline(&history).to_html();
+    let page = report.violation.expect("a violation").timeline(&history).to_html();
     assert!(!page.contains("<script") && !page.contains("alert('"));
     assert!(page.contains("&lt;script&gt;alert(&#39;1&#39;)"));
     assert_eq!(page.matches("</title>").count(), 1 + page.matches("<g><title>").count());

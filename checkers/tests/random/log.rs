@@ -1,6 +1,7 @@
-//! `log-consistent` on generated histories: those of a correct log pass, those that were damaged
-//! in one place fail with the clause that the damage breaks, and on histories of pure nonsense
-//! the checker agrees with a slow one that only restates the clauses.
+//! Tests `log-consistent` on generated histories:
+//! - Histories of a correct log pass.
+//! - A history with one mutation fails the expected clause.
+//! - On arbitrary histories, the checker agrees with a slow reference implementation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,57 +14,58 @@ use crate::support::fuzz::Random;
 type Value = u32;
 type Op = Operation<LogOp<Value>, LogRet<Value>>;
 
-/// What an outstanding append has come to.
+/// The state of an outstanding append.
 #[derive(Clone, Copy)]
-enum Fate {
+enum AppendState {
     Submitted,
-    Landed(u64),
+    Committed(u64),
 }
 
 #[derive(Clone, Copy)]
-enum Doing {
+enum ClientState {
     Nothing,
-    Appending(OperationId, Value, Fate),
+    Appending(OperationId, Value, AppendState),
     Reading(OperationId),
 }
 
 #[derive(Clone, Copy)]
 struct Client {
     process: Process,
-    doing: Doing,
+    doing: ClientState,
 }
 
-/// A correct replicated log with four clients, driven by drawn numbers.
+/// A correct replicated log with four clients, driven by random steps.
 struct Simulation {
     history: LogHistory<Value>,
     now_ns: u64,
     log: Vec<Option<Value>>,
     clients: Vec<Client>,
-    /// Submitted, given up by their clients, and not in the log yet.
-    adrift: Vec<Value>,
+    /// Values whose append timed out and that may still reach the log.
+    timed_out: Vec<Value>,
     next_value: Value,
     may_repeat: bool,
 }
 
-/// A step: which kind, which client, a free number, and how long before it time moves.
+/// The kind, client, random argument and preceding delay (in nanoseconds) of a step.
 type Step = (u8, usize, usize, u64);
 
 impl Simulation {
     fn new(may_repeat: bool) -> Simulation {
-        let client = |number| Client { process: Process::client(number), doing: Doing::Nothing };
+        let client =
+            |number| Client { process: Process::client(number), doing: ClientState::Nothing };
         Simulation {
             history: LogHistory::new(),
             now_ns: 0,
             log: Vec::new(),
             clients: (1..=4).map(client).collect(),
-            adrift: Vec::new(),
+            timed_out: Vec::new(),
             next_value: 0,
             may_repeat,
         }
     }
 
-    /// Some steps, then an end in which every kind of append is there at least twice, one after
-    /// the other, and two final reads.
+    /// Runs `steps`, then sequential appends that produce each outcome at least twice, then two
+    /// final reads.
     fn run(steps: &[Step], may_repeat: bool) -> LogHistory<Value> {
         let mut simulation = Simulation::new(may_repeat);
         for &(kind, client, number, pause_ns) in steps {
@@ -93,57 +95,63 @@ impl Simulation {
     fn step(&mut self, kind: u8, client: usize, number: usize) {
         let Client { process, doing } = self.clients[client];
         match (kind, doing) {
-            (0, Doing::Nothing) => {
+            (0, ClientState::Nothing) => {
                 let again = self.may_repeat && number.is_multiple_of(3) && self.next_value > 0;
                 let value = if again { self.next_value - 1 } else { self.next_value };
                 self.next_value = value + 1;
                 let id = self.history.invoke(process, self.now_ns, LogOp::Append(value));
-                self.clients[client].doing = Doing::Appending(id, value, Fate::Submitted);
+                self.clients[client].doing =
+                    ClientState::Appending(id, value, AppendState::Submitted);
             }
-            // A no-op, as of a new leader.
+            // A no-op entry, such as a new leader appends.
             (1, _) if number.is_multiple_of(2) => self.log.push(None),
-            (1, _) if !self.adrift.is_empty() => {
-                let value = self.adrift.remove(number % self.adrift.len());
+            (1, _) if !self.timed_out.is_empty() => {
+                let value = self.timed_out.remove(number % self.timed_out.len());
                 self.log.push(Some(value));
             }
-            (2, Doing::Appending(id, value, Fate::Submitted)) => {
+            (2, ClientState::Appending(id, value, AppendState::Submitted)) => {
                 self.log.push(Some(value));
                 let index = u64::try_from(self.log.len()).unwrap();
-                self.clients[client].doing = Doing::Appending(id, value, Fate::Landed(index));
+                self.clients[client].doing =
+                    ClientState::Appending(id, value, AppendState::Committed(index));
             }
-            (3, Doing::Appending(..) | Doing::Reading(_)) => self.answer(client, number),
-            (4, Doing::Appending(id, value, fate)) => {
-                if let Fate::Submitted = fate {
-                    self.adrift.push(value);
+            (3, ClientState::Appending(..) | ClientState::Reading(_)) => {
+                self.answer(client, number)
+            }
+            (4, ClientState::Appending(id, value, state)) => {
+                if let AppendState::Submitted = state {
+                    self.timed_out.push(value);
                 }
                 self.history.info(id, self.now_ns);
                 let process = process.next_generation();
-                self.clients[client] = Client { process, doing: Doing::Nothing };
+                self.clients[client] = Client { process, doing: ClientState::Nothing };
             }
-            (5, Doing::Nothing) => {
+            (5, ClientState::Nothing) => {
                 let read = LogOp::Read { final_read: false };
                 let id = self.history.invoke(process, self.now_ns, read);
-                self.clients[client].doing = Doing::Reading(id);
+                self.clients[client].doing = ClientState::Reading(id);
             }
-            // The drawn step does not apply now; others will.
-            (_, Doing::Nothing | Doing::Appending(..) | Doing::Reading(_)) => {}
+            // Skip a step that does not apply in this state.
+            (_, ClientState::Nothing | ClientState::Appending(..) | ClientState::Reading(_)) => {}
         }
     }
 
-    /// Ends what the client waits for: an append that has not landed is refused.
+    /// Completes the client's outstanding operation. An append that is not in the log fails.
     fn answer(&mut self, client: usize, number: usize) {
         match self.clients[client].doing {
-            Doing::Nothing => {}
-            Doing::Appending(id, _, Fate::Submitted) => self.history.fail(id, self.now_ns),
-            Doing::Appending(id, _, Fate::Landed(index)) => {
+            ClientState::Nothing => {}
+            ClientState::Appending(id, _, AppendState::Submitted) => {
+                self.history.fail(id, self.now_ns)
+            }
+            ClientState::Appending(id, _, AppendState::Committed(index)) => {
                 self.history.ok(id, self.now_ns, LogRet::Index(index));
             }
-            Doing::Reading(id) => {
+            ClientState::Reading(id) => {
                 let prefix = self.log[..number % (self.log.len() + 1)].to_vec();
                 self.history.ok(id, self.now_ns, LogRet::Log(prefix));
             }
         }
-        self.clients[client].doing = Doing::Nothing;
+        self.clients[client].doing = ClientState::Nothing;
     }
 }
 
@@ -156,7 +164,7 @@ fn steps(random: &mut Random) -> Vec<Step> {
     (0..count).map(&mut step).collect()
 }
 
-/// Every operation as a process of its own, so that a damaged history needs no care.
+/// Gives each operation its own process, so that a mutated history is always well-formed.
 fn rebuilt(operations: Vec<Op>) -> LogHistory<Value> {
     let mut history = LogHistory::new();
     for (number, operation) in operations.into_iter().enumerate() {
@@ -167,7 +175,7 @@ fn rebuilt(operations: Vec<Op>) -> LogHistory<Value> {
             (Outcome::Fail, Some(ended_ns)) => history.fail(id, ended_ns),
             (Outcome::Info, Some(ended_ns)) => history.info(id, ended_ns),
             (Outcome::Info, None) => {}
-            (Outcome::Ok(_) | Outcome::Fail, None) => unreachable!("it has an end"),
+            (Outcome::Ok(_) | Outcome::Fail, None) => unreachable!("missing end time"),
         }
     }
     history
@@ -208,7 +216,7 @@ fn values_with(operations: &[Op], wanted: fn(&Outcome<LogRet<Value>>) -> bool) -
     values
 }
 
-/// One way to damage a history of distinct values, and the clause that it breaks.
+/// A mutation of a history with unique values.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
     BlankAcked,
@@ -250,7 +258,7 @@ impl Damage {
         }
     }
 
-    /// Whether it breaks nothing but its clause, whatever the history.
+    /// Whether the mutation always violates exactly one clause.
     fn is_pure(self) -> bool {
         match self {
             Damage::TruncateBeforeAcked
@@ -307,7 +315,7 @@ impl Damage {
     }
 }
 
-/// Makes two appends, of which one ended before the other began, change places everywhere.
+/// Swaps two non-overlapping appends in all acknowledgements and reads.
 fn swap_against_real_time(
     operations: &mut [Op],
     acks: &[(usize, Value, u64, u64, u64)],
@@ -333,7 +341,7 @@ fn clauses(history: &LogHistory<Value>) -> BTreeSet<String> {
     log_violations(history).into_iter().map(|found| found.clause).collect()
 }
 
-/// The clauses once more, as directly as they can be said and as slow as that is.
+/// Finds the violated clauses by a slow, direct translation of their definitions.
 fn clauses_by_definition(operations: &[Op]) -> BTreeSet<String> {
     let acks = acks(operations);
     let mut reads: Vec<(bool, &Vec<Option<Value>>, u64, u64)> = Vec::new();
@@ -381,7 +389,8 @@ fn clauses_by_definition(operations: &[Op]) -> BTreeSet<String> {
     broken.into_iter().map(|clause| clause.name().to_owned()).collect()
 }
 
-/// The clauses about where values appear; `seen` says when each place was first seen.
+/// Checks the clauses about where values appear. `seen` maps (value, index) to the time of the
+/// first read that returned it.
 fn appearances_by_definition(
     operations: &[Op],
     acks: &[(usize, Value, u64, u64, u64)],
@@ -422,8 +431,8 @@ fn appearances_by_definition(
         if places.len() > unknown.len() {
             broken.insert(LogClause::OneCommandOneIndex);
         }
-        // Hall's condition: whatever was seen by some time needs as many appends begun by then.
-        // Places beyond the number of appends are the other clause's affair.
+        // Hall's condition: at any time, the copies seen must not outnumber the appends invoked.
+        // Copies beyond the total number of appends violate `OneCommandOneIndex` instead.
         let seen_by_then = places.iter().filter(|&&other_ns| other_ns <= seen_ns).count();
         let begun_by_then = unknown.iter().filter(|&&begun_ns| begun_ns <= seen_ns).count();
         if seen_by_then.min(unknown.len()) > begun_by_then {
@@ -439,9 +448,9 @@ fn appearances_by_definition(
     }
 }
 
-/// An operation that has nothing to do with any other.
-fn nonsense(random: &mut Random) -> Op {
-    // One value is frequent, so that several appends of it compete for several places.
+/// A random operation with a random result.
+fn random_operation(random: &mut Random) -> Op {
+    // Favour one value, so that several appends compete for the same indices.
     let value = |random: &mut Random| if random.chance(50) { 0 } else { random.below(4) as Value };
     let (op, outcome) = if random.chance(50) {
         let outcome = match random.below(4) {
@@ -499,16 +508,16 @@ fn the_fast_checker_agrees_with_the_definition() {
     for seed in 0..cases(10 * CASES) {
         let mut random = Random(seed);
         let count = random.below(9);
-        let operations: Vec<Op> = (0..count).map(|_| nonsense(&mut random)).collect();
+        let operations: Vec<Op> = (0..count).map(|_| random_operation(&mut random)).collect();
         let expected = clauses_by_definition(&operations);
         assert_eq!(clauses(&rebuilt(operations)), expected, "seed {seed}");
     }
 }
 
-/// 20,000 appends and 30 reads of up to 20,000 entries. A quadratic checker would need 10^8
-/// comparisons for the appends alone, and 10^10 with the reads: minutes instead of a moment.
+/// 20,000 appends and 30 reads of up to 20,000 entries. A quadratic checker would take minutes:
+/// 10^8 comparisons for the appends alone, and 10^10 with the reads.
 #[test]
-fn a_long_history_takes_a_moment() {
+fn a_long_history_is_checked_quickly() {
     const COUNT: u64 = 20_000;
     let mut history: LogHistory<u64> = LogHistory::new();
     for value in 1..=COUNT {

@@ -1,8 +1,7 @@
 //! Scans on random small histories.
 //!
-//! They cry no wolf: whatever is linearizable, by the search that has brute force of its own to
-//! answer to, passes. They miss nothing that they promise to find: on the same histories a slow
-//! restatement of each rule counts the same.
+//! - No false positives: every linearizable history passes.
+//! - No false negatives: each scan agrees with a slow reference implementation of its rules.
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::scans::{
@@ -20,8 +19,8 @@ use crate::support::simulated::Load;
 
 const HISTORIES: u64 = 30_000;
 
-/// A history of up to 8 operations by 2 to 4 clients at times that often coincide. The client's
-/// number is given to `draw`, and its answer is kept or lost.
+/// Up to 8 operations by 2 to 4 clients, often with equal timestamps. `draw` takes a client number
+/// and returns an operation and its result. Some operations end in `info` or `fail` instead.
 fn random_history<O, R>(
     random: &mut Random,
     mut draw: impl FnMut(&mut Random, u32) -> (O, R),
@@ -50,8 +49,8 @@ fn random_history<O, R>(
     history
 }
 
-/// Draws histories, and holds a scan against linearizability and against a restatement of its
-/// rule, which says whether the history breaks it (`None` is "the rule does not say").
+/// Compares `scan` with the linearizability checker and with the reference `breaks`, which returns
+/// `None` for a history that it cannot decide.
 fn agree<M: Model>(
     model: &M,
     mut draw: impl FnMut(&mut Random) -> History<M::Op, M::Ret>,
@@ -71,22 +70,22 @@ fn agree<M: Model>(
         let all = history.operations();
         let lines: Vec<String> = all.iter().map(ToString::to_string).collect();
         let text = format!("seed {seed}: {verdict}\n{}", lines.join("\n"));
-        assert!(!(is_linearizable && fails), "it is linearizable: {text}");
+        assert!(!(is_linearizable && fails), "false positive: {text}");
         let expected = breaks(&history);
-        assert!(expected.is_none_or(|it| it == fails), "it should be the other: {text}");
+        assert!(expected.is_none_or(|it| it == fails), "the reference disagrees: {text}");
         right += u64::from(is_linearizable);
         broken += u64::from(fails);
         ruled += u64::from(expected.is_some());
     }
     let least = histories / 50;
     assert!(right > least && broken > least, "{right} linearizable, {broken} broken");
-    assert!(ruled > least, "the rule spoke of {ruled}");
+    assert!(ruled > least, "the reference decided only {ruled} histories");
 }
 
 /// Whether a history is linearizable.
 fn is_right<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> bool {
     let (verdict, _) = is_linearizable(model, history, Budget::default(), Rules::ALL);
-    verdict.expect("a small history needs no big budget")
+    verdict.expect("the default budget is sufficient")
 }
 
 /// Whether one operation ended before the other was invoked.
@@ -122,7 +121,7 @@ fn counters() {
             }
         })
     };
-    // At each instant of the interval, what must have been added and what may have been.
+    // At some instant during a read, its result must lie within the counter's possible range.
     let breaks = |all: &[Operation<CounterOp, CounterRet>]| {
         all.iter().enumerate().any(|(place, read)| {
             let Some(&CounterRet::Value(value)) = ok(read) else { return false };
@@ -182,7 +181,7 @@ fn breaks_queue(all: &[Operation<QueueOp<u64>, TakeRet<u64>>]) -> bool {
             (QueueOp::Dequeue, _) => None,
         })
         .collect();
-    // Hall's condition: of the dequeues that ended by any time, each has an enqueue invoked then.
+    // Hall's condition: at any time, completed dequeues must not outnumber invoked enqueues.
     let unfounded = values.iter().any(|&value| {
         takes(value).any(|last| {
             let by_ns = last.ended_ns.unwrap();
@@ -197,7 +196,7 @@ fn breaks_queue(all: &[Operation<QueueOp<u64>, TakeRet<u64>>]) -> bool {
             .map(|&value| {
                 let late = |put: &&Op| ok(put).is_some() && !precedes(put, empty);
                 let certain = puts(value).filter(|put| ok(put).is_some()).count();
-                // The fewest that can be missing before that instant.
+                // A lower bound on the copies that were lost before the empty dequeue.
                 let excused = takes(value).count() + puts(value).filter(late).count();
                 certain.saturating_sub(excused)
             })
@@ -223,7 +222,7 @@ fn locks() {
         let mut held = Vec::new();
         random_history(random, |random, client| {
             let ret = if random.below(8) == 0 { LockRet::Refused } else { LockRet::Done };
-            // Mostly they take turns.
+            // A client usually alternates between acquire and release.
             let is_held = held.contains(&client) != random.chance(12);
             held.retain(|&holder| holder != client);
             if is_held {
@@ -234,8 +233,8 @@ fn locks() {
         })
     };
     let scan = |history: &History<_, _>| mutual_exclusion(history, CrashedHolders::KeepIt).verdict;
-    // Where every operation was answered and none refused, holds that do not overlap are all that
-    // linearizability is about, unless things happen at one instant.
+    // If all operations succeed and all timestamps differ, mutual exclusion is equivalent to
+    // linearizability.
     let breaks = |history: &History<_, _>| {
         let is_plain =
             |operation: &Operation<_, _>| operation.outcome == Outcome::Ok(LockRet::Done);
@@ -307,7 +306,7 @@ fn breaks_set(all: &[Operation<SetOp<u64>, SetRet<u64>>], stale_reads: StaleRead
     })
 }
 
-/// Long histories of correct objects, with crashes, pass; and the numbers are those of the load.
+/// Also checks that the reported statistics are plausible for the workload.
 #[test]
 fn correct_objects_pass() {
     for seed in 0..cases(40) {

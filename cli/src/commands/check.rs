@@ -8,21 +8,25 @@ use seedbed_scenarios::format::unusual_values;
 use seedbed_scenarios::study::load_study;
 use serde_json::json;
 
+use crate::error::{draw, list};
 use crate::files::{Files, find_files};
-use crate::halt::{draw, list};
 use crate::laboratory::require_unique_name;
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The arguments of `check`.
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub struct CheckArgs {
     /// Scenario and study files, or folders of them.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+impl CheckArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let files = find_files(&self.paths)?;
         files.report_skipped(console);
         let Files { scenarios, studies, .. } = files;
@@ -46,19 +50,21 @@ impl Arguments {
         let (bad, all) = (wrong.len(), scenarios.len() + studies.len());
         let fine = all - bad;
         let text = || {
-            warnings.iter().for_each(|warning| console.complain(&format!("warning: {warning}\n")));
-            console.complain(&draw(&wrong, console));
+            warnings
+                .iter()
+                .for_each(|warning| console.print_stderr(&format!("warning: {warning}\n")));
+            console.print_stderr(&draw(&wrong, console));
             let sort = if studies.is_empty() { "scenario " } else { "" };
             let files = |count: usize| if count == 1 { "file" } else { "files" };
             match bad {
-                0 => format!("{fine} {sort}{} fine\n", files(fine)),
-                _ => format!("{bad} {sort}{} wrong, {fine} fine\n", files(bad)),
+                0 => format!("{fine} {sort}{} valid\n", files(fine)),
+                _ => format!("{bad} {sort}{} invalid, {fine} valid\n", files(bad)),
             }
         };
         let errors = list(&wrong);
         let to_json =
             || json!({ "files": all, "fine": fine, "errors": errors, "warnings": warnings });
         console.print_result(to_json, text);
-        Ok(if bad > 0 { Exit::BadFile } else { Exit::Fine })
+        Ok(if bad > 0 { Exit::BadFile } else { Exit::Success })
     }
 }

@@ -8,29 +8,29 @@ use seedbed_scenarios::format::FileKind;
 use serde_json::json;
 
 use crate::files::expect_kind;
-use crate::{Console, Exit, Halt};
+use crate::{CommandError, Console, Exit};
 
 /// The arguments of `compare`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// The folder of a sweep's results, or its results.jsonl.
+pub struct CompareArgs {
+    /// The baseline: a sweep's output folder, or its results.jsonl.
     #[arg(value_name = "A")]
     first: PathBuf,
-    /// The one that is compared with it.
+    /// The results to compare with the baseline.
     #[arg(value_name = "B")]
     second: PathBuf,
 }
 
-impl Arguments {
-    pub fn execute(&self, console: &Console) -> Result<Exit, Halt> {
+impl CompareArgs {
+    pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
         expect_kind(&self.first, FileKind::Results)?;
         expect_kind(&self.second, FileKind::Results)?;
         let comparison = compare(&self.first, &self.second)?;
         console.print_result(|| json!(comparison), || comparison.to_string());
         if comparison.groups.is_empty() {
             let message = "the two results have no scenario, protocol and point in common";
-            return Err(Halt::new(Exit::NothingRan, message));
+            return Err(CommandError::new(Exit::NothingRan, message));
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }

@@ -4,49 +4,53 @@ use std::path::PathBuf;
 
 use clap::Args;
 use seedbed_scenarios::causality::{Causality, CausalityOptions, MOMENTS_MAX, causality};
-use seedbed_scenarios::explain::{Explanation, Without, explain};
+use seedbed_scenarios::explain::{Explanation, FaultRemoval, explain};
 use seedbed_scenarios::format::{Nanos, Nodes};
 use seedbed_scenarios::run::TraceLine;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions};
-use seedbed_scenarios::sweep::Runs;
+use seedbed_scenarios::sweep::Runner;
 use serde_json::{Value, json};
 
 use crate::progress::new_bar;
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 use super::cores;
 use super::replay::read_failure;
 
 /// The width of a line.
 const COLUMNS: usize = 110;
-/// The part of it that time and host take.
+/// The columns used by the time and the host.
 const MARGIN: usize = 19;
-/// How much of the beginning of a cut line is kept.
+/// The number of characters kept at the start of a truncated line.
 const HEAD: usize = 32;
-/// How much is kept behind a name that matters.
+/// The number of characters that must stay visible from the relevant name on.
 const SEEN: usize = 30;
 
 /// The arguments of `explain`.
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub struct ExplainArgs {
     /// A failure file, or a scenario with a seed.
     file: PathBuf,
-    /// The seed, for a scenario.
+    /// The seed to run, if FILE is a scenario.
     #[arg(long)]
     seed: Option<u64>,
-    /// Finds the point of no return: continues from several moments of the run with N other seeds
-    /// each (50 without a number), and counts how many still fail.
+    /// Finds the point of no return: continues the run from several points in time with N other
+    /// seeds each (default 50), and counts how many still fail.
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "50", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     causality: Option<u32>,
 }
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+impl ExplainArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let path = &self.file;
         let (unit, seed) = if let Some(seed) = self.seed {
             let unit = laboratory.load_units(path, &[])?.into_iter().next();
-            (unit.ok_or_else(|| Halt::new(Exit::NothingRan, path.display()))?, seed)
+            (unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?, seed)
         } else {
             let failure = read_failure(path, "add --seed")?;
             (laboratory.unit_of_failure(path, &failure)?, failure.seed)
@@ -58,12 +62,12 @@ impl Arguments {
                 console.print_aside(&format!("{message}\nSet RUST_BACKTRACE=1 to see where.\n"));
                 return Ok(Exit::Violated);
             }
-            console.print(&format!("{} seed {seed} violates nothing\n", unit.scenario.name));
+            console.print(&format!("{} seed {seed} violates no property\n", unit.scenario.name));
             return Ok(Exit::Unproven);
         };
         let decided = self.causality.and_then(|futures| {
             let options = CausalityOptions { futures, jobs: cores() };
-            let template = "{bar:30} {pos} of at most {len} moments {elapsed}";
+            let template = "{bar:30} {pos} of at most {len} branch points {elapsed}";
             let bar = new_bar(console, Some(MOMENTS_MAX as u64), template);
             let mut watch = || bar.inc(1);
             causality(laboratory, &unit, &explanation.output, options, &mut watch)
@@ -101,7 +105,7 @@ fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> Stri
     for line in &explanation.story {
         let event = describe_event(line);
         let others = explanation.named.iter().filter(|name| line.host.as_ref() != Some(*name));
-        let topic = explanation.topic.as_ref().and_then(|topic| topic.place_in(&event));
+        let topic = explanation.topic.as_ref().and_then(|topic| topic.find_in(&event));
         let place = topic.or_else(|| others.filter_map(|name| find_name(&event, name)).min());
         text += &row(line, &shorten(&event, COLUMNS - MARGIN, place));
     }
@@ -109,19 +113,19 @@ fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> Stri
         return text;
     }
     text += "\nFaults needed to reproduce\n";
-    let (spare, rest): (Vec<&Without>, Vec<&Without>) =
+    let (spare, rest): (Vec<&FaultRemoval>, Vec<&FaultRemoval>) =
         explanation.without.iter().partition(|it| it.violated.as_deref() == Some(property));
-    for Without { fault, violated } in rest {
-        let other = violated.as_ref().map(|other| format!("else {other}"));
+    for FaultRemoval { fault, violated } in rest {
+        let other = violated.as_ref().map(|other| format!("needed (otherwise {other} fails)"));
         let verdict = other.unwrap_or_else(|| console.red("needed"));
         let line = format!("  {verdict}: {}", describe_fault(fault));
         text += &format!("{}\n", shorten(&line, COLUMNS, None));
     }
     if !spare.is_empty() {
-        text += &format!("  not needed, each by itself: {} more\n", spare.len());
+        text += &format!("  not needed when removed one at a time: {} more\n", spare.len());
     }
     if explanation.more_faults > 0 {
-        text += &format!("  not tried: {} earlier ones\n", explanation.more_faults);
+        text += &format!("  earlier faults not tested: {}\n", explanation.more_faults);
     }
     text
 }
@@ -143,13 +147,14 @@ fn roles(nodes: &Nodes) -> String {
     if roles.is_empty() { String::new() } else { format!(" ({})", roles.join(", ")) }
 }
 
-/// The first byte of a host's name in a text; `n1` is not found in `n12`.
+/// The byte offset of a host name in a text. `n1` does not match `n12`.
 fn find_name(text: &str, name: &str) -> Option<usize> {
     let mut places = text.match_indices(name).map(|(at, _)| at);
     places.find(|at| !text[at + name.len()..].starts_with(char::is_alphanumeric))
 }
 
-/// Cuts a text that is longer than `room`: its end, or the part between its beginning and `place`.
+/// Truncates a text to `room` characters. Cuts the middle if that keeps the offset `place` visible,
+/// and the end otherwise.
 fn shorten(text: &str, room: usize, place: Option<usize>) -> String {
     let letters: Vec<char> = text.chars().collect();
     let some = |from: usize, until: usize| letters[from..until].iter().collect::<String>();
@@ -181,12 +186,12 @@ fn describe_causality(decided: &Causality) -> String {
     }
     let Some(jump) = &decided.jump else {
         let most = decided.most.map(|(from, until)| {
-            format!(", half of it between {} and {}", seconds(from), seconds(until))
+            format!("; half of the increase is between {} and {}", seconds(from), seconds(until))
         });
         return text + &format!("\nNo single event was decisive{}\n", most.unwrap_or_default());
     };
     let (before, after) = (percent(jump.failed.0), percent(jump.failed.1));
-    text += &format!("\nMost decisive event: from {before} to {after} % with\n");
+    text += &format!("\nMost decisive event: raises the share from {before} % to {after} %\n");
     for line in &jump.lines {
         text += &row(line, &shorten(&describe_event(line), COLUMNS - MARGIN, None));
     }
@@ -206,7 +211,7 @@ fn describe_event(line: &TraceLine) -> String {
     let kind = line.kind.as_deref().unwrap_or_default();
     let peer = line.peer.as_deref().unwrap_or_default();
     match line.what.as_str() {
-        "handled" => format!("hears from {peer}: {}", line.text),
+        "handled" => format!("receives from {peer}: {}", line.text),
         "timer-fired" => format!("timer {}", line.text),
         "note" => line.text.clone(),
         "fault" => format!("-- {}", line.text),
@@ -228,7 +233,7 @@ fn describe_fault(fault: &Value) -> String {
 /// A value of a fault: `1.5s`, `{n1 n2}|{n3}`, `uniform 1s 3s`.
 fn plain(value: &Value) -> String {
     if let Some(Ok(Nanos(time @ 1..))) = value.as_str().map(Nanos::parse) {
-        // Times are cut to a millisecond, below a second to a microsecond.
+        // Truncate to milliseconds, or to microseconds for times below one second.
         let step = if time < 1_000_000_000 { 1_000 } else { 1_000_000 };
         return format!("{}s", (time / step * step) as f64 / 1e9);
     }

@@ -13,78 +13,78 @@ use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{FileKind, read_regular};
 
 use crate::files::expect_kind;
-use crate::{Console, Exit, Halt};
+use crate::{CommandError, Console, Exit};
 
-use super::judge_text::{Judged, list_models, to_json};
+use super::judge_text::{JudgedHistory, list_models, to_json};
 use super::run::exit_of;
 
 /// The arguments of `judge`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// The files with histories; `-` is stdin.
+pub struct JudgeArgs {
+    /// History files; `-` reads stdin.
     #[arg(value_name = "HISTORY", required_unless_present = "list")]
     histories: Vec<PathBuf>,
-    /// What they are histories of: `register`, `kv`, `list-append` and so on.
+    /// The data model: `register`, `kv`, `list-append` and so on. See --list.
     #[arg(long, value_name = "MODEL")]
     model: Option<String>,
-    /// What is promised of it; each model has a usual level.
+    /// The consistency level to check. Each model has a default.
     #[arg(long, value_name = "LEVEL")]
     level: Option<String>,
-    /// How the histories are written down, where it cannot be seen.
+    /// The format of the history files. Detected by default.
     #[arg(long, value_name = "FORMAT")]
     input: Option<HistoryFormat>,
-    /// What an object holds at first, as JSON: `0`, `null`, `"x"`.
+    /// The initial value of each object, as JSON: `0`, `null`, `"x"`.
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     initial: Option<String>,
-    /// How many steps a search may take.
+    /// The maximum number of search steps.
     #[arg(long, value_name = "N", default_value_t = Budget::default().steps)]
     budget_steps: u64,
-    /// How many states a search may store.
+    /// The maximum number of states that a search stores.
     #[arg(long, value_name = "N", default_value_t = Budget::default().states)]
     budget_states: u64,
-    /// For `eventual-convergence`: from when on reads should agree.
+    /// For `eventual-convergence`: the time from which reads must agree, in nanoseconds.
     #[arg(long, value_name = "NS", default_value_t = 0)]
     quiet_from_ns: u64,
-    /// Draws the history there, as a page that needs nothing else.
+    /// Writes a timeline of the history to this file, as a self-contained HTML page.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Shows models and levels.
+    /// Lists the models, levels and formats.
     #[arg(long)]
     list: bool,
 }
 
-impl Arguments {
-    pub fn execute(&self, console: &Console) -> Result<Exit, Halt> {
+impl JudgeArgs {
+    pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
         if self.list {
             list_models(console);
-            return Ok(Exit::Fine);
+            return Ok(Exit::Success);
         }
         let question = self.question()?;
         let mut judged = Vec::new();
-        let mut exit = Exit::Fine;
+        let mut exit = Exit::Success;
         for path in &self.histories {
             match self.judge_file(path, &question) {
                 Ok(several) => judged.extend(several),
-                // The others can still be judged.
-                Err(halt) => exit = exit.or(halt.report(console)),
+                // Continue with the other files.
+                Err(error) => exit = exit.or(error.report(console)),
             }
         }
-        if judged.is_empty() && exit == Exit::Fine {
+        if judged.is_empty() && exit == Exit::Success {
             let message = format!("no history of `{}` in these files", question.model.name);
-            return Err(Halt::new(Exit::NothingRan, message));
+            return Err(CommandError::new(Exit::NothingRan, message));
         }
         let html = self.html.as_deref();
         let drawing = judged.iter().find_map(|one| one.judgement.timeline.as_ref());
         if let (Some(path), Some(drawing)) = (html, drawing) {
-            fs::write(path, drawing.to_html()).map_err(Halt::disk(path))?;
+            fs::write(path, drawing.to_html()).map_err(CommandError::disk(path))?;
         }
-        let describe = |one: &Judged| one.describe(console, &question, html);
+        let describe = |one: &JudgedHistory| one.describe(console, &question, html);
         console
             .print_result(|| to_json(&judged, &question), || judged.iter().map(describe).collect());
         Ok(judged.iter().fold(exit, |exit, one| exit.or(exit_of(one.verdict()))))
     }
 
-    fn question(&self) -> Result<Question, Halt> {
+    fn question(&self) -> Result<Question, CommandError> {
         let Some(name) = &self.model else { return Err(self.missing_model()?) };
         let model = ModelKind::named(name).ok_or_else(|| {
             unknown(&format!("model `{name}`"), name, MODELS.iter().map(|model| model.name))
@@ -106,7 +106,7 @@ impl Arguments {
 
     /// Suggests the models that have the operations of the first file. `judge` does not choose one
     /// itself, because the model defines which promise is checked.
-    fn missing_model(&self) -> Result<Halt, Halt> {
+    fn missing_model(&self) -> Result<CommandError, CommandError> {
         let path = &self.histories[0];
         let sources = self.read(path)?;
         let operations = sources.first().map(Source::operation_names).unwrap_or_default();
@@ -123,30 +123,35 @@ impl Arguments {
             .map(|model| format!("`{}`", model.name));
         let fitting = fitting.collect::<Vec<String>>().join(", ");
         let message = if operations.is_empty() || fitting.is_empty() {
-            "--model is missing: `judge --list` shows what there is".to_owned()
+            "--model is missing; `judge --list` shows the models".to_owned()
         } else {
             let (path, operations) = (path.display(), operations.join(", "));
             format!(
-                "--model is missing: {path} has {operations}, which are operations of {fitting}"
+                "--model is missing: {path} has the operations {operations}, which match \
+                 {fitting}"
             )
         };
-        Ok(Halt::new(Exit::CommandLine, message))
+        Ok(CommandError::new(Exit::CommandLine, message))
     }
 
-    /// Judges the histories of a file that are of the model.
-    fn judge_file(&self, path: &Path, question: &Question) -> Result<Vec<Judged>, Halt> {
+    /// Checks the histories in a file that match the model.
+    fn judge_file(
+        &self,
+        path: &Path,
+        question: &Question,
+    ) -> Result<Vec<JudgedHistory>, CommandError> {
         let mut sources = self.read(path)?;
         sources.retain(|source| is_of(question.model, source));
         let judged = sources.into_iter().map(|source| {
             let judgement =
-                judge(&source, question).map_err(|error| Halt::bad_file(path, error))?;
+                judge(&source, question).map_err(|error| CommandError::bad_file(path, error))?;
             let Source { name, format, notes, .. } = source;
-            Ok(Judged { path: path.to_owned(), name, format, notes, judgement })
+            Ok(JudgedHistory { path: path.to_owned(), name, format, notes, judgement })
         });
         judged.collect()
     }
 
-    fn read(&self, path: &Path) -> Result<Vec<Source>, Halt> {
+    fn read(&self, path: &Path) -> Result<Vec<Source>, CommandError> {
         let mut bytes = Vec::new();
         let read = match path == Path::new("-") {
             true => io::stdin().lock().read_to_end(&mut bytes).map(|_| ()),
@@ -155,10 +160,10 @@ impl Arguments {
         read.map_err(|error| {
             let is_refused = error.kind() == io::ErrorKind::InvalidInput && !path.is_dir();
             let help = if is_refused { "; use `seedbed judge - < FILE`" } else { "" };
-            Halt::bad_file(path, format!("{error}{help}"))
+            CommandError::bad_file(path, format!("{error}{help}"))
         })?;
         if bytes.starts_with(&GZIP) {
-            bytes = unpacked(&bytes).map_err(|problem| Halt::bad_file(path, problem))?;
+            bytes = gunzip(&bytes).map_err(|problem| CommandError::bad_file(path, problem))?;
         }
         let text = String::from_utf8(bytes).or_else(|error| {
             // The file ends inside a character. The readers skip a last record that is cut off.
@@ -167,23 +172,23 @@ impl Arguments {
             }
             let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
             let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-            Err(Halt::bad_file(path, format!("line {line}: this is no text in UTF-8")))
+            Err(CommandError::bad_file(path, format!("line {line}: invalid UTF-8")))
         })?;
         formats::read(&text, self.input).or_else(|error| {
             expect_kind(path, FileKind::History)?;
-            Err(Halt::bad_file(path, error))
+            Err(CommandError::bad_file(path, error))
         })
     }
 }
 
-/// How a file begins that gzip has packed.
+/// The magic number of gzip files.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
-/// The longest history that is unpacked, in bytes.
+/// The maximum size of a decompressed history, in bytes.
 const UNPACKED_MAX: usize = 1 << 30;
 
 /// Unpacks a gzip file of one member (RFC 1952).
-fn unpacked(bytes: &[u8]) -> Result<Vec<u8>, String> {
+fn gunzip(bytes: &[u8]) -> Result<Vec<u8>, String> {
     const HEADER: usize = 10;
     let flags = bytes.get(3).copied().unwrap_or_default();
     let mut rest = bytes.get(HEADER..).unwrap_or_default();
@@ -191,23 +196,24 @@ fn unpacked(bytes: &[u8]) -> Result<Vec<u8>, String> {
         let length = rest.first_chunk().map_or(0, |length| u16::from_le_bytes(*length));
         rest = rest.get(2 + usize::from(length)..).unwrap_or_default();
     }
-    // The file's name and a comment, each with a zero at its end.
+    // Skip the zero-terminated file name and comment.
     for _ in 0..(flags >> 3 & 1) + (flags >> 4 & 1) {
         rest = rest.splitn(2, |byte| *byte == 0).nth(1).unwrap_or_default();
     }
     if flags & 2 != 0 {
         rest = rest.get(2..).unwrap_or_default();
     }
-    let unpacked = decompress_to_vec_with_limit(rest, UNPACKED_MAX).map_err(|error| {
+    let content = decompress_to_vec_with_limit(rest, UNPACKED_MAX).map_err(|error| {
         format!("cannot unpack this gzip file: {error}; try `zcat FILE | seedbed judge -`")
     })?;
-    let trailer = [crc32(&unpacked), unpacked.len() as u32].map(u32::to_le_bytes);
+    let trailer = [crc32(&content), content.len() as u32].map(u32::to_le_bytes);
     if !bytes.ends_with(trailer.as_flattened()) {
-        return Err("this gzip file is damaged or has several members: \
-                    `zcat FILE | seedbed judge -` reads it"
-            .to_owned());
+        return Err(
+            "this gzip file is damaged or has several members; try `zcat FILE | seedbed judge -`"
+                .to_owned(),
+        );
     }
-    Ok(unpacked)
+    Ok(content)
 }
 
 /// The checksum of RFC 1952, section 8.
@@ -217,24 +223,24 @@ fn crc32(bytes: &[u8]) -> u32 {
     !bytes.iter().fold(!0, |crc, byte| table[usize::from(crc as u8 ^ byte)] ^ (crc >> 8))
 }
 
-fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> Halt {
+fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> CommandError {
     let help = suggest(name, known).map(|help| format!("; {help}")).unwrap_or_default();
-    Halt::new(Exit::CommandLine, format!("there is no {what}{help}"))
+    CommandError::new(Exit::CommandLine, format!("unknown {what}{help}"))
 }
 
-fn initial_value(model: &ModelKind, text: &str) -> Result<Value, Halt> {
-    // Shells remove quotes, so a word without quotes is a text.
+fn initial_value(model: &ModelKind, text: &str) -> Result<Value, CommandError> {
+    // Shells strip quotes, so treat a bare word as a string.
     let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
     let expected = match model.initial {
         Initial::Value => return Ok(value),
         Initial::Number if value.as_int().is_some() => return Ok(value),
-        Initial::Number => "a counter begins with an integer of 64 bits".to_owned(),
-        Initial::Fixed => format!("`{}` always begins in the same state", model.name),
+        Initial::Number => "the initial value of a counter must be a 64-bit integer".to_owned(),
+        Initial::Fixed => format!("`{}` has a fixed initial state; omit --initial", model.name),
     };
-    Err(Halt::new(Exit::CommandLine, format!("--initial {text}: {expected}")))
+    Err(CommandError::new(Exit::CommandLine, format!("--initial {text}: {expected}")))
 }
 
-/// Whether a history may be of this model. Files of test cases mix several.
+/// Whether a history can belong to this model. Test case files mix several models.
 fn is_of(model: &ModelKind, source: &Source) -> bool {
     match source.workload.as_deref() {
         Some("register-ops") => ["register", "cas-register", "kv"].contains(&model.name),
@@ -245,10 +251,10 @@ fn is_of(model: &ModelKind, source: &Source) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{crc32, unpacked};
+    use super::{crc32, gunzip};
 
-    /// What gzip makes of `text`, stored as it is, with these flags and what follows from them.
-    fn packed(text: &[u8], flags: u8, extra: &[u8]) -> Vec<u8> {
+    /// A gzip file that stores `text` uncompressed. `extra` holds the header fields for `flags`.
+    fn gzip(text: &[u8], flags: u8, extra: &[u8]) -> Vec<u8> {
         let length = text.len() as u16;
         let header = [0x1f, 0x8b, 8, flags, 0, 0, 0, 0, 0, 3];
         let block = [&[1][..], &length.to_le_bytes(), &(!length).to_le_bytes(), text].concat();
@@ -260,12 +266,12 @@ mod tests {
     fn gzip_files_are_unpacked_whole_or_refused() {
         assert_eq!(crc32(b"123456789"), 0xcbf4_3926);
         let text = b"{:process 0}".to_vec();
-        assert_eq!(unpacked(&packed(&text, 0, b"")), Ok(text.clone()));
-        assert_eq!(unpacked(&packed(&text, 8, b"history.edn\0")), Ok(text.clone()));
-        assert_eq!(unpacked(&packed(&text, 6, b"\x02\0ab12")), Ok(text.clone()));
-        let two = [packed(&text, 0, b""), packed(b"{:process 1}", 0, b"")].concat();
-        assert!(unpacked(&two).unwrap_err().contains("several members"));
-        let whole = packed(&text, 0, b"");
-        assert!((0..whole.len()).all(|end| unpacked(&whole[..end]).is_err()), "it is cut off");
+        assert_eq!(gunzip(&gzip(&text, 0, b"")), Ok(text.clone()));
+        assert_eq!(gunzip(&gzip(&text, 8, b"history.edn\0")), Ok(text.clone()));
+        assert_eq!(gunzip(&gzip(&text, 6, b"\x02\0ab12")), Ok(text.clone()));
+        let two = [gzip(&text, 0, b""), gzip(b"{:process 1}", 0, b"")].concat();
+        assert!(gunzip(&two).unwrap_err().contains("several members"));
+        let whole = gzip(&text, 0, b"");
+        assert!((0..whole.len()).all(|end| gunzip(&whole[..end]).is_err()), "it is cut off");
     }
 }

@@ -1,4 +1,4 @@
-//! The texts of `judge`.
+//! The output of `judge`.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,28 +11,28 @@ use seedbed_scenarios::run::Verdict;
 use serde_json::{Map, Value, json};
 
 use crate::Console;
-use crate::text::{indented, push_field, shell_path};
+use crate::text::{glossary_hint, indented, push_field, shell_path};
 
-/// The text shows at most this many operations of the evidence: the last ones.
+/// Text output shows only this many operations from the end of the evidence.
 const EVIDENCE_MAX: usize = 30;
 
 /// A history with its judgement.
 #[derive(Debug)]
-pub struct Judged {
+pub struct JudgedHistory {
     /// The file.
     pub path: PathBuf,
     /// The name of the history, in a file with several.
     pub name: Option<String>,
     /// The format of the file.
     pub format: HistoryFormat,
-    /// Decisions of the reader.
+    /// Assumptions that the parser made.
     pub notes: Vec<String>,
-    /// Its judgement.
+    /// The checker's result.
     pub judgement: Judgement,
 }
 
-impl Judged {
-    /// The verdict, as one on a run.
+impl JudgedHistory {
+    /// The equivalent run verdict.
     pub fn verdict(&self) -> Verdict {
         match &self.judgement.verdict {
             Answer::Fail(_) => Verdict::Fail,
@@ -42,7 +42,7 @@ impl Judged {
         }
     }
 
-    /// The judgement for people. `html` is the file with its drawing.
+    /// Formats the judgement as text. `html` is the timeline file, if one was requested.
     pub fn describe(&self, console: &Console, question: &Question, html: Option<&Path>) -> String {
         let Judgement { verdict, evidence_lines, counts, spent, measures, timeline, notes } =
             &self.judgement;
@@ -52,10 +52,10 @@ impl Judged {
         let mut text = format!("{word} {}{name}   {model} {level}\n", self.path.display());
         match verdict {
             Answer::Pass if counts.total() == 0 => {
-                text += "     there are no operations in it: that proves nothing\n";
+                text += "     the history is empty, so nothing was checked\n";
             }
             Answer::Pass if counts.ok == 0 => {
-                text += "     no operation succeeded: that proves nothing\n";
+                text += "     no operation succeeded, so nothing was checked\n";
             }
             Answer::Pass => {}
             Answer::Unknown(reason) => text += &format!("     {reason}\n"),
@@ -73,6 +73,7 @@ impl Judged {
                 }
             }
         }
+        text += &glossary_hint(self.verdict() == Verdict::Vacuous);
         let mut line = |name: &str, content: String| push_field(&mut text, name, &content);
         let (ok, fail, info, format) = (counts.ok, counts.fail, counts.info, self.format);
         line("operations", format!("{ok} ok, {fail} fail, {info} info ({format})"));
@@ -100,7 +101,7 @@ impl Judged {
         }
         self.notes.iter().chain(notes).for_each(|note| line("note", note.clone()));
         match html {
-            Some(path) if timeline.is_some() => line("drawn", path.display().to_string()),
+            Some(path) if timeline.is_some() => line("timeline", path.display().to_string()),
             _ => {
                 if let Some((name, options)) = self.next_step(question) {
                     let (program, path) = (&console.program, shell_path(&self.path));
@@ -112,14 +113,13 @@ impl Judged {
         text
     }
 
-    /// The options with which to repeat the command, and what for.
+    /// A suggested follow-up command: its label and its extra options.
     fn next_step(&self, question: &Question) -> Option<(&'static str, String)> {
         match &self.judgement.verdict {
             Answer::Fail(_) if self.judgement.timeline.is_some() => {
-                Some(("draw it", "--html history.html".to_owned()))
+                Some(("timeline", "--html history.html".to_owned()))
             }
-            // There are other reasons for unknown verdicts.
-            Answer::Unknown(reason) if reason.contains("budget") => {
+            Answer::Unknown(reason) if reason.is_out_of_budget => {
                 let spent = self.judgement.spent.unwrap_or_default();
                 let budget = question.budget;
                 let raise = if spent.states >= budget.states {
@@ -127,7 +127,7 @@ impl Judged {
                 } else {
                     format!("--budget-steps {}", budget.steps.saturating_mul(10))
                 };
-                Some(("go on", raise))
+                Some(("retry", raise))
             }
             Answer::Fail(_) | Answer::Unknown(_) | Answer::Pass => None,
         }
@@ -168,7 +168,7 @@ impl Judged {
     }
 }
 
-/// Quantiles of durations; `None` without any.
+/// Formats duration quantiles. Returns `None` if there are no samples.
 fn durations(quantiles: &Map<String, Value>) -> Option<String> {
     let milliseconds = |name: &str| {
         let nanos = quantiles.get(name)?.as_u64()?;
@@ -177,7 +177,7 @@ fn durations(quantiles: &Map<String, Value>) -> Option<String> {
     let count = quantiles.get("count")?.as_u64().filter(|count| *count > 0)?;
     let (half, most) = (milliseconds("p50_ns")?, milliseconds("p99_ns")?);
     let greatest = milliseconds("greatest_ns")?;
-    Some(format!("p50 {half}, p99 {most}, greatest {greatest} ({count})"))
+    Some(format!("p50 {half}, p99 {most}, max {greatest} (n={count})"))
 }
 
 /// The lines of an operation: `lines 3, 9`, or `line 3` if it never ends.
@@ -188,14 +188,14 @@ fn place(lines: &(usize, Option<usize>)) -> String {
     }
 }
 
-/// All judgements for programs: one object.
-pub fn to_json(all: &[Judged], question: &Question) -> Value {
+/// All judgements as one JSON object.
+pub fn to_json(all: &[JudgedHistory], question: &Question) -> Value {
     json!({
         "format_version": 1,
         "model": question.model.name,
         "level": question.level.name(),
         "budget": question.budget,
-        "histories": all.iter().map(Judged::to_json).collect::<Value>(),
+        "histories": all.iter().map(JudgedHistory::to_json).collect::<Value>(),
     })
 }
 
@@ -213,7 +213,7 @@ pub fn list_models(console: &Console) {
 }
 
 fn describe_models() -> String {
-    let mut text = String::from("models (the first level is the usual one):\n");
+    let mut text = String::from("models (the first level is the default):\n");
     let width = MODELS.iter().map(|model| model.name.len()).max().unwrap_or(0);
     let mut levels = Vec::new();
     for model in MODELS {

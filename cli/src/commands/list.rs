@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 
 use crate::files::{Files, find_files};
 use crate::text::indented;
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The arguments of `list`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// Only these.
+pub struct ListArgs {
+    /// Lists only this category.
     what: Option<Kind>,
-    /// Only the one of this name, and all that is known of it: `list faults --about crash`.
+    /// Shows one item in detail: `list faults --about crash`.
     #[arg(long, value_name = "NAME", requires = "what")]
     about: Option<String>,
 }
@@ -29,13 +29,13 @@ pub struct Arguments {
 enum Kind {
     /// Protocols that scenarios can name.
     Protocols,
-    /// The scenarios of the library (`scenarios/library`, where it is there).
+    /// The scenarios in `scenarios/library`, if that folder exists.
     Scenarios,
     /// The parameter studies of the library.
     Studies,
     /// Invariants, history checkers, bounds.
     Checks,
-    /// What can go wrong.
+    /// Faults that scenarios can inject.
     Faults,
     /// Published bugs that `params.bug` plants.
     Bugs,
@@ -49,8 +49,12 @@ const FIELDS: &str = "path kind of service roles selectors milestones message_ki
                       bugs protocol bug property source area details models fields example needs \
                       evidence drawn params workloads";
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+impl ListArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let kinds = Kind::value_variants().iter();
         let mut lists = Vec::new();
         for kind in kinds.filter(|kind| self.what.is_none_or(|only| only == **kind)) {
@@ -63,13 +67,13 @@ impl Arguments {
         }
         let text = || if self.about.is_some() { all_about(&lists) } else { human(&lists) };
         console.print_result(|| lists.iter().cloned().collect(), text);
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
 impl Kind {
     /// Everything of this kind: objects with `name`, `about` and more.
-    fn items(self, laboratory: &Laboratory) -> Result<Vec<Value>, Halt> {
+    fn items(self, laboratory: &Laboratory) -> Result<Vec<Value>, CommandError> {
         match self {
             Kind::Protocols => return Ok(protocols(laboratory)),
             Kind::Checks => return Ok(checks(laboratory)),
@@ -134,7 +138,7 @@ fn checks(laboratory: &Laboratory) -> Vec<Value> {
         items.push(json!({ "name": name, "about": about, "kind": kind, "of": of }));
     };
     add("milestone", "a milestone is reached in time", "check", "all");
-    add("without", "takes invariants out", "check", "all");
+    add("without", "disables the named invariants", "check", "all");
     let mut add_all = |entries: &[Entry], kind: &str, of: &str| {
         entries.iter().for_each(|entry| add(&entry.name, &entry.about, kind, of));
     };
@@ -157,7 +161,7 @@ fn bugs(laboratory: &Laboratory) -> Vec<Value> {
         for bug in laboratory.bench.registry.bugs(protocol) {
             items.push(json!({
                 "name": format!("{protocol}: {}", bug.name),
-                "about": format!("{} (breaks {}; {})", bug.about, bug.property, bug.source),
+                "about": format!("{} (violates {}; {})", bug.about, bug.property, bug.source),
                 "protocol": protocol,
                 "bug": bug.name,
                 "property": bug.property,
@@ -168,13 +172,13 @@ fn bugs(laboratory: &Laboratory) -> Vec<Value> {
     items
 }
 
-/// Leaves only the item of a name.
-fn keep_one(items: &mut Vec<Value>, name: &str) -> Result<(), Halt> {
+/// Keeps only the item with this name.
+fn keep_one(items: &mut Vec<Value>, name: &str) -> Result<(), CommandError> {
     let known: Vec<&str> = items.iter().map(|item| text_of(item, "name")).collect();
     if !known.contains(&name) {
-        let help = suggest(name, known).unwrap_or_else(|| "there is nothing".to_owned());
-        let message = format!("nothing here is called `{name}`: {help}");
-        return Err(Halt::new(Exit::CommandLine, message));
+        let help = suggest(name, known).unwrap_or_else(|| "the list is empty".to_owned());
+        let message = format!("unknown name `{name}`; {help}");
+        return Err(CommandError::new(Exit::CommandLine, message));
     }
     items.retain(|item| text_of(item, "name") == name);
     Ok(())
@@ -199,7 +203,7 @@ fn human(lists: &[(String, Vec<Value>)]) -> String {
     text
 }
 
-/// All fields of some items, a paragraph each.
+/// Formats all fields of the items, one paragraph per field.
 fn all_about(lists: &[(String, Vec<Value>)]) -> String {
     let mut text = String::new();
     for item in lists.iter().flat_map(|(_, items)| items) {
@@ -225,14 +229,14 @@ fn all_about(lists: &[(String, Vec<Value>)]) -> String {
     text
 }
 
-/// A name; or a field of a fault, with its type, its default and its description.
+/// Formats a plain name, or a fault's field with its type, default and description.
 fn describe(value: &Value) -> String {
     let (Some(name), Some(sort)) = (value["name"].as_str(), value["type"].as_str()) else {
         return value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     };
     let note = match (value["required"].as_bool(), value["default"].as_str()) {
         (Some(true), _) => ", required".to_owned(),
-        (_, Some(default)) => format!(", else {default}"),
+        (_, Some(default)) => format!(", default {default}"),
         (_, None) => String::new(),
     };
     format!("{name} ({sort}{note}): {}", text_of(value, "about"))

@@ -3,51 +3,53 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_scenarios::sweep::{Slot, merge};
+use seedbed_scenarios::sweep::{UnitInfo, merge};
 
-use crate::{Console, Exit, Format, Halt};
+use crate::{CommandError, Console, Exit, Format};
 
 use super::sweep_text;
 
 /// The arguments of `merge`.
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub struct MergeArgs {
     /// The --out folders of the shards, finished or not.
     #[arg(required = true, value_name = "DIR")]
     shards: Vec<PathBuf>,
-    /// Writes results.jsonl, summary.json and failures/ there: what one sweep would have written.
+    /// Writes results.jsonl, summary.json and failures/ to this folder, as an unsharded sweep
+    /// would.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
 }
 
-impl Arguments {
-    pub fn execute(&self, console: &Console) -> Result<Exit, Halt> {
+impl MergeArgs {
+    pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
         let merged = merge(&self.shards, &self.out)?;
         console.print(&match console.format {
             Format::Json => merged.summary.to_text(),
             Format::Human => sweep_text::describe_merged(console, &merged),
         });
-        let describe = |slot: &Slot| format!("{} ({})", slot.scenario, slot.protocol);
+        let describe = |slot: &UnitInfo| format!("{} ({})", slot.scenario, slot.protocol);
         if let Some((count, slot, seed)) = &merged.missing {
             let scenario = describe(slot);
-            console.complain(&format!(
-                "{count} runs are missing: seed {seed} of {scenario} is the first; the shard that \
-                 lacks it goes on with --resume\n"
+            console.print_stderr(&format!(
+                "missing runs: {count} (first: seed {seed} of {scenario}); finish that shard \
+                 with --resume\n"
             ));
         }
         if let Some((slot, seed)) = merged.without_file.first() {
             let (count, scenario) = (merged.without_file.len(), describe(slot));
-            console.complain(&format!(
-                "{count} failures have no file, because their shard has not ended: seed {seed} of \
-                 {scenario} is the first\n"
+            console.print_stderr(&format!(
+                "failures without a file: {count} (first: seed {seed} of {scenario}); their \
+                 shard has not finished\n"
             ));
         }
         if merged.invalid_files > 0 {
             let count = merged.invalid_files;
-            let message = format!("the shards skipped invalid files ({count}): `check` names them");
-            return Err(Halt::new(Exit::BadFile, message));
+            let message =
+                format!("the shards skipped invalid files ({count}); run `check` to list them");
+            return Err(CommandError::new(Exit::BadFile, message));
         }
-        let exit = if merged.missing.is_some() { Exit::Unproven } else { Exit::Fine };
+        let exit = if merged.missing.is_some() { Exit::Unproven } else { Exit::Success };
         Ok(exit.or(sweep_text::exit_of(&merged.judgements, &merged.summary)))
     }
 }

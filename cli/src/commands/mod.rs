@@ -21,14 +21,23 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-use crate::{Console, Exit, Format, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Format, Laboratory};
 
 pub use sweep_text::unit_name;
 
 const AFTER_HELP: &str = "\
-Exit codes: 0 all as expected, 1 internal or IO error, 2 bad command line, 3 bad scenario, failure
-or history file, 4 nothing ran, 5 unknown or vacuous, 100 a property was violated, 110 determinism
-broken, 130 interrupted (partial results are written).";
+Exit codes:
+    0  everything as expected
+    1  internal or I/O error
+    2  invalid command line
+    3  invalid scenario, failure or history file
+    4  nothing ran
+    5  verdict unknown or vacuous
+  100  a property was violated
+  110  a run was non-deterministic
+  130  interrupted (partial results are written)
+
+Terms such as vacuous, contract, settle and hold are defined in docs/glossary.md.";
 
 /// The name of the hidden command, unlikely to be typed by accident.
 const DETERMINISM: &str = "digests-of-runs";
@@ -40,10 +49,10 @@ pub struct CommandLine {
     /// Output format.
     #[arg(long, global = true, value_enum, default_value_t, value_name = "FORMAT")]
     pub format: Format,
-    /// Lets scenarios read `inputs` below this folder, not only below their own.
+    /// Lets scenarios read `inputs` from this folder, in addition to their own folder.
     #[arg(long, global = true, value_name = "DIR")]
     pub allow_read: Vec<PathBuf>,
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: Command,
 }
@@ -51,38 +60,42 @@ pub struct CommandLine {
 /// A command with its arguments.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Shows what there is: protocols, scenarios, studies, checks, faults, bugs.
-    List(list::Arguments),
-    /// Says what is wrong with scenario files.
-    Check(check::Arguments),
-    /// Makes one run of a scenario.
-    Run(run::Arguments),
-    /// Makes the same run again, and compares.
-    Replay(replay::Arguments),
-    /// Tells what led to a violation, and which faults it needs.
-    Explain(explain::Arguments),
+    /// Lists protocols, scenarios, studies, checks, faults and planted bugs.
+    List(list::ListArgs),
+    /// Validates scenario and study files.
+    Check(check::CheckArgs),
+    /// Runs a scenario with one seed.
+    Run(run::RunArgs),
+    /// Repeats a run and checks that the result is identical.
+    Replay(replay::ReplayArgs),
+    /// Shows the events that led to a violation, and the faults needed to reproduce it.
+    Explain(explain::ExplainArgs),
     /// Finds the smallest scenario that still fails in the same way.
-    Shrink(shrink::Arguments),
-    /// Runs many seeds.
-    Sweep(Box<sweep::Arguments>),
-    /// Makes one result of the shards of a sweep.
-    Merge(merge::Arguments),
-    /// Says what differs between two results, and whether it is more than chance.
-    Compare(compare::Arguments),
-    /// Draws results: SVG, PNG and CSV files.
-    Report(report::Arguments),
-    /// Judges histories of operations, from anywhere: was it linearizable, serializable, ...?
-    Judge(Box<judge::Arguments>),
+    Shrink(shrink::ShrinkArgs),
+    /// Runs scenarios with many seeds.
+    Sweep(Box<sweep::SweepArgs>),
+    /// Merges the shards of a sweep into one result.
+    Merge(merge::MergeArgs),
+    /// Compares two results, and shows which differences are statistically significant.
+    Compare(compare::CompareArgs),
+    /// Plots results as SVG, PNG and CSV files.
+    Report(report::ReportArgs),
+    /// Checks operation histories from any system for linearizability, serializability and more.
+    Judge(Box<judge::JudgeArgs>),
     /// Prints the JSON schema of scenario or study files.
-    Schema(schema::Arguments),
-    /// Makes the runs that another process gives it, for `sweep --check-determinism`.
+    Schema(schema::SchemaArgs),
+    /// Repeats the runs listed on stdin, for `sweep --check-determinism`.
     #[command(name = DETERMINISM, hide = true)]
     Digests,
 }
 
 impl Command {
-    /// Does the command's work.
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+    /// Executes the command.
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         match self {
             Command::List(arguments) => arguments.execute(laboratory, console),
             Command::Check(arguments) => arguments.execute(laboratory, console),

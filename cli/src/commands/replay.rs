@@ -8,32 +8,33 @@ use seedbed_scenarios::canonical;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::replay::{
-    OTHER_SEEDS, Replay, Twice, replay_failure, run_twice, try_other_seeds,
+    OTHER_SEEDS, RepeatedRun, Replay, replay_failure, run_twice, try_other_seeds,
 };
 use seedbed_scenarios::run::Verdict;
-use seedbed_scenarios::sweep::{Unit, study, write_failure};
+use seedbed_scenarios::sweep::{Unit, trace_failure, write_failure};
 use serde_json::json;
 
 use crate::files::expect_kind;
 use crate::text::failure_block;
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 use super::cores;
 use super::run::exit_of;
 
 /// The arguments of `replay`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// A failure file, or a scenario with a seed. If a failure does not recur, 200 other seeds run.
+pub struct ReplayArgs {
+    /// A failure file, or a scenario with --seed. If the failure does not recur, 200 other seeds
+    /// are tried.
     file: PathBuf,
-    /// The seed, for a scenario: it is run twice.
+    /// The seed to run twice, if FILE is a scenario.
     #[arg(long)]
     seed: Option<u64>,
     /// The digest that the run must have.
     #[arg(long, value_name = "HEX", value_parser = read_digest)]
     digest: Option<u64>,
-    /// Ends as `git bisect run` wants it: 100 if the property is violated again, 0 if not, and 125
-    /// if this build cannot tell.
+    /// Uses exit codes for `git bisect run`: 100 if the property is violated again, 0 if not, and
+    /// 125 if this build cannot be tested.
     #[arg(long, conflicts_with_all = ["seed", "digest", "set"])]
     bisect: bool,
     /// Sets a field of the scenario.
@@ -45,42 +46,50 @@ fn read_digest(text: &str) -> Result<u64, String> {
     canonical::parse_hex(text).ok_or_else(|| "expected 16 hex digits".to_owned())
 }
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+impl ReplayArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let Some(seed) = self.seed else {
-            return self.replay_file(laboratory, console).or_else(|halt| match self.bisect {
+            return self.replay_file(laboratory, console).or_else(|error| match self.bisect {
                 // Another commit may be able to read the file.
                 true => {
-                    halt.report(console);
+                    error.report(console);
                     Ok(Exit::Skip)
                 }
-                false => Err(halt),
+                false => Err(error),
             });
         };
         if FileKind::of_file(&self.file) == Some(FileKind::Failure) {
             let message = "a failure file has its own seed and settings: omit --seed and --set";
-            return Err(Halt::new(Exit::CommandLine, message));
+            return Err(CommandError::new(Exit::CommandLine, message));
         }
         let units = laboratory.load_units(&self.file, &self.set)?;
         if units.len() > 1 && self.digest.is_some() {
             let message = "the scenario has several protocols: choose one with --set protocol=NAME";
-            return Err(Halt::new(Exit::CommandLine, message));
+            return Err(CommandError::new(Exit::CommandLine, message));
         }
         let runs = units.iter().map(|unit| run_twice(unit, seed, laboratory));
-        Ok(runs.fold(Exit::Fine, |exit, twice| exit.or(self.compare(&twice, console))))
+        Ok(runs.fold(Exit::Success, |exit, twice| exit.or(self.compare(&twice, console))))
     }
 
-    fn replay_file(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+    fn replay_file(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let failure = read_failure(&self.file, "add --seed")?;
         let unit = laboratory.unit_of_failure(&self.file, &failure)?;
         let build = laboratory.build()?;
         let replay = replay_failure(&failure, &unit, laboratory, &build, self.digest)
-            .map_err(|error| Halt::bad_file(&self.file, error))?;
+            .map_err(|error| CommandError::bad_file(&self.file, error))?;
         let record = &replay.output.record;
         console.print_result(|| json!(record), || describe(console, &failure, &replay));
         if replay.is_broken {
-            let problem = "determinism is broken: this run should have had the same digest";
-            console.complain(&format!("error: {problem}\n"));
+            let problem = "non-deterministic: the replay gave a different digest";
+            console.print_stderr(&format!("error: {problem}\n"));
         }
         Ok(match (replay.is_broken, replay.violated_again) {
             (true, _) if self.bisect => Exit::Skip,
@@ -90,21 +99,21 @@ impl Arguments {
         })
     }
 
-    /// Looks for the failure with other seeds. A changed program makes another run of the same
-    /// seed, so one run that passes does not show a fix.
+    /// Looks for the failure with other seeds. After a code change the same seed gives a different
+    /// run, so one passing run does not prove a fix.
     fn search(
         &self,
         failure: &Failure,
         unit: &Unit,
         laboratory: &Laboratory,
         console: &Console,
-    ) -> Result<Exit, Halt> {
+    ) -> Result<Exit, CommandError> {
         let records = try_other_seeds(failure, unit, laboratory, cores());
         if let Some(found) = records.last().filter(|record| record.violates(&failure.property)) {
-            let (_, study) = study(laboratory, unit, found.seed, &laboratory.build()?);
-            let path = write_failure(Path::new("failures"), &unit.file_stem, &study.failure)
-                .map_err(|error| Halt::new(Exit::Internal, error))?;
-            let block = failure_block(console, &study, &unit.scenario.name, None, &path);
+            let (_, report) = trace_failure(laboratory, unit, found.seed, &laboratory.build()?);
+            let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
+                .map_err(|error| CommandError::new(Exit::Internal, error))?;
+            let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             return Ok(Exit::Violated);
         }
@@ -118,22 +127,22 @@ impl Arguments {
         Ok(match pass {
             0 if self.bisect => Exit::Skip,
             0 => Exit::Unproven,
-            _ => Exit::Fine,
+            _ => Exit::Success,
         })
     }
 
     /// Reports two runs of a seed, and returns the exit code.
-    fn compare(&self, twice: &Twice, console: &Console) -> Exit {
+    fn compare(&self, twice: &RepeatedRun, console: &Console) -> Exit {
         let record = &twice.output.record;
         let (digest, second) = (&record.digest, &twice.second_digest);
         let mut text = format!("{} seed {}: ", record.scenario, record.seed);
         text += &match &twice.divergence {
-            None => format!("the same twice (digest {digest})"),
+            None => format!("reproduced (digest {digest} matches)"),
             Some(divergence) => format!("digests {digest} and {second}: {divergence}"),
         };
         let wanted = self.digest.map(canonical::hex).filter(|wanted| wanted != digest);
         if let Some(wanted) = &wanted {
-            text += &format!(", wanted {wanted}");
+            text += &format!(", expected {wanted}");
         }
         let property = record.property.as_ref().map(|property| format!(": {property}"));
         let (verdict, property) = (verdict_name(record.verdict), property.unwrap_or_default());
@@ -142,21 +151,21 @@ impl Arguments {
         if twice.divergence.is_none() && wanted.is_none() {
             return exit_of(record.verdict);
         }
-        console.complain(&format!("error: determinism is broken: {text}"));
+        console.print_stderr(&format!("error: non-deterministic: {text}"));
         Exit::Nondeterministic
     }
 }
 
 /// Reads a failure file. If it is a scenario instead, the error ends with `help`.
-pub fn read_failure(path: &Path, help: &str) -> Result<Failure, Halt> {
+pub fn read_failure(path: &Path, help: &str) -> Result<Failure, CommandError> {
     Failure::read(path).map_err(|error| match is_scenario(path) {
         true => {
             let message = format!("`{}` is a scenario: {help}", path.display());
-            Halt::new(Exit::CommandLine, message)
+            CommandError::new(Exit::CommandLine, message)
         }
         false => expect_kind(path, FileKind::Failure)
             .err()
-            .unwrap_or_else(|| Halt::bad_file(path, error)),
+            .unwrap_or_else(|| CommandError::bad_file(path, error)),
     })
 }
 
@@ -171,14 +180,14 @@ fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {
     let mut text = match &replay.divergence {
         None => format!("replayed exactly (digest {digest})\n"),
         Some(_) if digest == known => {
-            format!("replayed exactly (digest {digest}), but --digest wants another\n")
+            format!("replayed exactly (digest {digest}), but --digest does not match\n")
         }
         Some(divergence) => {
-            format!("not the same run: digest {digest}, was {known}; {divergence}\n")
+            format!("the run differs: digest {digest}, was {known}; {divergence}\n")
         }
     };
     for difference in &replay.build_differences {
-        text += &format!("  another program: {difference}\n");
+        text += &format!("  different build: {difference}\n");
     }
     let word = match replay.violated_again {
         true => console.red("violated again"),

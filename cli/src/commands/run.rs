@@ -1,6 +1,5 @@
 //! `run`: one run of a scenario.
 
-use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -10,16 +9,17 @@ use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::{
     RunOptions, RunOutput, RunRecord, SeriesOptions, TraceLevel, Verdict,
 };
-use seedbed_scenarios::sweep::{Runs, Unit, study, write_failure};
+use seedbed_scenarios::sweep::{Runner, Unit, trace_failure, write_failure};
+use seedbed_scenarios::text::format_measure;
 use seedbed_sim::VecMap;
 use serde_json::json;
 
-use crate::text::{failure_block, indented, push_field, seconds};
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::text::{failure_block, glossary_hint, indented, push_field, seconds};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The arguments of `run`.
 #[derive(Debug, Args)]
-pub struct Arguments {
+pub struct RunArgs {
     /// The scenario file.
     scenario: PathBuf,
     /// The seed.
@@ -34,54 +34,58 @@ pub struct Arguments {
     /// Shows a host's state at the end of the run.
     #[arg(long, value_name = "HOST")]
     show: Vec<String>,
-    /// Goes on after the first violation.
+    /// Continues after the first violation.
     #[arg(long)]
     keep_going: bool,
-    /// Adds what the run looks like over time to what --format json prints.
+    /// Adds time series to the output of --format json.
     #[arg(long)]
     series: bool,
-    /// How wide the bins of --series are: `100ms`.
+    /// The bin width for --series: `100ms`.
     #[arg(long, value_name = "TIME", value_parser = Nanos::parse, requires = "series")]
     bin: Option<Nanos>,
-    /// Writes everything that happens, as JSON Lines.
+    /// Writes every event to this file, as JSON Lines.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Writes the clients' history, as JSON Lines.
+    /// Writes the history of client operations to this file, as JSON Lines.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
-    /// Writes run.json, trace.jsonl, history.jsonl, failures/ and the files that the run has made
-    /// there.
+    /// Writes run.json, trace.jsonl, history.jsonl, failures/ and the run's output files to this
+    /// folder.
     #[arg(long, value_name = "DIR")]
     output: Option<PathBuf>,
 }
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+impl RunArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let units = laboratory.load_units(&self.scenario, &self.set)?;
         self.check_shown(&units)?;
-        units.iter().try_fold(Exit::Fine, |exit, unit| {
+        units.iter().try_fold(Exit::Success, |exit, unit| {
             Ok(exit.or(self.run_unit(laboratory, console, unit, units.len() > 1)?))
         })
     }
 
-    fn check_shown(&self, units: &[Unit]) -> Result<(), Halt> {
+    fn check_shown(&self, units: &[Unit]) -> Result<(), CommandError> {
         let hosts = units.first().map(|unit| unit.scenario.nodes.hosts()).unwrap_or_default();
         let hosts: Vec<String> = hosts.iter().map(|host| format!("n{}", host.number)).collect();
         let unknown = self.show.iter().find(|name| !hosts.contains(name));
         let ends = hosts.first().zip(hosts.last());
         let Some((name, (first, last))) = unknown.zip(ends) else { return Ok(()) };
-        let message = format!("--show {name}: no such host: use {first} to {last}");
-        Err(Halt::new(Exit::CommandLine, message))
+        let message = format!("--show {name}: unknown host; use {first} to {last}");
+        Err(CommandError::new(Exit::CommandLine, message))
     }
 
-    /// Runs one protocol. If there are several, the names of files contain the protocol's.
+    /// Runs one protocol. If the scenario has several, output paths include the protocol name.
     fn run_unit(
         &self,
         laboratory: &Laboratory,
         console: &Console,
         unit: &Unit,
         is_one_of_several: bool,
-    ) -> Result<Exit, Halt> {
+    ) -> Result<Exit, CommandError> {
         let folder = self.output.as_ref().map(|folder| match is_one_of_several {
             true => folder.join(&unit.protocol),
             false => folder.clone(),
@@ -128,7 +132,9 @@ impl Arguments {
             headline = text;
             let is_same_run = self.until.is_none() && !self.keep_going;
             if is_same_run && again != record.digest {
-                console.complain("error: determinism is broken: the same run had another digest\n");
+                console.print_stderr(
+                    "error: non-deterministic: a second run gave a different digest\n",
+                );
                 exit = exit.or(Exit::Nondeterministic);
             }
         }
@@ -144,23 +150,23 @@ impl Arguments {
         Ok(exit)
     }
 
-    /// Runs a failing seed again to study it, and writes its failure file. Returns the digest, and
-    /// a text about the failure. It writes neither for failures that only `--keep-going`
-    /// or `--until` cause.
+    /// Reruns a failing seed and writes its failure file. Returns the digest and a description of
+    /// the failure. A failure that occurs only with `--keep-going` or `--until` gets no file and no
+    /// description.
     fn keep_failure(
         &self,
         laboratory: &Laboratory,
         console: &Console,
         unit: &Unit,
         failures: &Path,
-    ) -> Result<(String, Option<String>), Halt> {
-        let (again, study) = study(laboratory, unit, self.seed, &laboratory.build()?);
+    ) -> Result<(String, Option<String>), CommandError> {
+        let (again, report) = trace_failure(laboratory, unit, self.seed, &laboratory.build()?);
         if again.record.verdict != Verdict::Fail {
             return Ok((again.record.digest, None));
         }
-        let path = write_failure(failures, &unit.file_stem, &study.failure)
-            .map_err(|error| Halt::new(Exit::Internal, error))?;
-        let text = failure_block(console, &study, &unit.scenario.name, None, &path);
+        let path = write_failure(failures, &unit.file_stem, &report.failure)
+            .map_err(|error| CommandError::new(Exit::Internal, error))?;
+        let text = failure_block(console, &report, &unit.scenario.name, None, &path);
         Ok((again.record.digest, Some(text)))
     }
 }
@@ -168,25 +174,27 @@ impl Arguments {
 /// The exit code for a verdict.
 pub fn exit_of(verdict: Verdict) -> Exit {
     match verdict {
-        Verdict::Pass => Exit::Fine,
+        Verdict::Pass => Exit::Success,
         Verdict::Unknown | Verdict::Vacuous => Exit::Unproven,
         Verdict::Fail => Exit::Violated,
     }
 }
 
-/// `trace.jsonl` of the protocol `raft`: `trace-raft.jsonl`.
+/// Adds the protocol to a file name: `trace.jsonl` becomes `trace-raft.jsonl`.
 fn with_protocol(path: &Path, protocol: &str) -> PathBuf {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let ending = path.extension().map(|ending| format!(".{}", ending.to_string_lossy()));
     path.with_file_name(format!("{stem}-{protocol}{}", ending.unwrap_or_default()))
 }
 
-fn write_file(path: &Path, bytes: &[u8]) -> Result<(), Halt> {
+fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
     let folder = path.parent().unwrap_or(Path::new(""));
-    fs::create_dir_all(folder).and_then(|()| fs::write(path, bytes)).map_err(Halt::disk(path))
+    fs::create_dir_all(folder)
+        .and_then(|()| fs::write(path, bytes))
+        .map_err(CommandError::disk(path))
 }
 
-/// The first lines of a run without a failure file.
+/// The headline for a run that has no failure file.
 fn describe_verdict(console: &Console, record: &RunRecord) -> String {
     let (verdict, time) = (console.verdict(record.verdict), seconds(record.virtual_time_ns));
     let property = record.property.as_ref().map(|property| format!("   {property}"));
@@ -194,11 +202,13 @@ fn describe_verdict(console: &Console, record: &RunRecord) -> String {
     let RunRecord { scenario, seed, events, .. } = record;
     let headline =
         format!("{verdict} {scenario} seed {seed}{property}   t={time}  {events} events\n");
-    headline + &indented(message.unwrap_or_default(), 5)
+    headline
+        + &indented(message.unwrap_or_default(), 5)
+        + &glossary_hint(record.verdict == Verdict::Vacuous)
 }
 
-fn pairs(numbers: &VecMap<String, impl Display>) -> String {
-    let pairs = numbers.iter().map(|(name, number)| format!("{name} {number}"));
+fn pairs<T: Copy>(numbers: &VecMap<String, T>, show: fn(&str, T) -> String) -> String {
+    let pairs = numbers.iter().map(|(name, number)| format!("{name} {}", show(name, *number)));
     pairs.collect::<Vec<String>>().join(", ")
 }
 
@@ -218,9 +228,9 @@ fn details(output: &RunOutput) -> String {
     if ok + fail + info > 0 {
         line("operations", format!("{ok} ok, {fail} fail, {info} info"));
     }
-    line("faults", pairs(&record.faults));
+    line("faults", pairs(&record.faults, |_, count| count.to_string()));
     line("swarm off", record.swarm_off.join(", "));
-    line("measures", pairs(&record.measures));
-    output.drawn.iter().for_each(|drawn| line("drawn", drawn.clone()));
+    line("measures", pairs(&record.measures, format_measure));
+    output.drawn.iter().for_each(|drawn| line("random", drawn.clone()));
     text
 }

@@ -7,16 +7,16 @@ use crate::{Console, Exit};
 
 /// The arguments of `schema`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// Of which files.
+pub struct SchemaArgs {
+    /// The kind of file.
     #[arg(default_value = "scenario", value_parser = ["scenario", "study"])]
     sort: String,
 }
 
-impl Arguments {
+impl SchemaArgs {
     pub fn execute(&self, console: &Console) -> Exit {
         let is_study = self.sort == "study";
         console.print(&if is_study { study_schema_text() } else { schema_text() });
-        Exit::Fine
+        Exit::Success
     }
 }

@@ -8,36 +8,40 @@ use clap::Args;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::{Nanos, read_regular};
-use seedbed_scenarios::shrink::{Case, Extent, ShrinkOptions, Shrunk, shrink, text_of};
+use seedbed_scenarios::shrink::{Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use serde_json::{Value, json};
 
 use crate::text::{allow_inputs, shell_path};
-use crate::{Console, Exit, Halt, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 use super::cores;
 use super::replay::read_failure;
 
 /// The arguments of `shrink`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// A failure file, as `run` and `sweep` leave it.
+pub struct ShrinkArgs {
+    /// A failure file written by `run` or `sweep`.
     #[arg(value_name = "FAILURE")]
     file: PathBuf,
-    /// How long it may take. It ends earlier when there is nothing left to try.
+    /// The time limit. Shrinking ends earlier if there is nothing left to try.
     #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = Nanos::parse)]
     time: Nanos,
-    /// Where the scenario goes; beside the failure file if absent.
+    /// The file for the shrunk scenario. By default it is next to the failure file.
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// How many runs are made at once; as many as there are cores if absent.
+    /// The number of threads. Defaults to the number of cores.
     #[arg(short, long)]
     jobs: Option<NonZeroUsize>,
 }
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
+impl ShrinkArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let path = &self.file;
-        let mut failure = read_failure(path, "run it, and shrink the failure file that it leaves")?;
+        let mut failure = read_failure(path, "run it, then shrink the resulting failure file")?;
         // From here on, the scenario names exactly the input files that were allowed.
         failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
         let output = self.output.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
@@ -46,12 +50,12 @@ impl Arguments {
         let options = ShrinkOptions { seconds, runs: u64::MAX, jobs };
         // Every step is written, so that a killed process can continue.
         let progress = output.with_extension("progress");
-        // The step must not read files that the failure may not read.
+        // A saved step must not gain access to files that the failure cannot read.
         let from = read_step(&progress, &failure.digest).filter(|(step, _)| {
             step.get("extends").is_none() && allow_inputs(step) == allow_inputs(&failure.scenario)
         });
         if from.is_some() {
-            console.complain(&format!("goes on from where {} was left\n", output.display()));
+            console.print_stderr(&format!("resuming from {}\n", output.display()));
         }
         let mut written = Ok(());
         let mut fewest = usize::MAX;
@@ -63,16 +67,14 @@ impl Arguments {
             let Extent { events, hosts, faults, lines, .. } = case.extent();
             if lines < fewest {
                 fewest = lines;
-                console.complain(&format!(
-                    "shrink {lines} lines, {hosts} hosts, {faults} faults, {events} events\n"
+                console.print_stderr(&format!(
+                    "shrink: lines {lines}, hosts {hosts}, faults {faults}, events {events}\n"
                 ));
             }
         };
         let Some(shrunk) = shrink(laboratory, &failure, from, options, &mut keep) else {
             let (name, property) = (path.display(), &failure.property);
-            console.print(&format!(
-                "{name} does not violate {property} any more: nothing to shrink\n"
-            ));
+            console.print(&format!("{name} no longer violates {property}: nothing to shrink\n"));
             return Ok(Exit::Unproven);
         };
         written?;
@@ -89,7 +91,7 @@ impl Arguments {
             })
         };
         console.print_result(to_json, || describe(&shrunk, &output, console));
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
@@ -100,13 +102,13 @@ fn read_step(path: &Path, digest: &str) -> Option<(Value, u64)> {
     (step["of"] == digest).then(|| (step["scenario"].take(), seed))
 }
 
-/// Writes a file as a whole or not at all.
-fn write(path: &Path, text: &str) -> Result<(), Halt> {
+/// Writes a file atomically.
+fn write(path: &Path, text: &str) -> Result<(), CommandError> {
     let part = path.with_extension("part");
-    fs::write(&part, text).and_then(|()| fs::rename(&part, path)).map_err(Halt::disk(path))
+    fs::write(&part, text).and_then(|()| fs::rename(&part, path)).map_err(CommandError::disk(path))
 }
 
-fn describe(shrunk: &Shrunk, output: &Path, console: &Console) -> String {
+fn describe(shrunk: &ShrinkOutcome, output: &Path, console: &Console) -> String {
     type Row = (&'static str, fn(&Extent) -> String);
     let rows: [Row; 6] = [
         ("events", |extent| extent.events.to_string()),
@@ -121,7 +123,7 @@ fn describe(shrunk: &Shrunk, output: &Path, console: &Console) -> String {
     table.extend(rows.map(|(name, of)| vec![name.to_owned(), of(&before), of(&after)]));
     let mut text = align_columns(&table).join("\n") + "\n";
     if !shrunk.is_done {
-        text += "The time was up: the same command again goes on from here.\n";
+        text += "Time limit reached. Run the same command again to continue.\n";
     }
     let (program, file, seed) = (&console.program, shell_path(output), shrunk.after.seed);
     let scenario = text_of(&shrunk.after.scenario);

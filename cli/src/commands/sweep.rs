@@ -13,9 +13,10 @@ use seedbed_scenarios::format::{Errors, Nanos, Study};
 use seedbed_scenarios::run::SeriesOptions;
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{
-    AtPoints, Ended, Explorer, HUNT, Made, Plan, Point, Row, Runs, SeedRange, Seeds, Shard,
-    Strategy, SweepOptions, SweepOutcome, Unit, Vary, first_seed_of, grid_points, header_of,
-    peek_header, plan_units, read_header, read_rows, run_sweep,
+    NOVELTY_RUNS_MAX, NoveltySearch, Point, Row, Runner, ScenarioGrid, SeedRange, Seeds, Shard,
+    Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit, Vary,
+    first_seed_of, grid_points, header_of, peek_header, plan_units, read_header, read_rows,
+    run_sweep,
 };
 use serde_json::{Value, json};
 
@@ -24,87 +25,86 @@ use crate::files::{Files, find_files};
 use crate::laboratory::{read_settings, require_unique_name};
 use crate::progress::Reporter;
 use crate::signals::{self, STOP};
-use crate::{Console, Exit, Format, Halt, Laboratory, canary, regressions, services};
+use crate::{CommandError, Console, Exit, Format, Laboratory, canary, ci, regressions};
 
 use super::{cores, determinism, sweep_text};
 
 /// The arguments of `sweep`.
 #[derive(Debug, Args)]
-pub struct Arguments {
-    /// Scenario files, or folders of them; or a study, which says itself what is varied.
+pub struct SweepArgs {
+    /// Scenario files, folders of scenarios, or one study file. Studies inside folders are skipped.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// How many seeds, or which: `200`, `5..10` (without 10), `random:50`. By default each scenario
-    /// says.
+    /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`. Defaults to each
+    /// scenario's own number.
     #[arg(long, value_name = "SEEDS", value_parser = SeedRange::parse)]
     seeds: Option<SeedRange>,
-    /// Takes the first seed from a text, such as a commit's hash.
+    /// Derives the first seed from a string, such as a commit hash.
     #[arg(long, value_name = "TEXT")]
     seed_from: Option<String>,
-    /// Starts no new run after this long: `10m`. Scenarios take turns. Without --seeds, they
-    /// continue until then.
+    /// Starts no new run after this time: `10m`. Scenarios take turns. Without --seeds, the sweep
+    /// uses all of the time.
     #[arg(long = "for", value_name = "TIME", value_parser = Nanos::parse)]
     time_max: Option<Nanos>,
-    /// How many threads; as many as there are cores by default.
+    /// The number of threads. Defaults to the number of cores.
     #[arg(long, value_name = "J")]
     jobs: Option<NonZeroUsize>,
-    /// Runs only part m of n of the seeds: `2/5`. With `auto`, what Slurm, Kubernetes, GitLab,
-    /// CircleCI, Buildkite or Bitbucket says of this job.
+    /// Runs only shard M of N of the seeds: `2/5`. `auto` detects the shard on Slurm, Kubernetes,
+    /// GitLab, CircleCI, Buildkite and Bitbucket.
     #[arg(long, value_name = "M/N", value_parser = read_shard)]
     shard: Option<ChosenShard>,
-    /// Writes results.jsonl, summary.json and failures/ there.
+    /// Writes results.jsonl, summary.json and failures/ to this folder.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Sets a field of every scenario: `network.loss=2%`.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
-    /// Sweeps a field over values: `network.loss=1%,2%`. Several make a grid.
+    /// Varies a field over these values: `network.loss=1%,2%`. Repeat the option to sweep a grid.
     #[arg(long, value_name = "PATH=A,B,C", value_parser = Vary::parse)]
     vary: Vec<Vary>,
-    /// Adds what each run looks like over time to the results: messages, operations, latencies and
-    /// faults in bins, and when each host reached a milestone.
+    /// Adds time series to the results: messages, operations, latencies and faults per bin, and the
+    /// time at which each host reached a milestone.
     #[arg(long, requires = "out")]
     series: bool,
-    /// How wide the bins of --series are: `100ms`. By default a run has at most 200.
+    /// The bin width for --series: `100ms`. By default a run has at most 200 bins.
     #[arg(long, value_name = "TIME", value_parser = bin_width, requires = "series")]
     bin: Option<Nanos>,
-    /// How failures are looked for: `random` runs scenarios as they stand, `swarm` switches kinds
-    /// of faults off for each seed, `pct` gives links priorities, and `novelty` goes back to rare
-    /// situations, with up to 64 runs a seed.
+    /// The search strategy. `random` runs scenarios unchanged. `swarm` disables some fault kinds
+    /// for each seed. `pct` assigns priorities to links. `novelty` branches from rare states, with
+    /// up to 64 runs per seed.
     #[arg(long, value_name = "S", default_value = "random", value_parser = strategies())]
     strategy: Strategy,
-    /// Starts no new run after this many unexpected failures; without a number, after the first.
+    /// Starts no new run after N unexpected failures (default 1).
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
     fail_fast: Option<u64>,
     /// Writes a JUnit file as well, in which each scenario is a test.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Completes the results that --out already has.
+    /// Resumes the unfinished sweep in the --out folder.
     #[arg(long, requires = "out")]
     resume: bool,
-    /// Runs only the failed seeds of a file of results.
+    /// Runs only the seeds that failed in this results file.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "seed_from", "shard"])]
     rerun: Option<PathBuf>,
-    /// Takes a run that has not ended after this long for one that never will: notes its seed and
-    /// ends. With --resume the sweep goes on without it.
+    /// Aborts the sweep if one run takes this long, and records its seed. --resume then skips that
+    /// seed.
     #[arg(long, value_name = "TIME", value_parser = Nanos::parse, default_value = "30m")]
     stuck_after: Nanos,
-    /// Makes every run again in another process, in reverse order, and compares.
+    /// Repeats every run in a second process, in reverse order, and compares the digests.
     #[arg(long)]
     check_determinism: bool,
 }
 
-/// Strategies by their names.
 fn strategies() -> impl TypedValueParser<Value = Strategy> {
     let of_name = |name: String| {
         let found = Strategy::ALL.into_iter().find(|strategy| strategy.name() == name);
-        found.expect("only their names are possible values")
+        found.expect("clap accepts only strategy names")
     };
     PossibleValuesParser::new(Strategy::ALL.map(Strategy::name)).map(of_name)
 }
 
-/// A shard, and the CI service that named it, if one did.
+/// A shard, and the CI service that it was detected from, if any.
 type ChosenShard = (Shard, Option<&'static str>);
 
 fn read_shard(text: &str) -> Result<ChosenShard, String> {
@@ -115,27 +115,31 @@ fn read_shard(text: &str) -> Result<ChosenShard, String> {
     Ok((shard, Some(service)))
 }
 
-impl Arguments {
-    pub fn execute(&self, laboratory: &Laboratory, console: &Console) -> Result<Exit, Halt> {
-        let is_hunt = self.strategy == Strategy::Novelty;
-        if self.check_determinism && is_hunt {
-            let message = "--check-determinism makes each run again, and `novelty` makes many a \
-                           seed: replay the failures that it finds";
-            return Err(Halt::new(Exit::CommandLine, message));
+impl SweepArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
+        let is_novelty = self.strategy == Strategy::Novelty;
+        if self.check_determinism && is_novelty {
+            let message = "--check-determinism cannot be used with `--strategy novelty`, which \
+                 makes many runs per seed; use `replay` on the failures instead";
+            return Err(CommandError::new(Exit::CommandLine, message));
         }
         let asked = self.read_scenarios(laboratory, console)?;
         let (units, invalid) = asked.load_units(laboratory)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
         let (shard, service) = self.shard.unwrap_or((Shard::WHOLE, None));
         if let Some(service) = service {
-            console.complain(&format!("shard {shard}, says {service}\n"));
+            console.print_stderr(&format!("shard {shard} (detected from {service})\n"));
         }
-        let plan = Plan::new(units, seeds, shard);
+        let plan = SweepPlan::new(units, seeds, shard);
         if plan.total == Some(0) {
-            return Err(Halt::new(Exit::NothingRan, "no seeds to run"));
+            return Err(CommandError::new(Exit::NothingRan, "no seeds to run"));
         }
         let build = laboratory.build()?;
-        let made = Made {
+        let made = SweepSettings {
             set: &asked.set,
             vary: &asked.vary,
             series: self.series_options(),
@@ -145,10 +149,12 @@ impl Arguments {
         let mut header = header_of(&plan, &build, &made);
         if !invalid.is_empty() {
             header.0["invalid_files"] = json!(invalid.len());
-            console.complain("some files are invalid: the others run first, then errors follow\n");
+            console.print_stderr(
+                "some files are invalid; their errors follow after the valid files have run\n",
+            );
         }
         let options = self.options();
-        signals::catch().map_err(Halt::disk(Path::new("signal handlers")))?;
+        signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
         let (known, mut exit) =
             regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
@@ -156,36 +162,40 @@ impl Arguments {
             canary::check(laboratory)?;
         }
         self.warn_of_wider_bins(&plan, console);
-        let explorer = Explorer(laboratory);
-        let runs: &dyn Runs = if is_hunt { &explorer } else { laboratory };
+        let explorer = NoveltySearch(laboratory);
+        let runs: &dyn Runner = if is_novelty { &explorer } else { laboratory };
         let outcome =
             run_sweep(&plan, &header, &build, runs, &options, &reporter, self.check_determinism);
         drop(reporter);
         let mut outcome = outcome?;
-        if self.check_determinism && outcome.ended != Ended::Interrupted {
+        if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
             exit = exit.or(determinism::check(laboratory, &plan, &mut outcome, options.jobs)?);
         }
         console.print(&match console.format {
             Format::Json => outcome.summary.to_text(),
             Format::Human => sweep_text::describe(console, &plan, &outcome),
         });
-        console.complain(&sweep_text::ending(self.out.as_deref(), &outcome));
+        console.print_stderr(&sweep_text::ending(self.out.as_deref(), &outcome));
         for broken in &outcome.broken {
-            console.complain(&sweep_text::broken(&plan.units[broken.unit], broken));
+            console.print_stderr(&sweep_text::broken(&plan.units[broken.unit], broken));
             exit = exit.or(Exit::Nondeterministic);
         }
-        if outcome.ended == Ended::Interrupted {
+        if outcome.ended == SweepEnd::Interrupted {
             exit = exit.or(Exit::Interrupted);
         }
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid);
         if !invalid.is_empty() {
-            exit = exit.or(Halt::Scenarios(invalid).report(console));
+            exit = exit.or(CommandError::Scenarios(invalid).report(console));
         }
         Ok(exit.or(copied).or(sweep_text::exit_of(&outcome.judgements, &outcome.summary)))
     }
 
-    /// Reads the paths. A study must be the only one.
-    fn read_scenarios(&self, laboratory: &Laboratory, console: &Console) -> Result<Asked, Halt> {
+    /// Resolves the paths to scenario files. A study must be the only path.
+    fn read_scenarios(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<SweepRequest, CommandError> {
         let setting = self.strategy.setting().map(|(path, value)| format!("{path}={value}"));
         let set: Vec<String> = setting.into_iter().chain(self.set.iter().cloned()).collect();
         let found = find_files(&self.paths)?;
@@ -194,52 +204,53 @@ impl Arguments {
         // Studies take long, so those in a folder are skipped.
         let Some(named) = studies.iter().find(|study| self.paths.contains(study)) else {
             if files.is_empty() {
-                let message = "there are only studies, and each is run by its own name";
-                return Err(Halt::new(Exit::NothingRan, message));
+                let message =
+                    "found only studies, which `sweep DIR` skips; name a study file to run it";
+                return Err(CommandError::new(Exit::NothingRan, message));
             }
             let set = read_settings(&set)?;
             if self.strategy == Strategy::Pct {
                 keep_suitable(&mut files, laboratory, console)?;
             }
-            return Ok(Asked { files, set, vary: self.vary.clone(), study: None });
+            return Ok(SweepRequest { files, set, vary: self.vary.clone(), study: None });
         };
         let problem = if self.paths.len() > 1 {
-            "it is swept alone"
+            "it cannot be combined with other paths"
         } else if !set.is_empty() || !self.vary.is_empty() {
-            "it says itself what is set and varied"
+            "it defines its own settings; omit --set, --vary and --strategy"
         } else {
             let loaded = load_study(&laboratory.files, named, &laboratory.bench.catalog)?;
             let (files, study) = (vec![loaded.scenario], Some(loaded.study));
-            return Ok(Asked { files, set: loaded.set, vary: loaded.vary, study });
+            return Ok(SweepRequest { files, set: loaded.set, vary: loaded.vary, study });
         };
         let message = format!("`{}` is a study: {problem}", named.display());
-        Err(Halt::new(Exit::CommandLine, message))
+        Err(CommandError::new(Exit::CommandLine, message))
     }
 
-    /// Writes the results also where regressions, CI services and GitHub expect them. Errors are
-    /// reported, but the result of the sweep stands.
+    /// Writes new regressions, the JUnit file and the GitHub summary. Errors here are reported but
+    /// do not discard the sweep's result.
     fn copy_results(
         &self,
         console: &Console,
         known: &BTreeSet<String>,
-        plan: &Plan,
+        plan: &SweepPlan,
         outcome: &SweepOutcome,
         invalid: &[Errors],
     ) -> Exit {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
-        let mut exit = kept.map_or_else(|halt| halt.report(console), |()| Exit::Fine);
+        let mut exit = kept.map_or_else(|error| error.report(console), |()| Exit::Success);
         if let Some(path) = &self.junit
-            && let Err(error) = fs::write(path, services::junit(console, plan, outcome, invalid))
+            && let Err(error) = fs::write(path, ci::junit(console, plan, outcome, invalid))
         {
-            exit = exit.or(Halt::disk(path)(error).report(console));
+            exit = exit.or(CommandError::disk(path)(error).report(console));
         }
-        if let Err(error) = services::report_to_github(console, plan, outcome) {
-            console.complain(&format!("GITHUB_STEP_SUMMARY: {error}\n"));
+        if let Err(error) = ci::report_to_github(console, plan, outcome) {
+            console.print_stderr(&format!("GITHUB_STEP_SUMMARY: {error}\n"));
         }
         exit
     }
 
-    fn choose_seeds(&self, study: Option<&Study>, units: &[Unit]) -> Result<Seeds, Halt> {
+    fn choose_seeds(&self, study: Option<&Study>, units: &[Unit]) -> Result<Seeds, CommandError> {
         if let Some(file) = &self.rerun {
             return pick_failed(file, units, self.strategy);
         }
@@ -253,18 +264,18 @@ impl Arguments {
             }
             Some(SeedRange::Count(_)) => "--seed-from plus --seeds must not exceed 2^64",
             Some(_) if self.seed_from.is_some() => {
-                "--seed-from goes with `--seeds N`, which counts on from it"
+                "--seed-from needs a count (`--seeds N`), not a range or random seeds"
             }
             Some(SeedRange::Span { from, until }) => {
                 return Ok(Seeds::Range { from, count: until - from });
             }
             Some(SeedRange::Random(count)) => return self.draw_seeds(count),
         };
-        Err(Halt::new(Exit::CommandLine, problem))
+        Err(CommandError::new(Exit::CommandLine, problem))
     }
 
-    /// Random seeds, or those of the folder that is resumed.
-    fn draw_seeds(&self, count: u64) -> Result<Seeds, Halt> {
+    /// Picks random seeds, or reuses those of the resumed sweep.
+    fn draw_seeds(&self, count: u64) -> Result<Seeds, CommandError> {
         if let Some(out) = self.out.as_ref().filter(|_| self.resume)
             && let Some(seeds @ Seeds::Random { count: known, .. }) =
                 read_header(out)?.and_then(|header| header.seeds())
@@ -279,14 +290,15 @@ impl Arguments {
         self.series.then(|| SeriesOptions { bin_ns: self.bin.map(|bin| bin.0) })
     }
 
-    /// Says so if runs are too long for bins of the chosen width.
-    fn warn_of_wider_bins(&self, plan: &Plan, console: &Console) {
+    /// Warns if runs are too long for the requested bin width.
+    fn warn_of_wider_bins(&self, plan: &SweepPlan, console: &Console) {
         let Some((series, chosen)) = self.series_options().zip(self.bin) else { return };
         let widths = plan.units.iter().map(|unit| series.width_ns(&unit.scenario));
         let widest = Nanos(widths.max().unwrap_or(0));
         if widest > chosen {
-            console.complain(&format!(
-                "hint: bins are {widest} wide: of {chosen} a run would have more than 10,000\n"
+            console.print_stderr(&format!(
+                "hint: using bins of {widest}, because {chosen} would give more than 10,000 bins \
+                 per run\n"
             ));
         }
     }
@@ -294,7 +306,7 @@ impl Arguments {
     fn options(&self) -> SweepOptions<'static> {
         let out = self.out.clone();
         // `novelty` makes several runs for each seed.
-        let runs = if self.strategy == Strategy::Novelty { HUNT } else { 1 };
+        let runs = if self.strategy == Strategy::Novelty { NOVELTY_RUNS_MAX } else { 1 };
         SweepOptions {
             jobs: self.jobs.map_or_else(cores, NonZeroUsize::get),
             time_max: self.time_max.map(|time| Duration::from_nanos(time.0)),
@@ -309,16 +321,17 @@ impl Arguments {
     }
 }
 
-/// The failed seeds of a file of results.
-fn pick_failed(file: &Path, units: &[Unit], strategy: Strategy) -> Result<Seeds, Halt> {
-    // The scenarios contain the settings of the other strategies.
+/// The seeds that failed in a results file.
+fn pick_failed(file: &Path, units: &[Unit], strategy: Strategy) -> Result<Seeds, CommandError> {
+    // Only `novelty` needs this check: the other strategies are settings in the scenario.
     let novelty = Strategy::Novelty.name();
     let found_by = peek_header(file).and_then(|header| header.0.get("strategy").cloned());
     if found_by.is_some_and(|name| name == novelty) != (strategy == Strategy::Novelty) {
         let with = if strategy == Strategy::Novelty { "without" } else { "with" };
         let file = file.display();
-        let message = format!("{file} was written {with} `--strategy {novelty}`: so must this be");
-        return Err(Halt::new(Exit::CommandLine, message));
+        let message =
+            format!("{file} was written {with} `--strategy {novelty}`; rerun it the same way");
+        return Err(CommandError::new(Exit::CommandLine, message));
     }
     let mut picked: BTreeMap<usize, BTreeSet<u64>> = BTreeMap::new();
     let mut unknown = BTreeSet::new();
@@ -343,16 +356,15 @@ fn pick_failed(file: &Path, units: &[Unit], strategy: Strategy) -> Result<Seeds,
         return Ok(Seeds::Picked(picked.collect()));
     };
     let message = format!(
-        "{} has failures of `{name}` ({protocol}, {point}), which is not swept here",
+        "{} has failures of `{name}` ({protocol}, {point}), which is not part of this sweep",
         file.display()
     );
-    Err(Halt::new(Exit::CommandLine, message))
+    Err(CommandError::new(Exit::CommandLine, message))
 }
 
-/// Reads the width of a bin.
 fn bin_width(text: &str) -> Result<Nanos, String> {
     match Nanos::parse(text) {
-        Ok(Nanos(0)) => Err("a bin has a width: write `100ms`".to_owned()),
+        Ok(Nanos(0)) => Err("the bin width must be greater than 0, for example `100ms`".to_owned()),
         Ok(width) => Ok(width),
         Err(error) => Err(error.to_string()),
     }
@@ -360,58 +372,62 @@ fn bin_width(text: &str) -> Result<Nanos, String> {
 
 /// Scenario files, and the grid over which they run.
 #[derive(Debug)]
-pub struct Asked {
+pub struct SweepRequest {
     files: Vec<PathBuf>,
     /// The settings of every point.
     pub set: Vec<(String, Value)>,
     /// The axes of the grid.
     pub vary: Vec<Vary>,
-    /// The study that defines all this, if one does.
+    /// The study that these values come from, if any.
     pub study: Option<Study>,
 }
 
-impl Asked {
-    /// Reads every file at every point of the grid. An invalid file does not stop the others: its
-    /// errors are returned beside their units.
-    fn load_units(&self, laboratory: &Laboratory) -> Result<(Vec<Unit>, Vec<Errors>), Halt> {
+impl SweepRequest {
+    /// Loads every file at every grid point. Returns the units of the valid files and the errors of
+    /// the invalid ones.
+    fn load_units(
+        &self,
+        laboratory: &Laboratory,
+    ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
         let points = grid_points(&self.set, &self.vary);
-        let points = points.map_err(|error| Halt::new(Exit::CommandLine, error))?;
+        let points = points.map_err(|error| CommandError::new(Exit::CommandLine, error))?;
         let (scenarios, wrong) = load_all(&self.files, &points, laboratory);
         if scenarios.is_empty() || wrong.iter().any(Errors::is_command_line) {
-            return Err(Halt::Scenarios(wrong));
+            return Err(CommandError::Scenarios(wrong));
         }
-        Ok((plan_units(scenarios).map_err(|error| Halt::new(Exit::BadFile, error))?, wrong))
+        Ok((plan_units(scenarios).map_err(|error| CommandError::new(Exit::BadFile, error))?, wrong))
     }
 }
 
 /// Keeps only scenarios that suit the strategy `pct`. It keeps files with errors, which
-/// [`Asked::load_units`] reports.
+/// [`SweepRequest::load_units`] reports.
 fn keep_suitable(
     files: &mut Vec<PathBuf>,
     laboratory: &Laboratory,
     console: &Console,
-) -> Result<(), Halt> {
+) -> Result<(), CommandError> {
     let before = files.len();
     files.retain(|file| {
         laboratory.load(file, &[]).map_or(true, |loaded| Strategy::Pct.suits(&loaded.scenario))
     });
     if files.is_empty() {
-        let message = "none of these scenarios is for this strategy";
-        return Err(Halt::new(Exit::NothingRan, message));
+        let message = "`--strategy pct` supports none of these scenarios";
+        return Err(CommandError::new(Exit::NothingRan, message));
     }
     if files.len() < before {
-        let (count, why) = (before - files.len(), "they have a script, too many hosts or no heal");
-        console.complain(&format!("`pct` leaves scenarios out, {count} here: {why}\n"));
+        let (count, why) =
+            (before - files.len(), "they have a script, too many hosts or no `heal_at`");
+        console.print_stderr(&format!("`pct` skips {count} of the scenarios: {why}\n"));
     }
     Ok(())
 }
 
-/// Reads scenario files at some points of the grid, and returns the errors of the others.
+/// Loads each file at each point. Returns the valid scenarios and the errors.
 fn load_all(
     files: &[PathBuf],
     points: &[Point],
     laboratory: &Laboratory,
-) -> (Vec<AtPoints>, Vec<Errors>) {
+) -> (Vec<ScenarioGrid>, Vec<Errors>) {
     let (mut right, mut wrong) = (Vec::new(), Vec::new());
     let mut names = BTreeMap::new();
     for file in files {

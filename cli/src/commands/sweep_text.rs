@@ -1,4 +1,4 @@
-//! The texts of `sweep` and `merge`.
+//! The output of `sweep` and `merge`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,51 +8,55 @@ use seedbed_reports::align_columns;
 use seedbed_scenarios::format::units::Chance;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::{
-    Broken, Ended, Judgement, Merged, Plan, Point, Slot, Summary, SweepOutcome, Unit, Written,
+    DigestMismatch, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome, SweepPlan,
+    Unit, UnitInfo, WrittenFailure,
 };
+use seedbed_scenarios::text::count_of;
 use serde_json::json;
 
-use crate::text::{failure_block, indented, replay_command, seconds, shell_path};
+use crate::text::{failure_block, glossary_hint, indented, replay_command, seconds, shell_path};
 use crate::{Console, Exit};
 
 /// How many failures are shown.
 const FAILURES_MAX: usize = 10;
 
-/// The exit code for what a sweep found.
+/// The exit code for a sweep's findings.
 pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
     let findings = judgements.iter().flat_map(|judgement| &judgement.findings);
     let exits = findings.map(|finding| match finding.is_violation {
         true => Exit::Violated,
         false => Exit::Unproven,
     });
-    let none = if summary.seeds == 0 { Exit::NothingRan } else { Exit::Fine };
+    let none = if summary.seeds == 0 { Exit::NothingRan } else { Exit::Success };
     exits.fold(none, Exit::or)
 }
 
 /// The result of a sweep: failures by signature, a line for each scenario, the counts.
-pub fn describe(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> String {
-    let is_unexpected = |written: &&Written| {
+pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let is_unexpected = |written: &&WrittenFailure| {
         !plan.units[written.job.unit].standard.expects_violation()
-            || written.study.failure.property == RUN_PANICKED
+            || written.report.failure.property == RUN_PANICKED
     };
     let mut text = String::new();
     let mut shown = 0;
     for signature in &outcome.summary.signatures {
         // The shortest run of a signature comes first.
-        let same = |written: &&Written| written.study.failure.signature == signature.signature;
+        let same =
+            |written: &&WrittenFailure| written.report.failure.signature == signature.signature;
         let Some(written) = outcome.written.iter().filter(same).find(is_unexpected) else {
             continue;
         };
         shown += 1;
         if shown <= FAILURES_MAX {
             let name = unit_name(plan, &plan.units[written.job.unit]);
-            let company = Some((signature.seeds, outcome.summary.seeds));
-            text += &failure_block(console, &written.study, &name, company, &written.path);
+            let frequency = Some((signature.seeds, outcome.summary.seeds));
+            text += &failure_block(console, &written.report, &name, frequency, &written.path);
             text.push('\n');
         }
     }
     if shown > FAILURES_MAX {
-        let _ = writeln!(text, "and {} more signatures\n", shown - FAILURES_MAX);
+        let _ =
+            writeln!(text, "and {}\n", count_of((shown - FAILURES_MAX) as u64, "more signature"));
     }
     text + &scenario_lines(console, plan, outcome)
         + &counts(&outcome.summary)
@@ -62,7 +66,7 @@ pub fn describe(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> Strin
 }
 
 /// The seeds that a sweep has not run because it stopped early.
-fn uncovered_table(plan: &Plan, outcome: &SweepOutcome) -> String {
+fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut rows = Vec::new();
     for ((unit, count), judgement) in plan.units.iter().zip(&plan.counts).zip(&outcome.judgements) {
         let wanted = if plan.total.is_some() {
@@ -80,20 +84,23 @@ fn uncovered_table(plan: &Plan, outcome: &SweepOutcome) -> String {
 
 fn counts(summary: &Summary) -> String {
     let Summary { seeds, pass, fail, unknown, vacuous, .. } = summary;
-    format!("{seeds} seeds: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
+    let seeds = count_of(*seeds, "seed");
+    format!("{seeds}: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
+        + &glossary_hint(*vacuous > 0)
 }
 
-/// The result of shards. Nothing is known of their scenarios but the names.
-pub fn describe_merged(console: &Console, merged: &Merged) -> String {
+/// Formats merged shards. Only the names of their scenarios are available.
+pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     let row = |judgement: &Judgement| {
-        let Slot { scenario, protocol, point, .. } = &judgement.slot;
+        let UnitInfo { scenario, protocol, point, .. } = &judgement.slot;
         let name = format!("{scenario} {protocol}{}", point_text(point));
-        vec![name, format!("{:>6} seeds", judgement.runs)]
+        vec![name, format!("{:>12}", count_of(judgement.runs, "seed"))]
     };
     let rows: Vec<Vec<String>> = merged.judgements.iter().map(row).collect();
     let mut text = judgement_lines(console, &rows, &merged.judgements, &|_| None);
     for signature in &merged.summary.signatures {
-        let _ = writeln!(text, "signature {}  in {} seeds", signature.signature, signature.seeds);
+        let seeds = count_of(signature.seeds, "seed");
+        let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
     }
     if let Some(first) = merged.failures.first() {
         let _ = writeln!(text, "replay    {}", replay_command(console, first));
@@ -101,8 +108,8 @@ pub fn describe_merged(console: &Console, merged: &Merged) -> String {
     text + &counts(&merged.summary)
 }
 
-/// A line for each judgement, and below it what is not as expected, and the example if there is
-/// one. `rows` may begin with a header.
+/// Formats one line per judgement, followed by its unexpected findings and its example, if any.
+/// `rows` may begin with a header.
 fn judgement_lines(
     console: &Console,
     rows: &[Vec<String>],
@@ -130,8 +137,8 @@ fn judgement_lines(
     text
 }
 
-/// A line for each scenario. If each ran once, it has the numbers of that run.
-fn scenario_lines(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> String {
+/// One line per scenario. If each scenario ran once, the line shows that run's statistics.
+fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let each_ran_once = outcome.judgements.iter().all(|judgement| judgement.runs == 1);
     let mut rows = Vec::new();
     if each_ran_once {
@@ -141,7 +148,9 @@ fn scenario_lines(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> Str
     for (index, unit) in plan.units.iter().enumerate() {
         let (name, totals) = (unit_name(plan, unit), &outcome.totals[index]);
         rows.push(match each_ran_once {
-            false => vec![name, format!("{:>6} seeds", outcome.judgements[index].runs)],
+            false => {
+                vec![name, format!("{:>12}", count_of(outcome.judgements[index].runs, "seed"))]
+            }
             true => vec![
                 name,
                 seconds(totals.virtual_time_ns),
@@ -163,9 +172,9 @@ fn scenario_lines(console: &Console, plan: &Plan, outcome: &SweepOutcome) -> Str
     })
 }
 
-/// How many seeds of the scenarios with a kind of fault saw its effect. Kinds that never took
-/// effect are listed as well: such a sweep proves nothing about them.
-fn fault_table(plan: &Plan, outcome: &SweepOutcome) -> String {
+/// For each fault kind, the number of seeds in which it took effect. Kinds that never took effect
+/// are listed too, because the sweep did not test them.
+fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let summary = &outcome.summary;
     let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
     for (unit, judgement) in plan.units.iter().zip(&outcome.judgements) {
@@ -181,13 +190,13 @@ fn fault_table(plan: &Plan, outcome: &SweepOutcome) -> String {
     let rows = runs.into_iter().map(|(kind, of)| {
         let tally = summary.faults.get(kind).copied().unwrap_or_default();
         let times = tally.times as f64 / of.max(1) as f64;
-        share_row(kind, tally.seeds, of, format!("{times:.1} a seed"))
+        share_row(kind, tally.seeds, of, format!("{times:.1} per seed"))
     });
     titled("faults took effect in", rows.collect())
 }
 
-/// How many seeds reached the milestones that their scenarios want.
-fn milestone_table(plan: &Plan, outcome: &SweepOutcome) -> String {
+/// For each required milestone, the number of seeds that reached it.
+fn milestone_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut reached: BTreeMap<&str, (u64, Chance, Chance)> = BTreeMap::new();
     for (unit, judgement) in plan.units.iter().zip(&outcome.judgements) {
         for (name, wanted) in &unit.standard.sometimes {
@@ -200,9 +209,9 @@ fn milestone_table(plan: &Plan, outcome: &SweepOutcome) -> String {
         let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
         let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
         let wanted = if least == most { least } else { format!("{least} to {most}") };
-        share_row(name, seeds, of, format!("wanted {wanted} %"))
+        share_row(name, seeds, of, format!("required {wanted} %"))
     });
-    titled("reached in", rows.collect())
+    titled("milestones reached in", rows.collect())
 }
 
 fn share_row(name: &str, seeds: u64, of: u64, note: String) -> Vec<String> {
@@ -219,8 +228,8 @@ fn titled(title: &str, rows: Vec<Vec<String>>) -> String {
     format!("  {title}\n{}", lines.collect::<String>())
 }
 
-/// The scenario's name, and what distinguishes units of the same name.
-pub fn unit_name(plan: &Plan, unit: &Unit) -> String {
+/// The scenario name, plus the protocol and point if the name alone is ambiguous.
+pub fn unit_name(plan: &SweepPlan, unit: &Unit) -> String {
     let name = &unit.scenario.name;
     let same = || plan.units.iter().filter(|other| other.scenario.name == *name);
     let mut text = name.clone();
@@ -241,35 +250,38 @@ fn point_text(point: &Point) -> String {
 pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
     let host = &outcome.summary.host;
     let speed = format!(
-        "{:.1} s, {:.0} seeds/s, {:.0} events/s, {} jobs\n",
-        host.wall_s, host.seeds_per_s, host.events_per_s, host.jobs
+        "{:.1} s, {:.0} seeds/s, {:.0} events/s, {}\n",
+        host.wall_s,
+        host.seeds_per_s,
+        host.events_per_s,
+        count_of(host.jobs, "job")
     );
     let (why, how) = match outcome.ended {
-        Ended::Complete => return speed,
-        Ended::TimeUp => ("the time is up", "with --resume"),
+        SweepEnd::Complete => return speed,
+        SweepEnd::TimeUp => ("time limit reached", "with --resume"),
         // The failure that was found would stop a resumed sweep at once.
-        Ended::FailFast => ("enough runs have failed", "with --resume and without --fail-fast"),
-        Ended::Interrupted => ("interrupted; running seeds were finished", "with --resume"),
+        SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
+        SweepEnd::Interrupted => ("interrupted after finishing the current runs", "with --resume"),
     };
     let next = out.map(|out| {
         let out = shell_path(out);
-        format!(": {out} has what ran; the same command {how} completes it")
+        format!(": partial results are in {out}; to continue, repeat the command {how}")
     });
     format!("{speed}{why}{}\n", next.unwrap_or_default())
 }
 
-/// A run with two digests. For stderr.
-pub fn broken(unit: &Unit, broken: &Broken) -> String {
+/// The error for a run that gave two different digests.
+pub fn broken(unit: &Unit, broken: &DigestMismatch) -> String {
     let place = match broken.event {
         Some(event) => format!("event {event} is the first that differs"),
-        None => "it did not differ again, so the event has no name".to_owned(),
+        None => "the difference did not recur, so the first differing event is unknown".to_owned(),
     };
     let (one, other) = &broken.digests;
     let (name, protocol, seed) = (&unit.scenario.name, &unit.protocol, broken.seed);
     let point =
         if unit.point.is_empty() { String::new() } else { format!(" {}", json!(unit.point)) };
     format!(
-        "error: determinism is broken: {name} ({protocol}{point}) seed {seed} had digest {one}, \
-         then {other}; {place}\n"
+        "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
+         {other}; {place}\n"
     )
 }

@@ -1,15 +1,15 @@
 //! Broadcast by flooding.
 //!
-//! A host that learns a value writes it down, hands it upward, and passes it on to its neighbours,
-//! again and again until each has acknowledged it. To acknowledge a value is a promise: *I shall
-//! not forget it*, so it waits for the disk. So does passing it on, because nobody tells a value to
-//! whom it came from. A host that restarts reads its values back, and passes all of them on again,
-//! because it has forgotten who knew them.
+//! A host that learns a value delivers it, persists it and forwards it to its neighbours. It
+//! retransmits the value until each neighbour has acknowledged it.
 //!
-//! On a connected graph every value reaches every host as soon as the faults end: whoever knows it
-//! never stops telling a neighbour that has not promised to remember it.
+//! A host syncs its disk before it acknowledges or forwards a value, because the recipient will not
+//! send that value to it again. After a restart, a host reloads its values and resends all of them,
+//! because acknowledgements are not persisted.
 //!
-//! What we leave out: pruning (every value crosses every link), and forgetting old values.
+//! On a connected graph, retransmission brings every value to every host once the faults end.
+//!
+//! Not implemented: pruning of redundant links, and garbage collection of old values.
 
 use std::time::Duration;
 
@@ -26,12 +26,12 @@ use serde::{Deserialize, Serialize};
 /// The file that holds the values a host knows, eight bytes each.
 const KNOWN: &str = "known";
 
-/// One host.
+/// The state of one node.
 #[derive(Clone, Debug, Serialize)]
 pub struct Flooding {
     params: Params,
     known: VecSet<u64>,
-    /// For each neighbour, what it has not acknowledged yet.
+    /// The values that each neighbour has not acknowledged yet.
     owed: VecMap<NodeId, VecSet<u64>>,
 }
 
@@ -40,7 +40,7 @@ options! {
     pub struct Params {
         /// The graph of neighbours.
         pub topology: Topology = Topology::Total,
-        /// How long a host waits for acknowledgements before it tells its neighbours again.
+        /// The retransmission timeout.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub retry: Nanos = Nanos::from_millis(100),
         /// A bug to plant.
@@ -52,15 +52,15 @@ options! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Topology {
-    /// Everybody is everybody's.
+    /// A full mesh.
     Total,
-    /// The one before and the one after; the first and the last are neighbours.
+    /// A line whose ends are connected.
     Ring,
-    /// The one before and the one after.
+    /// Each host is connected to the previous and the next host.
     Line,
-    /// Left, right, above and below in a square that is filled row by row.
+    /// A square grid, filled row by row.
     Grid,
-    /// Parent and children in a binary tree, the first host at its root.
+    /// A binary tree with the first host at its root.
     Tree,
 }
 
@@ -70,42 +70,42 @@ pub enum Topology {
 pub enum PlantedBug {
     /// Acknowledges before the value is durable.
     AckBeforeSync,
-    /// Hands a value upward each time it is told.
+    /// Delivers a value every time it is received.
     DeliverTwice,
 }
 
-/// What hosts say to each other.
+/// The messages between hosts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Message)]
 pub enum Gossip {
-    /// There is this value.
+    /// Forwards a value.
     Value(u64),
-    /// I shall not forget this value.
+    /// Confirms that the sender has persisted the value.
     Ack(u64),
 }
 
-/// The only timer: tell again what has not been acknowledged.
+/// The retransmission timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct TellAgain;
+pub struct RetryTimer;
 
 impl Node for Flooding {
     type Service = Broadcast;
     type Message = Gossip;
-    type Timer = TellAgain;
+    type Timer = RetryTimer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let known = match ctx.disk().read(KNOWN) {
-            // A value whose last bytes were lost was never promised to anybody.
+            // A torn value at the end was never acknowledged, so it is safe to drop.
             Ok(bytes) => values_in(&bytes).collect(),
             Err(_) => VecSet::new(),
         };
         let whole = known_bytes(&known);
         if ctx.disk().len(KNOWN).is_some_and(|len| len > whole) {
-            ctx.disk().truncate(KNOWN, whole).expect("the file is there");
+            ctx.disk().truncate(KNOWN, whole).expect("the file exists");
         }
         let owed = neighbours(ctx, params.topology).map(|host| (host, known.clone())).collect();
         let mut flooding = Flooding { params: params.clone(), known, owed };
-        flooding.tell_again(ctx);
+        flooding.retransmit(ctx);
         flooding
     }
 
@@ -129,8 +129,8 @@ impl Node for Flooding {
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: TellAgain) {
-        self.tell_again(ctx);
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: RetryTimer) {
+        self.retransmit(ctx);
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: BroadcastOp) {
@@ -140,7 +140,7 @@ impl Node for Flooding {
                 ctx.sync();
                 ctx.reply(id, BroadcastRet::Published);
             }
-            // Whoever knows a value never forgets it.
+            // This protocol cannot remove values.
             BroadcastOp::Withdraw(_) => ctx.refuse(id, None),
             BroadcastOp::Read => ctx.reply(id, BroadcastRet::Values(self.known.clone())),
         }
@@ -148,16 +148,16 @@ impl Node for Flooding {
 }
 
 impl Flooding {
-    /// Takes note of a value, and passes it on to all neighbours but the one it came from.
+    /// Stores a new value and forwards it to all neighbours except the sender.
     fn learn(&mut self, ctx: &mut Context<'_, Self>, value: u64, from: Option<NodeId>) {
-        let news = self.known.insert(value);
-        if news || self.params.bug == Some(PlantedBug::DeliverTwice) {
+        let is_new = self.known.insert(value);
+        if is_new || self.params.bug == Some(PlantedBug::DeliverTwice) {
             ctx.deliver(value);
         }
-        if !news {
+        if !is_new {
             return;
         }
-        ctx.disk().append(KNOWN, &value.to_le_bytes()).expect("a disk with room");
+        ctx.disk().append(KNOWN, &value.to_le_bytes()).expect("the disk has free space");
         ctx.sync();
         for (host, owed) in &mut self.owed {
             if Some(*host) != from {
@@ -165,12 +165,12 @@ impl Flooding {
                 ctx.send(*host, Gossip::Value(value));
             }
         }
-        ctx.set_timer(TellAgain, self.params.retry.duration());
+        ctx.set_timer(RetryTimer, self.params.retry.duration());
     }
 
-    /// Tells every neighbour again what it has not acknowledged.
-    fn tell_again(&mut self, ctx: &mut Context<'_, Self>) {
-        // The write of the latest may still be under way.
+    /// Resends all unacknowledged values.
+    fn retransmit(&mut self, ctx: &mut Context<'_, Self>) {
+        // The latest value may not be durable yet.
         ctx.sync();
         for (host, owed) in &self.owed {
             for value in owed {
@@ -178,22 +178,21 @@ impl Flooding {
             }
         }
         if self.owed.values().any(|owed| !owed.is_empty()) {
-            ctx.set_timer(TellAgain, self.params.retry.duration());
+            ctx.set_timer(RetryTimer, self.params.retry.duration());
         }
     }
 }
 
-/// The values in a file of them; half a value at the end is none.
+/// Decodes the file of values, ignoring a partial value at the end.
 fn values_in(bytes: &[u8]) -> impl Iterator<Item = u64> + '_ {
     bytes.as_chunks().0.iter().map(|value| u64::from_le_bytes(*value))
 }
 
-/// How long the file of these values is.
+/// The size of the file that holds these values.
 fn known_bytes(known: &VecSet<u64>) -> u64 {
     8 * known.len() as u64
 }
 
-/// The hosts that this one tells.
 fn neighbours(
     ctx: &Context<'_, Flooding>,
     topology: Topology,
@@ -202,14 +201,14 @@ fn neighbours(
     let count = members.len();
     let place = |wanted: NodeId| members.iter().position(|host| *host == wanted).unwrap_or(0);
     let own = place(ctx.me());
-    let near = |host: &NodeId| topology.joins(own, place(*host), count);
+    let near = |host: &NodeId| topology.are_neighbours(own, place(*host), count);
     let chosen: VecSet<NodeId> = ctx.peers().filter(near).collect();
     chosen.into_iter()
 }
 
 impl Topology {
-    /// Whether two different ones of `count` hosts are neighbours, by their places.
-    fn joins(self, one: usize, other: usize, count: usize) -> bool {
+    /// Whether the hosts at two different indices are neighbours in a cluster of `count` hosts.
+    fn are_neighbours(self, one: usize, other: usize, count: usize) -> bool {
         let (low, high) = (one.min(other), one.max(other));
         match self {
             Topology::Total => true,
@@ -241,7 +240,7 @@ impl Protocol for Flooding {
         );
         let everywhere = Milestone::anywhere(
             "rumor-everywhere",
-            "every host that is up knows the same values, and at least one",
+            "all running hosts have the same non-empty set of values",
             |world, _, node: &Flooding| {
                 let alike = |(_, other): (NodeId, &Flooding)| other.known == node.known;
                 !node.known.is_empty() && world.nodes().all(alike)
@@ -256,11 +255,11 @@ impl Protocol for Flooding {
                 name: "ack-before-sync",
                 about: "acknowledges a value before it is durable",
                 property: "acked-is-durable",
-                source: "the rule of every acknowledgement: write, sync, answer",
+                source: "the write-ahead rule: write, sync, then acknowledge",
             },
             Bug {
                 name: "deliver-twice",
-                about: "hands a value upward each time it is told",
+                about: "delivers a value every time it is received",
                 property: "delivered-once",
                 source: "integrity of reliable broadcast (Hadzilacos and Toueg 1994, section 3.1)",
             },
@@ -283,8 +282,8 @@ impl Protocol for Flooding {
     }
 }
 
-/// **acked-is-durable**: when an acknowledgement leaves, the value is on the host's disk. About
-/// promises: it looks at what leaves and at the durable disk, never at the node's word.
+/// A value must be durable when its acknowledgement leaves the host. The check reads the sent
+/// message and the durable disk contents, because a buggy node's own state cannot be trusted.
 fn acked_is_durable() -> Box<dyn Invariant<Flooding>> {
     let about = "an acknowledged value is on the disk of the host that acknowledges it";
     invariant::<Flooding>("acked-is-durable", about, Watch::LEFT, |seen, world| {
@@ -292,16 +291,16 @@ fn acked_is_durable() -> Box<dyn Invariant<Flooding>> {
             return Ok(());
         };
         let durable = world.durable(from).read(KNOWN).unwrap_or_default();
-        // A disk that loses acknowledged writes excuses its host.
-        let is_kept = world.disk_has_lied(from) || values_in(&durable).any(|known| known == *value);
+        // The invariant is suspended on a host whose disk lost acknowledged writes.
+        let is_kept =
+            world.disk_has_lost_writes(from) || values_in(&durable).any(|known| known == *value);
         ensure(is_kept, || format!("{from} acknowledged {value}, but its disk does not hold it"))
     })
 }
 
-/// **delivered-once**: in one life, a host hands each value upward once.
 fn delivered_once() -> Box<dyn Invariant<Flooding>> {
     let mut delivered = VecSet::new();
-    let about = "in one life, a host hands each value upward once";
+    let about = "a host delivers each value at most once per incarnation";
     invariant::<Flooding>(
         "delivered-once",
         about,

@@ -1,7 +1,7 @@
-//! seedbed with a protocol of its own: `cargo run --release -- sweep scenarios/flooding.json`.
+//! seedbed with a custom protocol: `cargo run --release -- sweep scenarios/flooding.json`.
 //!
-//! To have the standard protocols beside it, remove `default-features = false` from `Cargo.toml`
-//! and begin with `Registry::standard()`.
+//! To include the standard protocols, remove `default-features = false` from `Cargo.toml` and
+//! start from `Registry::standard()`.
 
 mod flooding;
 

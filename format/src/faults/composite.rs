@@ -1,10 +1,10 @@
-//! Faults made of others: one after the other, or drawn.
+//! Composite faults: sequences and random faults.
 
 use std::iter;
 
 use serde_json::Value;
 
-use super::kind::{Area, CommonFields, Declared, FaultKind, Manual, fault, manual};
+use super::kind::{Area, CommonFields, FaultDeclaration, FaultKind, Manual, fault, manual};
 use super::{Fault, RandomKind};
 use crate::json::{
     JsonType, Read, SelectorVisitor, only_entry, read_under, record, unknown_name, write_under,
@@ -12,25 +12,25 @@ use crate::json::{
 use crate::path::Path;
 use crate::selector::Targets;
 use crate::units::Nanos;
-use crate::validate::{At, check_random};
+use crate::validate::{Cursor, check_random};
 
 const AREA: Area = Area::Composite;
 
 fault! {
-    /// Faults and waits one after the other.
+    /// Runs faults and waits in order.
     pub struct Sequence {
-        /// The steps. Faults in it have no placement of their own.
+        /// The steps. Faults in a sequence cannot have `at`, `when` or `every`.
         steps: Vec<SequenceStep>,
     }
-    models: "A scenario that unfolds: this first, then, a while later, that.",
+    models: "An incident in several stages.",
     example: r#"{ "sequence": { "at": "2s", "steps": [ { "pause": { "select": "n1" } }, { "wait":
         "1s" }, { "heal": { "select": "n1" } } ] } }"#,
     evidence: "Each step is counted under its own kind.",
 }
 
 impl FaultKind for Sequence {
-    fn check(&self, at: &At<'_>) {
-        at.key("steps").refuse(self.steps.is_empty(), "a sequence of no steps does nothing");
+    fn check(&self, at: &Cursor<'_>) {
+        at.key("steps").error_if(self.steps.is_empty(), "`steps` must not be empty");
     }
 }
 
@@ -39,40 +39,39 @@ impl FaultKind for Sequence {
 pub enum SequenceStep {
     /// Waits.
     Wait(Nanos),
-    /// A fault, at once. Boxed: it is many times larger than a wait.
+    /// Fires a fault immediately. Boxed because it is much larger than a wait.
     Fault(Box<Fault>),
 }
 
 record! {
-    /// Draws, per run, how many faults of some kinds happen, when, and to whom (among those on whom
-    /// the kind takes effect).
+    /// Injects random faults. Each run chooses their number, kinds, times and targets. Only targets
+    /// on which the kind takes effect are chosen.
     pub struct RandomFaults {
-        /// No earlier than this.
+        /// The earliest start time.
         from: Nanos,
-        /// No later than this.
+        /// The latest start time.
         until: Nanos,
-        /// Which kinds to draw from.
+        /// The fault kinds to choose from.
         kinds: Vec<RandomKind>,
-        /// How many, at least and at most.
+        /// The number of faults, as `[min, max]`.
         #[range("0..10000", usual = "0..1000")]
         times: (u32, u32),
-        /// How long each lasts, at least and at most.
+        /// The duration of each fault, as `[min, max]`.
         duration as "for": (Nanos, Nanos),
-        /// The drawn faults follow one another: none begins before the one before it has ended and
-        /// all has been well for so long. A fault that is due earlier waits; one for which no time
-        /// is left before `until` is dropped. Without it, faults may overlap.
+        /// The minimum quiet time between the end of one fault and the start of the next. A fault
+        /// that is due earlier waits, and is dropped if it cannot start before `until`. By default,
+        /// faults may overlap.
         #[range("1ns..87600h", usual = "10ms..1h")]
         stable: Option<Nanos>,
-        /// The hosts it may strike; all if absent.
+        /// The candidate hosts. Defaults to all.
         select: Option<Targets>,
-        /// Only these of the faults that are drawn, by their numbers from 1 on. The others are
-        /// drawn and do not happen, so that these are the same as without it: what `shrink` leaves
-        /// of them.
+        /// Injects only the faults with these numbers, counted from 1. The others are generated but
+        /// skipped, so the listed faults do not change. `shrink` writes this field.
         #[range("1..10000", usual = "1..1000")]
         only: Option<Vec<u32>>,
-        /// A name for reports, and for its own random stream.
+        /// A name for reports. It also selects the fault's random stream.
         name: Option<String>,
-        /// Why it may never take effect without making the run vacuous.
+        /// The reason why this fault may have no effect. If set, such a run is not vacuous.
         optional: Option<String>,
     }
 }
@@ -83,7 +82,7 @@ impl JsonType for SequenceStep {
     fn read(value: &Value) -> Read<Self> {
         match only_entry(value, "a step")? {
             ("wait", time) => read_under("wait", time).map(SequenceStep::Wait),
-            // A sequence in a sequence, or a drawn one, has no time at which to happen.
+            // `sequence` and `random` need their own timing, so they cannot be steps.
             (kind, _)
                 if !Fault::NAMES.contains(&kind) || ["sequence", "random"].contains(&kind) =>
             {
@@ -112,15 +111,16 @@ impl JsonType for SequenceStep {
 
 impl RandomFaults {
     pub(crate) const MANUAL: Manual = manual!(
-        models: "Whatever may go wrong, drawn for each seed: how many, when, where and how hard.",
+        models: "Unpredictable failures. Their number, time, target and severity differ for each \
+             seed.",
         example: r#"{ "random": { "from": "1s", "until": "4s", "kinds": ["crash", "pause",
             "partition"], "times": [2, 4], "for": ["100ms", "1s"] } }"#,
-        evidence: "Each drawn fault is counted under its own kind; the failure report lists what \
-                   was drawn.",
+        evidence: "Each fault is counted under its own kind. The failure report lists the chosen \
+             faults.",
     );
 }
 
-impl Declared for RandomFaults {
+impl FaultDeclaration for RandomFaults {
     fn manual(&self) -> Manual {
         RandomFaults::MANUAL
     }
@@ -132,7 +132,7 @@ impl Declared for RandomFaults {
 }
 
 impl FaultKind for RandomFaults {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         check_random(self, at);
     }
 }

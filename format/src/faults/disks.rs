@@ -1,20 +1,20 @@
-//! Faults of disks: they lie, rot, fail, fill up and slow down.
+//! Disk faults: lost writes, corruption, I/O errors, and full or slow disks.
 //!
-//! Those that lie or rot do damage. Within the contract they do it on no more hosts than the
-//! protocol tolerates; the director keeps the atlas.
+//! Some of them damage stored data. Within the contract, the director limits the damage to as many
+//! hosts as the protocol tolerates.
 
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 
 use super::chances::check_chance;
 use super::kind::{Area, FaultKind, fault};
 use crate::selector::Targets;
 use crate::units::{Chance, Nanos, Size};
-use crate::validate::At;
+use crate::validate::Cursor;
 
 const AREA: Area = Area::Disks;
 
-/// Declares a fault that strikes some of the operations of a disk, after its own fields.
-macro_rules! striking_fault {
+/// Declares a fault that affects random disk operations, and adds the shared fields.
+macro_rules! disk_operation_fault {
     (
         $(#[doc = $about:literal])+
         pub struct $name:ident {
@@ -25,23 +25,23 @@ macro_rules! striking_fault {
         fault! {
             $(#[doc = $about])+
             pub struct $name {
-                /// On whose disks.
+                /// The hosts whose disks are affected.
                 select: Targets,
-                /// The chance for each operation.
+                /// The probability per operation.
                 chance: Chance,
-                /// No more often than this on each disk.
+                /// The maximum number of affected operations per disk.
                 #[range("1..1000000000", usual = "1..1000")]
                 times: Option<u32>,
-                /// Only files whose names begin with this; all of them if absent.
+                /// Affects only files whose names have this prefix. Defaults to all files.
                 files: Option<String>,
                 $($(#[doc = $doc])+ $field: $type = $default,)*
             }
-            lasts: "How long; until a heal if absent.",
+            lasts: "The duration. By default the fault lasts until a heal.",
             $($manual)+
         }
 
         impl FaultKind for $name {
-            fn check(&self, at: &At<'_>) {
+            fn check(&self, at: &Cursor<'_>) {
                 check_chance(self.chance, at);
                 check_files(self.files.as_ref(), at);
             }
@@ -49,35 +49,35 @@ macro_rules! striking_fault {
     };
 }
 
-striking_fault! {
-    /// Loses writes that a sync has acknowledged: they never reach the platter. The host reads them
-    /// from its cache until it crashes.
+disk_operation_fault! {
+    /// Loses writes that a sync has acknowledged. The host still reads them from its cache until it
+    /// crashes.
     pub struct LostWrites {}
-    models: "A device that acknowledges a flush and forgets the data: firmware bugs, volatile \
-             caches without power-loss protection (Zheng et al., FAST 2013).",
+    models: "A device that acknowledges a flush but loses the data, because of a firmware bug or \
+         a cache without power-loss protection (Zheng et al., FAST 2013).",
     example: r#"{ "lost_writes": { "at": "2s", "select": "n1", "chance": "50%", "files": "log",
         "for": "2s" } }"#,
     needs: r#""contract": "beyond""#,
-    evidence: "`faults.lost_writes` counts disks that lost a write; after a crash the host lacks \
-               what it had acknowledged.",
-    strain: Strain::Disks,
+    evidence: "`faults.lost_writes` counts disks that lost a write. After a crash, acknowledged \
+         data is missing on the host.",
+    fault_class: FaultClass::Disks,
 }
 
-striking_fault! {
-    /// Lets only some sectors of a write reach the platter that a sync has acknowledged. A write
-    /// within one sector of 512 bytes is never torn.
+disk_operation_fault! {
+    /// Persists only some sectors of a write, although the sync succeeds. A write within one
+    /// 512-byte sector is never torn.
     pub struct TornWrites {}
-    models: "A device that says a write of several sectors is done when only some are.",
+    models: "A device that acknowledges a multi-sector write after persisting only part of it.",
     example: r#"{ "torn_writes": { "at": "1s", "select": "n1", "chance": "100%", "for": "3500ms" }
         }"#,
     needs: r#""contract": "beyond""#,
     evidence: "`faults.torn_writes` counts disks that tore a write of two sectors or more.",
-    strain: Strain::Disks,
+    fault_class: FaultClass::Disks,
 }
 
-striking_fault! {
-    /// Lets a write that a sync has acknowledged land on another place of the same disk; its own
-    /// place keeps what it had.
+disk_operation_fault! {
+    /// Persists a write at the wrong location on the same disk, although the sync succeeds. The
+    /// intended location keeps its old data.
     pub struct MisdirectedWrites {}
     models: "A write that firmware or a driver sends to another block (Bairavasundaram et al., \
              FAST 2008; TigerBeetle's simulator found two bugs with it).",
@@ -85,103 +85,107 @@ striking_fault! {
         "for": "2s" } }"#,
     needs: r#""contract": "beyond""#,
     evidence: "`faults.misdirected_writes` counts disks on which a write landed elsewhere.",
-    strain: Strain::Disks,
+    fault_class: FaultClass::Disks,
 }
 
-striking_fault! {
-    /// Lets writes fail, half of the time after a part of them; and truncations, renames, removals.
+disk_operation_fault! {
+    /// Fails writes, truncations, renames and removals. Half of the failed writes are partly
+    /// applied.
     pub struct WriteErrors {}
-    models: "A bad cable or a dying disk: EIO from write, now and then, perhaps after a part.",
+    models: "A bad cable or a failing disk: write sometimes returns EIO, possibly after a \
+         partial write.",
     example: r#"{ "write_errors": { "at": "2s", "select": "n1", "chance": "20%", "for": "2s" } }"#,
-    evidence: "`faults.write_errors` counts disks on which a write failed; Raft crashes its host, \
-               which restarts.",
+    evidence: "`faults.write_errors` counts disks on which a write failed. A Raft host then \
+         crashes and restarts.",
 }
 
-striking_fault! {
-    /// Lets syncs fail. What they were to write counts as written afterwards, and is not: the host
-    /// reads it until it crashes.
+disk_operation_fault! {
+    /// Fails syncs. The data is marked clean but is not persisted. The host can still read it until
+    /// it crashes.
     pub struct FailedSync {}
     models: "EIO from fsync, after which the kernel marks the pages clean: ext4, XFS and Btrfs all \
              do (Rebello et al., ATC 2020; PostgreSQL's fsyncgate).",
     example: r#"{ "failed_sync": { "at": "2s", "select": "n1", "chance": "50%", "for": "2s" } }"#,
-    evidence: "`faults.failed_sync` counts disks on which a sync failed; the outputs behind it \
-               never leave, and the host crashes by default.",
+    evidence: "`faults.failed_sync` counts disks on which a sync failed. Outputs that wait for \
+         the sync are never sent, and by default the host crashes.",
 }
 
-striking_fault! {
-    /// Lets reads fail.
+disk_operation_fault! {
+    /// Fails reads.
     pub struct ReadErrors {
-        /// Whether a sector that could not be read once never can, until it is written again; else
-        /// the next read may succeed.
+        /// Whether a failed sector stays unreadable until it is rewritten. Otherwise the next read
+        /// may succeed.
         sticky: bool = false,
     }
     models: "Latent sector errors, found when a sector is read (Bairavasundaram et al., SIGMETRICS \
              2007: 3 % of disks in 32 months).",
     example: r#"{ "read_errors": { "at": "2s", "select": "n1", "chance": "50%", "sticky": true,
         "for": "3s" } }, { "crash": { "at": "2.5s", "select": "n1", "for": "200ms" } }"#,
-    evidence: "`faults.read_errors` counts disks on which a read failed. Raft reads when it boots, \
-               so it takes a crash.",
+    evidence: "`faults.read_errors` counts disks on which a read failed. Raft reads only at \
+         boot, so combine this fault with a crash.",
 }
 
 fault! {
-    /// Flips bits on the platter. They stay flipped, whoever reads them, until the place is written
-    /// again; a heal does not mend them.
+    /// Flips bits on disk. They stay flipped until they are overwritten. A heal does not repair
+    /// them.
     pub struct BitRot {
-        /// On whose disks.
+        /// The hosts whose disks are affected.
         select: Targets,
-        /// How many bits, each in another record of the protocol within the contract; one if
-        /// absent.
+        /// The number of bits to flip. Defaults to 1. Within the contract, each bit is in a
+        /// different record.
         #[range("1..10000", usual = "1..100")]
         places: u32 = 1 => omitted,
-        /// Only files whose names begin with this; all of them if absent.
+        /// Affects only files whose names have this prefix. Defaults to all files.
         files: Option<String>,
-        /// Only bytes from the first to before the second of these offsets.
+        /// Affects only the byte offsets `[start, end]`, excluding `end`.
         #[range("0..1000000000000", usual = "0..1073741824")]
         bytes: Option<(u64, u64)>,
     }
-    lasts: "How long until the bits are as before: the rot is a mask over good bytes. For ever if \
-            absent.",
-    models: "Silent corruption on the medium: the disk returns other bytes than were written, \
-             again and again (Bairavasundaram et al., FAST 2008).",
+    lasts: "The time until the original bits are restored. By default the damage is permanent.",
+    models: "Silent media corruption: the disk consistently returns different bytes than were \
+         written (Bairavasundaram et al., FAST 2008).",
     example: r#"{ "bit_rot": { "at": "2s", "select": "n1", "files": "log" } }, { "crash": { "at":
         "3s", "select": "n1", "for": "200ms" } }"#,
-    evidence: "The milestone `disk-damage-noticed` of Raft; without a crash nobody reads it.",
-    strain: Strain::Rot,
+    evidence: "Raft's milestone `disk-damage-noticed`. Raft reads the data only after a crash.",
+    fault_class: FaultClass::Rot,
 }
 
 impl FaultKind for BitRot {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         check_files(self.files.as_ref(), at);
         if let Some((start, end)) = self.bytes
             && start >= end
         {
-            at.key("bytes").wrong(format!("there is no byte from {start} to {end}"));
+            at.key("bytes").error(format!(
+                "the byte range from {start} to {end} is empty; the \
+                 end must be greater than the start"
+            ));
         }
     }
 }
 
 fault! {
-    /// Fills disks up: writes fail after the part that fits, until something is cut or removed.
+    /// Fills disks. A write stores the part that fits and then fails, until a file is truncated or
+    /// removed.
     pub struct DiskFull {
-        /// Whose disks.
+        /// The hosts whose disks are affected.
         select: Targets,
-        /// How many bytes more fit than there are when it begins.
+        /// The free space left when the fault starts.
         free: Option<Size>,
-        /// How many bytes fit in all, instead of `free`.
+        /// The total capacity. An alternative to `free`.
         capacity: Option<Size>,
     }
-    lasts: "How long; until a heal if absent.",
-    models: "ENOSPC: a log that nobody rotated, a neighbour that fills the volume.",
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "ENOSPC: an unrotated log, or another process that fills the volume.",
     example: r#"{ "disk_full": { "at": "2s", "select": "n1", "free": "100B", "for": "2s" } }"#,
-    evidence: "Raft crashes its host at each write that does not fit, and it restarts: the \
-               milestone `restarted`.",
+    evidence: "The milestone `restarted`: a Raft host crashes when a write does not fit.",
 }
 
 impl FaultKind for DiskFull {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         if self.free.is_some() == self.capacity.is_some() {
-            let help = "`free` counts from what is there, `capacity` from nothing";
-            at.wrong_help("write one of `free` and `capacity`", help);
+            let help = "`free` is the remaining space, and `capacity` is the total size";
+            at.error_with_help("exactly one of `free` and `capacity` is required", help);
         }
     }
 }
@@ -189,47 +193,47 @@ impl FaultKind for DiskFull {
 fault! {
     /// Slows disks down: every sync and every read takes longer.
     pub struct DiskSlow {
-        /// Whose disks.
+        /// The hosts whose disks are affected.
         select: Targets,
-        /// So many times as long; to the hundredth.
+        /// The latency multiplier, with a precision of 0.01.
         #[range("1..1000000", usual = "1..10000")]
         factor: Option<f64>,
-        /// So much longer, after the factor.
+        /// Extra latency, added after `factor` is applied.
         by: Option<Nanos>,
     }
-    lasts: "How long; until a heal if absent.",
+    lasts: "The duration. By default the fault lasts until a heal.",
     models: "Fail-slow hardware: a disk 10 to 1000 times as slow that still works (Gunawi et al., \
              FAST 2018).",
     example: r#"{ "disk_slow": { "at": "2s", "select": "leader", "factor": 50, "for": "2s" } }"#,
-    evidence: "Operations take longer; `faults.disk_slow` counts.",
+    evidence: "The counter `faults.disk_slow`. Operations take longer.",
 }
 
 impl FaultKind for DiskSlow {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         let factor = self.factor.is_none_or(|factor| factor == 1.0);
         if factor && self.by.is_none_or(|by| by == Nanos::ZERO) {
-            let help = "write a `factor` above 1, or `by`";
-            at.wrong_help("this disk is as fast as ever", help);
+            let help = "set `factor` above 1, or `by` above 0";
+            at.error_with_help("this fault does not slow the disk", help);
         }
     }
 }
 
 fault! {
-    /// Lets disks answer nothing: syncs do not complete and reads do not return while it lasts.
+    /// The disk stops responding. Syncs and reads block until the fault ends.
     pub struct DiskStuck {
-        /// Whose disks.
+        /// The hosts whose disks are affected.
         select: Targets,
     }
-    lasts: "How long; until a heal if absent.",
-    models: "A controller that hangs, a network volume that is away: no answer and no error.",
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A hung controller or an unreachable network volume: no response and no error.",
     example: r#"{ "disk_stuck": { "at": "2s", "select": "n1", "for": "1s" } }"#,
-    evidence: "Nothing that waits for a sync leaves the host; `faults.disk_stuck` counts.",
+    evidence: "The counter `faults.disk_stuck`. Messages that wait for a sync are not sent.",
 }
 
 impl FaultKind for DiskStuck {}
 
-fn check_files(files: Option<&String>, at: &At<'_>) {
+fn check_files(files: Option<&String>, at: &Cursor<'_>) {
     if files.is_some_and(String::is_empty) {
-        at.key("files").wrong_help("this names no file", "leave it out for all files");
+        at.key("files").error_with_help("`files` is empty", "omit it to match all files");
     }
 }

@@ -1,7 +1,6 @@
-//! Faults of hosts: they crash, restart, stop for a while, are slow, leave and join; and what mends
-//! everything about them.
+//! Host faults (crash, restart, pause, slow, leave, join), and `heal`.
 
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 use serde_json::Value;
 
 use super::kind::{Area, FaultKind, fault};
@@ -11,64 +10,63 @@ use crate::path::Path;
 use crate::selector::{Selector, Targets};
 use crate::speed::Speed;
 use crate::units::Nanos;
-use crate::validate::{At, Sort};
+use crate::validate::{Cursor, NameKind};
 
 const AREA: Area = Area::Hosts;
 
 fault! {
-    /// Crashes hosts: their memory is gone, and of writes that were not synced what `lose` says.
+    /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
     pub struct Crash {
-        /// Which hosts.
+        /// The affected hosts.
         select: Targets,
-        /// What becomes of writes that were not synced, or of the whole disk.
+        /// The crash model: how much unsynced data is lost, or whether the whole disk is.
         lose: CrashLoss = CrashLoss::default(),
-        /// At which moment it strikes: at once if absent. It waits for its moment for up to 5 s.
+        /// The crash point. The fault waits up to 5 s for it. By default the host crashes
+        /// immediately.
         moment as "in": Option<CrashMoment>,
-        /// With `"in": "send"`: the kind of the message; any if absent.
+        /// The message kind for `"in": "send"`. Defaults to any kind.
         kind: Option<String>,
     }
-    lasts: "How long until it restarts; until a restart or a heal if absent.",
-    models: "A power failure or a kernel panic: memory is gone, and of the disk's cache what the \
-             crash model says; with `lose: everything` a machine that is replaced. `in` aims at \
-             the moments where bugs are.",
+    lasts: "The downtime. By default the host stays down until a restart or a heal.",
+    models: "A power failure or kernel panic. `lose: everything` models a replaced machine. `in` \
+         targets the moments at which crashes tend to expose bugs.",
     example: r#"{ "crash": { "at": "2s", "select": "leader", "for": "1s" } }"#,
-    evidence: "`messages.host_down`, and the milestone `unsynced-data-lost` where writes were \
-               lost.",
-    strain: Strain::Crashes,
+    evidence: "`messages.host_down`, and the milestone `unsynced-data-lost` if writes were lost.",
+    fault_class: FaultClass::Crashes,
 }
 
 impl FaultKind for Crash {
-    fn strain(&self) -> Option<Strain> {
+    fn fault_class(&self) -> Option<FaultClass> {
         let blank = self.lose == CrashLoss::Everything;
-        Some(if blank { Strain::Amnesia } else { Strain::Crashes })
+        Some(if blank { FaultClass::Amnesia } else { FaultClass::Crashes })
     }
 
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         if let Some(kind) = &self.kind {
             if self.moment == Some(CrashMoment::Send) {
-                at.key("kind").require(Sort::Kind, kind);
+                at.key("kind").require(NameKind::Kind, kind);
             } else {
-                let message = "`kind` is that of a message which has left, and this waits for none";
-                at.key("kind").wrong_key(message, Some("write `\"in\": \"send\"`"));
+                let message = "`kind` applies only to a crash after sending a message";
+                at.key("kind").key_error(message, Some("add `\"in\": \"send\"`"));
             }
         }
     }
 }
 
 fault! {
-    /// Starts hosts again that are down: crashed, stopped, or gone.
+    /// Restarts hosts that have crashed, stopped or left.
     pub struct Restart {
-        /// Which hosts.
+        /// The affected hosts.
         select: Targets,
-        /// What they find on their disks; what survived if absent.
+        /// The state of the disk at boot. Defaults to `kept`.
         disk: RestartDisk = RestartDisk::Kept => omitted,
-        /// Fields of `params` that are different for them from then on.
+        /// Overrides fields of `params` on these hosts from the restart on.
         params: Option<Value>,
     }
     models: "A supervisor or an operator who starts the machine again.",
     example: r#"{ "crash": { "at": "2s", "select": "n1" } }, { "restart": { "at": "3s", "select":
         "n1" } }"#,
-    evidence: "The trace shows the boot; `faults.restart` counts.",
+    evidence: "The counter `faults.restart`. The trace shows the boot.",
     repairs: true,
 }
 
@@ -77,54 +75,51 @@ impl FaultKind for Restart {
         self.params.as_ref()
     }
 
-    fn strain(&self) -> Option<Strain> {
-        (self.disk == RestartDisk::Blank).then_some(Strain::Amnesia)
+    fn fault_class(&self) -> Option<FaultClass> {
+        (self.disk == RestartDisk::Blank).then_some(FaultClass::Amnesia)
     }
 }
 
 fault! {
-    /// Slows the processors of hosts down: their handlers take longer, and what they send leaves at
-    /// their end. Disks and the network keep their times.
+    /// Slows the CPUs of hosts. Handlers take longer, and their messages are sent when they finish.
+    /// Disk and network latencies do not change.
     pub struct Slow {
-        /// Which hosts.
+        /// The affected hosts.
         select: Targets,
-        /// How fast they are meanwhile, of their usual speed: 0.1 takes ten times as long. It says
-        /// nothing to handlers that take no time, so it goes with `step` here or in `hosts`, or
-        /// with a protocol that says how long it works. Full speed if absent.
+        /// The relative CPU speed: 0.1 takes ten times as long. Defaults to 1. It has no effect on
+        /// handlers that take no time, so also set `step` (here or in `hosts`) unless the protocol
+        /// reports its CPU time.
         factor: Speed = Speed::FULL => omitted,
-        /// What each handler call takes meanwhile, beside its usual time and before `factor`;
-        /// nothing if absent.
+        /// Extra time per handler call, added before `factor` is applied. Defaults to 0.
         step: Nanos = Nanos::ZERO => omitted,
     }
-    lasts: "How long; until a heal if absent.",
-    models: "A processor that is throttled, overcommitted or busy with something else: a host that \
-             works, and does not keep up.",
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A throttled, overcommitted or busy CPU. The host works but cannot keep up.",
     example: r#"{ "slow": { "at": "2s", "select": "leader", "step": "5ms", "factor": 0.5, "for":
         "1s" } }"#,
     evidence: "`faults.slow` counts once a handler has taken longer; `latency` measures rise.",
 }
 
 impl FaultKind for Slow {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         if self.factor == Speed::FULL && self.step == Nanos::ZERO {
-            let help = "write `step`, a time for each handler call, or a `factor` below 1";
-            at.wrong_help("it slows nothing down", help);
+            let help = "set `step` (the time per handler call), or `factor` below 1";
+            at.error_with_help("this fault does not slow the host", help);
         }
     }
 }
 
 fault! {
-    /// Hosts leave as planned: what waits for the disk is written and sent first, then they are
-    /// down for good, heal or not. `join` and `restart` bring them back.
+    /// Shuts hosts down gracefully. Pending syncs finish and their messages are sent first. A heal
+    /// does not bring the hosts back, but `join` and `restart` do.
     pub struct Leave {
-        /// Which hosts.
+        /// The affected hosts.
         select: Targets,
     }
-    models: "A machine that is taken out of service in good order: SIGTERM, drained, switched off.",
+    models: "A planned decommissioning: SIGTERM, drain, power off.",
     example: r#"{ "leave": { "at": "2s", "select": "leader" } }"#,
-    evidence: "`faults.leave` counts; the trace shows when it stopped; `messages.host_down` \
-               afterwards.",
-    strain: Strain::Crashes,
+    evidence: "The counters `faults.leave` and `messages.host_down`. The trace shows the shutdown.",
+    fault_class: FaultClass::Crashes,
 }
 
 impl FaultKind for Leave {}
@@ -132,52 +127,50 @@ impl FaultKind for Leave {}
 fault! {
     /// Boots spare hosts, or hosts that have left.
     pub struct Join {
-        /// Which hosts.
+        /// The affected hosts.
         select: Targets,
     }
-    models: "A machine that is put into service: a spare one (`spare`), or one that had left. A \
-             protocol without changes of membership takes a spare host for a bystander.",
+    models: "A new machine (see `spare`), or a machine that returns to service. A protocol \
+         without membership changes ignores spare hosts.",
     example: r#"{ "join": { "at": "2s", "select": "n6" } }"#,
     needs: "\"spare\": 1",
-    evidence: "The trace shows the boot; `faults.join` counts.",
+    evidence: "The counter `faults.join`. The trace shows the boot.",
     repairs: true,
 }
 
 impl FaultKind for Join {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         let (at, scenario) = (at.key("select"), at.scenario);
         let leaves = |(_, fault): &(Path, &Fault)| matches!(fault, Fault::Leave(_));
         if scenario.spare == 0 && !scenario.all_faults().iter().any(leaves) {
-            let help = "give `spare` hosts, or let one `leave` before";
-            at.wrong_help("there is nobody who could join", help);
+            let help = "add `spare` hosts, or an earlier `leave`";
+            at.error_with_help("no host is available to join", help);
         }
-        // `all` and the like are those that take part already.
+        // Selectors such as `all` match only hosts that have already joined.
         for (selector, at) in at.each(&self.select.0) {
             if !matches!(selector, Selector::Host(_) | Selector::Bound { .. }) {
-                let message = format!("`{selector}` means hosts that take part already");
-                at.wrong_help(message, "name the host: `n6`");
+                let message = format!("`{selector}` matches only hosts that have already joined");
+                at.error_with_help(message, "name the host: `n6`");
             }
         }
     }
 }
 
 fault! {
-    /// Restarts hosts one after the other, as an upgrade does: each stops as planned (what waits
-    /// for the disk is written and sent first), is down for a while, and boots, perhaps with other
-    /// `params`.
+    /// Restarts hosts one at a time, as in an upgrade. Each host shuts down gracefully, stays down
+    /// for `down`, and boots, optionally with new `params`.
     pub struct RollingRestart {
-        /// Which hosts, in this order.
+        /// The hosts, in restart order.
         select: Targets,
-        /// Fields of `params` that are different for each from its restart on.
+        /// Overrides fields of `params` on each host from its restart on.
         params: Option<Value>,
-        /// How long each is down.
+        /// The downtime of each host.
         #[range("1ns..87600h", usual = "1ms..1h")]
         down: Nanos = Nanos::from_millis(500),
-        /// The time from the boot of one to the stop of the next.
+        /// The time between one host's boot and the next host's shutdown.
         gap: Nanos = Nanos::from_secs(2),
     }
-    models: "An upgrade or a change of configuration, host by host, so that for a while some run \
-             with the old settings and some with the new.",
+    models: "A rolling upgrade or configuration change, during which old and new settings coexist.",
     example: r#"{ "rolling_restart": { "at": "1s", "select": ["n1", "n2"], "params": { "heartbeat":
         "40ms" }, "down": "200ms", "gap": "300ms" } }"#,
     evidence: "The trace shows each stop and each boot; the milestone `restarted`.",
@@ -190,38 +183,38 @@ impl FaultKind for RollingRestart {
 }
 
 fault! {
-    /// Ends every hold on some hosts.
+    /// Ends the active faults on some hosts.
     pub struct Heal {
-        /// Which hosts; all if absent.
+        /// The hosts to heal. Defaults to all.
         select: Option<Targets>,
-        /// Ends only what faults of these kinds hold: `["partition"]` connects hosts again, and
-        /// leaves the network as lossy as it is. Of all kinds if absent.
+        /// Ends only faults of these kinds. Defaults to all. For example, `["partition"]`
+        /// reconnects hosts but keeps a `loss` fault active.
         kinds: Option<Vec<RandomKind>>,
     }
-    models: "An operator who mends everything, or everything about some hosts.",
+    models: "An operator who repairs all hosts, or some of them.",
     example: r#"{ "pause": { "at": "2s", "select": "n1" } }, { "heal": { "at": "4s", "select": "n1"
         } }"#,
-    evidence: "`faults.heal` counts how often there was something to mend.",
+    evidence: "`faults.heal` counts the heals that ended a fault.",
     repairs: true,
 }
 
 impl FaultKind for Heal {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         if self.kinds.as_ref().is_some_and(Vec::is_empty) {
-            let help = "leave it out for all kinds";
-            at.key("kinds").wrong_help("of no kind there is nothing to end", help);
+            let help = "omit it to heal all kinds";
+            at.key("kinds").error_with_help("`kinds` is empty", help);
         }
     }
 }
 
 fault! {
-    /// Stops the process of hosts for a while.
+    /// Pauses the process on hosts.
     pub struct Pause {
-        /// Which hosts.
+        /// The affected hosts.
         select: Targets,
     }
-    lasts: "How long; until a heal if absent.",
-    models: "A stop of the process: garbage collection, a migrating virtual machine, SIGSTOP.",
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A process pause: garbage collection, virtual machine migration, or SIGSTOP.",
     example: r#"{ "pause": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows pause and resume; timers of the host fire late.",
 }
@@ -229,47 +222,47 @@ fault! {
 impl FaultKind for Pause {}
 
 words! {
-    /// What a crash leaves of writes that were not synced.
+    /// The crash model: which unsynced writes survive a crash.
     pub enum CrashLoss default Torn {
-        /// Nothing.
+        /// No unsynced write survives.
         Strict = "strict",
-        /// A drawn prefix, in the order of the writes.
+        /// A random prefix of the writes survives.
         Ordered = "ordered",
-        /// A drawn prefix whose last write is cut at a sector.
+        /// A random prefix survives, and its last write is cut at a sector boundary.
         Torn = "torn",
-        /// Any subset.
+        /// A random subset of the writes survives.
         Reorder = "reorder",
-        /// The disk is lost as well, with all that was synced: the host restarts with a blank one.
+        /// The whole disk is lost, including synced data. The host restarts with a blank disk.
         Everything = "everything",
     }
 }
 
 words! {
-    /// The moment at which a crash strikes.
+    /// The point at which a host crashes.
     pub enum CrashMoment {
-        /// In the next handler call that sends something or touches the disk: a drawn number of
-        /// what it does, in order, has happened, and the rest never did.
+        /// During the next handler call that sends a message or uses the disk. Only a random prefix
+        /// of its effects is applied.
         Step = "step",
         /// While the next sync is in flight.
         Write = "write",
-        /// Right after the next message has left (of a `kind`, if one is given), or the next answer
-        /// to a client: what would have followed in the same handler call never happened.
+        /// Right after the next message (of `kind`, if set) or client reply is sent. The remaining
+        /// effects of that handler call are discarded.
         Send = "send",
     }
 }
 
 words! {
-    /// What a host that restarts finds on its disk.
+    /// The state of the disk after a restart.
     pub enum RestartDisk default Kept {
-        /// What survived.
+        /// The disk keeps the data that survived.
         Kept = "kept",
-        /// Nothing.
+        /// The disk is empty.
         Blank = "blank",
     }
 }
 
 impl Heal {
-    /// Whether it ends what faults of a kind hold.
+    /// Whether it ends faults of this kind.
     #[must_use]
     pub fn ends(&self, kind: &str) -> bool {
         self.kinds.as_ref().is_none_or(|kinds| kinds.iter().any(|known| known.key() == kind))

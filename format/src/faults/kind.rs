@@ -1,14 +1,14 @@
-//! What every kind of fault says about itself.
+//! The traits, metadata and macros shared by all fault kinds.
 
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 use serde_json::Value;
 
 use crate::placement::{Condition, Every, Placement};
 use crate::units::Nanos;
-use crate::validate::At;
+use crate::validate::Cursor;
 
-/// The part of a kind of fault that [`fault!`] writes.
-pub(crate) trait Declared {
+/// The methods that [`fault!`] generates for a fault kind.
+pub(crate) trait FaultDeclaration {
     /// Its entry in the catalogue of faults.
     fn manual(&self) -> Manual;
 
@@ -16,17 +16,17 @@ pub(crate) trait Declared {
     fn common(&self) -> CommonFields<'_>;
 }
 
-/// The part of a kind of fault that is particular to it.
-pub(crate) trait FaultKind: Declared {
-    /// How long it lasts, if the file says so.
+/// The methods that each fault kind implements by hand.
+pub(crate) trait FaultKind: FaultDeclaration {
+    /// The duration, if the file sets one.
     fn duration(&self) -> Option<Nanos> {
         self.common().duration
     }
 
-    /// The strain on a protocol, beyond a slow and lossy network. Faults inside a
-    /// sequence, and kinds that `random` draws, are asked themselves.
-    fn strain(&self) -> Option<Strain> {
-        self.manual().strain
+    /// The tolerance that it requires of a protocol, beyond a slow and lossy network. Excludes the
+    /// faults inside `sequence` and `random`.
+    fn fault_class(&self) -> Option<FaultClass> {
+        self.manual().fault_class
     }
 
     /// Fields of `params` that it replaces on hosts.
@@ -34,44 +34,44 @@ pub(crate) trait FaultKind: Declared {
         None
     }
 
-    /// Finds mistakes in the fields of its kind. Placement and selectors are checked for all kinds
-    /// together.
-    fn check(&self, at: &At<'_>) {
+    /// Validates the fields specific to this kind. Placement and selectors are validated elsewhere.
+    fn check(&self, at: &Cursor<'_>) {
         let _ = at;
     }
 }
 
-/// What the catalogue says of a kind of fault, beside the docs of its type and fields.
+/// The catalogue entry of a fault kind. It supplements the docs of the type and its fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Manual {
-    /// What it stands for in the real world.
+    /// The real-world failure that it models.
     pub models: &'static str,
-    /// The fault as it may stand in the `faults` of a scenario, if need be after another: JSON.
+    /// Example JSON for `faults`, including any other fault that it depends on.
     pub example: &'static str,
-    /// Other fields of a scenario that the example needs (`"spare": 1`), or nothing.
+    /// Other scenario fields that the example needs (`"spare": 1`). May be empty.
     pub needs: &'static str,
-    /// The trace that it leaves in a record.
+    /// How its effect appears in a run's record or trace.
     pub evidence: &'static str,
     /// The part of the world that it affects.
     pub area: Area,
-    /// The strain on a protocol, unless its fields decide.
-    pub strain: Option<Strain>,
+    /// The tolerance that it requires of a protocol. Some kinds override this based on their
+    /// fields.
+    pub fault_class: Option<FaultClass>,
     /// Whether it ends other faults. `swarm` never switches off such a kind.
     pub repairs: bool,
 }
 
-/// What kinds of faults act on: where the catalogue lists them.
+/// A section of the fault catalogue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Area {
     /// Messages between hosts that can reach each other.
     Network,
-    /// Who can reach whom.
+    /// Connectivity between hosts.
     Partitions,
-    /// The machines themselves.
+    /// Hosts and their processes.
     Hosts,
-    /// Their clocks.
+    /// Host clocks.
     Clocks,
-    /// Their disks.
+    /// Host disks.
     Disks,
     /// Faults made of other faults.
     Composite,
@@ -82,7 +82,7 @@ impl Area {
     pub const ALL: [Area; 6] =
         [Area::Network, Area::Partitions, Area::Hosts, Area::Clocks, Area::Disks, Area::Composite];
 
-    /// A word for it.
+    /// The lowercase name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -96,29 +96,29 @@ impl Area {
     }
 }
 
-/// The fields that all kinds of faults have. `random` draws its own times, so it has only the last
-/// two.
+/// The fields shared by all fault kinds. `random` chooses its own times, so it has only `name` and
+/// `optional`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CommonFields<'a> {
-    /// At this time.
+    /// The time at which it fires.
     pub at: Option<Nanos>,
-    /// Once this holds.
+    /// The trigger.
     pub when: Option<&'a Condition>,
-    /// So long after `when`.
+    /// The delay after `when`.
     pub after: Option<Nanos>,
-    /// Periodically.
+    /// The repeating schedule.
     pub every: Option<Every>,
     /// How long it lasts.
     pub duration: Option<Nanos>,
     /// Its name in reports, and for its random stream.
     pub name: Option<&'a str>,
-    /// Why it may never take effect without making the run vacuous.
+    /// The reason why it may have no effect. If set, such a run is not vacuous.
     pub optional: Option<&'a str>,
 }
 
 impl CommonFields<'_> {
-    /// The one way in which the fault is placed. If a file gives several (which validation
-    /// refuses), the first of `at`, `when`, `every` counts.
+    /// When the fault fires. Validation allows only one of `at`, `when` and `every`; before
+    /// validation, the first of these wins.
     #[must_use]
     pub fn placement(&self) -> Placement {
         match (self.at, self.when, self.every) {
@@ -140,12 +140,12 @@ macro_rules! manual {
         example: $example:literal,
         $(needs: $needs:literal,)?
         evidence: $evidence:literal,
-        $(strain: $strain:expr,)?
+        $(fault_class: $fault_class:expr,)?
         $(repairs: $repairs:literal,)?
     ) => {
         $crate::faults::Manual {
             $(needs: $needs,)?
-            $(strain: Some($strain),)?
+            $(fault_class: Some($fault_class),)?
             $(repairs: $repairs,)?
             ..$crate::faults::Manual {
                 models: $models,
@@ -153,15 +153,15 @@ macro_rules! manual {
                 needs: "",
                 evidence: $evidence,
                 area: AREA,
-                strain: None,
+                fault_class: None,
                 repairs: false,
             }
         }
     };
 }
 
-/// Declares a kind of fault: its struct with the fields that all kinds have after its own, and its
-/// entry in the catalogue. With `lasts`, it has a field `for` that this text documents.
+/// Declares a fault kind: its struct, with the common fields appended, and its catalogue entry.
+/// `lasts` adds the field `for` and is its documentation.
 macro_rules! fault {
     (
         $(#[doc = $about:literal])+
@@ -189,17 +189,17 @@ macro_rules! fault {
                     #[range("1ns..87600h", usual = "1us..24h")]
                     duration as "for": Option<$crate::units::Nanos>,
                 )?
-                /// The time at which it happens.
+                /// The time at which the fault fires.
                 at: Option<$crate::units::Nanos>,
-                /// The condition on which it happens.
+                /// The condition that triggers the fault.
                 when: Option<$crate::placement::Condition>,
-                /// How long after `when`.
+                /// The delay between `when` and the fault.
                 after: Option<$crate::units::Nanos>,
-                /// Happens again and again.
+                /// Repeats the fault periodically.
                 every: Option<$crate::placement::Every>,
-                /// A name for reports, and for the fault's own random stream.
+                /// A name for reports. It also selects the fault's random stream.
                 name: Option<String>,
-                /// Why it may never take effect without making the run vacuous.
+                /// The reason why this fault may have no effect. If set, such a run is not vacuous.
                 optional: Option<String>,
             }
         }
@@ -209,7 +209,7 @@ macro_rules! fault {
                 $crate::faults::kind::manual!(models: $($manual)+);
         }
 
-        impl $crate::faults::kind::Declared for $name {
+        impl $crate::faults::kind::FaultDeclaration for $name {
             fn manual(&self) -> $crate::faults::Manual {
                 $name::MANUAL
             }

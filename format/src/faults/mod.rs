@@ -1,14 +1,12 @@
-//! What goes wrong: one key a fault, and when it happens inside.
+//! Faults in scenario files. Each is an object whose single key names the kind.
 //!
-//! # Where a new kind of fault goes
+//! # Adding a fault kind
 //!
-//! 1. Its declaration with `fault!`, and what is particular to it in `impl FaultKind`, in the file
-//!    of its area.
-//! 2. One line in the table of [`Fault`] below, and one in that of [`RandomKind`] if it can be
-//!    drawn without settings.
-//! 3. Its effect, in the director's `fire`: the compiler reports that it is missing.
+//! 1. Declare it with `fault!` and implement `FaultKind`, in the file of its area.
+//! 2. Add it to [`Fault`] below, and to [`RandomKind`] if it needs no settings.
+//! 3. Implement its effect in the director. The compiler reports the missing match arm.
 //!
-//! Docs of structs and fields become the schema, and with the manual the catalogue of faults.
+//! The doc comments of structs and fields appear in the schema and in the fault catalogue.
 
 mod chances;
 mod clocks;
@@ -19,7 +17,7 @@ mod kind;
 mod network;
 mod partitions;
 
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 use serde_json::Value;
 
 pub use self::chances::*;
@@ -33,7 +31,7 @@ pub use self::network::*;
 pub use self::partitions::*;
 use super::json::{one_key, words};
 use super::units::Nanos;
-use super::validate::At;
+use super::validate::Cursor;
 
 /// Declares the kinds of faults.
 macro_rules! faults {
@@ -46,7 +44,7 @@ macro_rules! faults {
         }
 
         impl Fault {
-            /// What the catalogue says of each kind.
+            /// The catalogue entry of each kind.
             pub const MANUALS: &'static [(&'static str, Manual)] = &[$(($name, $type::MANUAL)),+];
 
             fn kind(&self) -> &dyn FaultKind {
@@ -57,88 +55,87 @@ macro_rules! faults {
 }
 
 faults! {
-    /// Cuts the network: between groups, halves, around a bridge, in a ring, from clients.
+    /// Partitions the network: into groups or halves, around a bridge, as a ring, or from clients.
     Partition(Partition) = "partition",
-    /// Holds the traffic of links until they are unclogged, then lets it go.
+    /// Buffers the messages on links, and delivers them when the clog ends.
     Clog(Clog) = "clog",
     /// Clogs hosts one by one, and unclogs them in another order.
     SwizzleClog(SwizzleClog) = "swizzle_clog",
-    /// Lets the traffic of clogged links go.
+    /// Releases the messages buffered on clogged links.
     Unclog(Unclog) = "unclog",
-    /// Ends what faults hold: cuts, clogs, pauses, and crashes (which restart).
+    /// Ends active faults, such as partitions, clogs and pauses. Crashed hosts restart.
     Heal(Heal) = "heal",
-    /// Crashes hosts: their memory is gone, and of writes that were not synced what `lose`
-    /// says.
+    /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
     Crash(Crash) = "crash",
-    /// Starts hosts again that are down, with the disk that survived or a blank one.
+    /// Restarts hosts that are down, with their old disk or a blank one.
     Restart(Restart) = "restart",
-    /// Stops a host's process for a while; its disk and its clocks go on.
+    /// Pauses a host's process. Its disk and clocks keep running.
     Pause(Pause) = "pause",
-    /// Slows the processors of hosts down.
+    /// Slows the CPUs of hosts.
     Slow(Slow) = "slow",
-    /// Hosts leave in good order, and stay away.
+    /// Shuts hosts down gracefully. A heal does not restart them.
     Leave(Leave) = "leave",
     /// Boots spare hosts, or hosts that have left.
     Join(Join) = "join",
-    /// Restarts hosts one after the other, perhaps with other `params`.
+    /// Restarts hosts one at a time, optionally with new `params`.
     RollingRestart(RollingRestart) = "rolling_restart",
-    /// Moves the wall clock of hosts, once.
+    /// Steps the wall clock of hosts once.
     ClockStep(ClockStep) = "clock_step",
-    /// Lets the clocks of hosts run faster or slower.
+    /// Makes the clocks of hosts run faster or slower.
     ClockDrift(ClockDrift) = "clock_drift",
-    /// Lets the wall clock of hosts jump to and fro.
+    /// Makes the wall clock of hosts jump back and forth.
     ClockStrobe(ClockStrobe) = "clock_strobe",
-    /// Stops the clocks of hosts for a while.
+    /// Freezes the clocks of hosts.
     ClockFreeze(ClockFreeze) = "clock_freeze",
     /// Loses writes that a sync has acknowledged.
     LostWrites(LostWrites) = "lost_writes",
-    /// Lets only some sectors of a write survive that a sync has acknowledged.
+    /// Persists only some sectors of a write, although the sync succeeds.
     TornWrites(TornWrites) = "torn_writes",
-    /// Lets writes that a sync has acknowledged land elsewhere on the disk.
+    /// Persists writes at the wrong location, although the sync succeeds.
     MisdirectedWrites(MisdirectedWrites) = "misdirected_writes",
-    /// Flips bits on the platter, which stay flipped.
+    /// Flips bits on disk.
     BitRot(BitRot) = "bit_rot",
-    /// Lets reads fail.
+    /// Fails disk reads.
     ReadErrors(ReadErrors) = "read_errors",
-    /// Lets writes fail.
+    /// Fails disk writes.
     WriteErrors(WriteErrors) = "write_errors",
-    /// Lets syncs fail, after which what they were to write counts as written.
+    /// Fails syncs. The data is marked clean but is not persisted.
     FailedSync(FailedSync) = "failed_sync",
     /// Fills a disk up.
     DiskFull(DiskFull) = "disk_full",
     /// Slows a disk down.
     DiskSlow(DiskSlow) = "disk_slow",
-    /// Lets a disk answer nothing.
+    /// The disk stops responding.
     DiskStuck(DiskStuck) = "disk_stuck",
     /// Loses messages.
     Loss(Loss) = "loss",
     /// Delivers messages twice.
     Duplicate(Duplicate) = "duplicate",
-    /// Holds messages back, so that later ones overtake them.
+    /// Delays some messages, so that later ones overtake them.
     Reorder(Reorder) = "reorder",
-    /// Delays messages by more than the network's latency.
+    /// Adds a delay to the network latency.
     Delay(Delay) = "delay",
     /// Flips bits of messages.
     Corrupt(Corrupt) = "corrupt",
-    /// Lets messages come to other hosts than they were sent to.
+    /// Delivers messages to the wrong host.
     Misdirect(Misdirect) = "misdirect",
     /// Limits the bandwidth of links.
     Bandwidth(Throttle) = "bandwidth",
-    /// Loses, duplicates or delays one single message.
+    /// Loses, duplicates or delays one specific message.
     Message(MessageFault) = "message",
-    /// Faults one after the other.
+    /// Runs faults and waits in order.
     Sequence(Sequence) = "sequence",
-    /// Draws, per run, how many faults of some kinds happen, when, and to whom.
+    /// Injects random faults. Each run chooses their number, kinds, times and targets.
     Random(RandomFaults) = "random",
 }
 
 words! {
-    /// A kind of fault that can be drawn, because it needs no settings of its own.
+    /// A fault kind that `random` can choose, because it needs no settings.
     #[derive(PartialOrd, Ord)]
     pub enum RandomKind {
         /// A host crashes and restarts.
         Crash = "crash",
-        /// A host's process stops and goes on.
+        /// A host's process pauses and resumes.
         Pause = "pause",
         /// The handlers of a host take longer.
         Slow = "slow",
@@ -146,13 +143,13 @@ words! {
         ClockStep = "clock_step",
         /// The clocks of a host run faster or slower.
         ClockDrift = "clock_drift",
-        /// The wall clock of a host jumps to and fro.
+        /// The wall clock of a host jumps back and forth.
         ClockStrobe = "clock_strobe",
-        /// The clocks of a host stand still.
+        /// The clocks of a host freeze.
         ClockFreeze = "clock_freeze",
-        /// A drawn minority is split off, or one host, or it cannot send or not receive.
+        /// A random minority or one host is cut off, or one host can only send or only receive.
         Partition = "partition",
-        /// One host sees both sides, each sees a majority of its own, or one direction is cut.
+        /// A bridge, a ring of majorities, or a one-way cut.
         PartialPartition = "partial_partition",
         /// A host's links are clogged.
         Clog = "clog",
@@ -162,7 +159,7 @@ words! {
         TornWrites = "torn_writes",
         /// A disk misdirects acknowledged writes.
         MisdirectedWrites = "misdirected_writes",
-        /// Bits of a disk flip, for the drawn time.
+        /// Bits on a disk flip, and are restored when the fault ends.
         BitRot = "bit_rot",
         /// Reads of a disk fail.
         ReadErrors = "read_errors",
@@ -174,31 +171,31 @@ words! {
         DiskFull = "disk_full",
         /// A disk is slow.
         DiskSlow = "disk_slow",
-        /// A disk answers nothing.
+        /// A disk stops responding.
         DiskStuck = "disk_stuck",
         /// Hosts are clogged one by one, and unclogged in another order.
         SwizzleClog = "swizzle_clog",
-        /// Messages are lost, between all hosts or to and from one.
+        /// Messages are lost, either on all links or on the links of one host.
         Loss = "loss",
         /// Messages arrive twice.
         Duplicate = "duplicate",
         /// Messages overtake each other.
         Reorder = "reorder",
-        /// Messages take longer, by up to a drawn time.
+        /// Messages are delayed, up to a random maximum.
         Delay = "delay",
         /// Bits of messages flip.
         Corrupt = "corrupt",
-        /// Messages come to other hosts than they were sent to.
+        /// Messages reach the wrong host.
         Misdirect = "misdirect",
-        /// The bandwidth of links is limited to a drawn rate.
+        /// The bandwidth of links is limited to a random rate.
         Bandwidth = "bandwidth",
     }
 }
 
 impl RandomKind {
-    /// What it asks a protocol to tolerate.
-    pub(crate) fn strain(self) -> Option<Strain> {
-        Fault::manual(self.key())?.strain
+    /// The tolerance that it requires of a protocol.
+    pub(crate) fn fault_class(self) -> Option<FaultClass> {
+        Fault::manual(self.key())?.fault_class
     }
 }
 
@@ -209,7 +206,7 @@ impl Fault {
         Fault::MANUALS.iter().find(|(name, _)| *name == kind).map(|(_, manual)| *manual)
     }
 
-    /// What a kind acts on; none if there is no such kind.
+    /// The area of a kind, or `None` if the kind is unknown.
     #[must_use]
     pub fn area(kind: &str) -> Option<Area> {
         Fault::manual(kind).map(|manual| manual.area)
@@ -227,12 +224,12 @@ impl Fault {
         self.kind().manual().repairs
     }
 
-    /// What it asks a protocol to tolerate, not counting the faults inside it.
-    pub(crate) fn strain(&self) -> Option<Strain> {
-        self.kind().strain()
+    /// The tolerance that it requires of a protocol, excluding nested faults.
+    pub(crate) fn fault_class(&self) -> Option<FaultClass> {
+        self.kind().fault_class()
     }
 
-    /// The fields that say when; `None` for `random`, which draws its own times.
+    /// The common fields. `None` for `random`, which chooses its own times.
     #[must_use]
     pub fn common(&self) -> Option<CommonFields<'_>> {
         match self {
@@ -241,7 +238,7 @@ impl Fault {
         }
     }
 
-    /// How long it lasts, if the file says so and the kind lasts at all. A `random` draws it.
+    /// The value of `for`, if set. `None` for `random`, which chooses its own durations.
     #[must_use]
     pub fn duration(&self) -> Option<Nanos> {
         self.kind().duration()
@@ -253,13 +250,13 @@ impl Fault {
         self.kind().common().name
     }
 
-    /// Why the fault may never take effect, if the file says so.
+    /// The reason why the fault may have no effect, if the file gives one.
     #[must_use]
     pub fn optional(&self) -> Option<&str> {
         self.kind().common().optional
     }
 
-    /// The faults inside a sequence, each with the index of its step; none in other kinds.
+    /// The faults in a sequence, with their step indexes. Empty for other kinds.
     pub fn inner(&self) -> impl Iterator<Item = (usize, &Fault)> {
         let steps = match self {
             Fault::Sequence(sequence) => &sequence.steps[..],
@@ -277,8 +274,8 @@ impl Fault {
         self.kind().params()
     }
 
-    /// Finds mistakes in the fields of its kind.
-    pub(crate) fn check_kind(&self, inside: &At<'_>) {
+    /// Validates the fields specific to its kind.
+    pub(crate) fn check_kind(&self, inside: &Cursor<'_>) {
         self.kind().check(inside);
     }
 }

@@ -1,4 +1,4 @@
-//! Faults of the network: what becomes of messages between hosts that can reach each other.
+//! Network faults between connected hosts: clogs, bandwidth limits and single-message faults.
 
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde_json::{Value, json};
@@ -7,70 +7,71 @@ use super::kind::{Area, FaultKind, fault};
 use crate::json::{JsonType, Read, only_entry, read_under, unknown_name, write_under, wrong};
 use crate::selector::Targets;
 use crate::units::{Bandwidth, Nanos, Size};
-use crate::validate::{At, Sort, check_effect_on_streams};
+use crate::validate::{Cursor, NameKind, check_effect_on_streams};
 
 const AREA: Area = Area::Network;
 
 fault! {
-    /// Holds traffic: of the links `from` .. `to`, or of every link of the hosts in `select`.
+    /// Buffers messages until the clog ends. Choose the links with `from` and `to`, or with
+    /// `select`.
     pub struct Clog {
-        /// The senders; every host if absent.
+        /// The senders. Defaults to all hosts.
         from: Option<Targets>,
-        /// The receivers; every host if absent.
+        /// The receivers. Defaults to all hosts.
         to: Option<Targets>,
-        /// Hosts all of whose links, in both directions, are meant.
+        /// Selects all links to and from these hosts.
         select: Option<Targets>,
     }
-    lasts: "How long; until an unclog or a heal if absent.",
-    models: "A full buffer or a slow path: nothing is lost, but it arrives late and all at once. \
-             (FoundationDB's simulator clogs interfaces in the same way.)",
+    lasts: "The duration. By default the fault lasts until an unclog or a heal.",
+    models: "A full buffer or a slow path: messages are not lost, but arrive late and all at \
+         once. FoundationDB's simulator clogs interfaces in the same way.",
     example: r#"{ "clog": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows messages sent as `clogged`; `faults.clog` counts the clogs.",
 }
 
 impl FaultKind for Clog {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
     }
 }
 
 fault! {
-    /// Lets held traffic go: of the links `from` .. `to`, or of every link of the hosts in
+    /// Releases the messages on clogged links. Choose the links with `from` and `to`, or with
     /// `select`.
     pub struct Unclog {
-        /// The senders; every host if absent.
+        /// The senders. Defaults to all hosts.
         from: Option<Targets>,
-        /// The receivers; every host if absent.
+        /// The receivers. Defaults to all hosts.
         to: Option<Targets>,
-        /// Hosts all of whose links, in both directions, are meant.
+        /// Selects all links to and from these hosts.
         select: Option<Targets>,
     }
     models: "A clogged path that is free again.",
     example: r#"{ "clog": { "at": "2s", "select": "n1" } }, { "unclog": { "at": "3s", "select":
         "n1" } }"#,
-    evidence: "`faults.unclog` counts how often there was something to let go.",
+    evidence: "`faults.unclog` counts the unclogs that ended a clog.",
     repairs: true,
 }
 
 impl FaultKind for Unclog {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
     }
 }
 
 fault! {
-    /// Clogs hosts one by one, each in both directions, and unclogs them one by one in another
-    /// order: orders and gaps are drawn. As FoundationDB's swizzle-clogging.
+    /// Clogs hosts one by one in both directions, then unclogs them in a different order. Orders
+    /// and gaps are random. FoundationDB calls this swizzle-clogging.
     pub struct SwizzleClog {
-        /// Which hosts; a drawn half of them, two at least, if absent.
+        /// The affected hosts. Defaults to a random half, but at least two.
         select: Option<Targets>,
-        /// How long from the first clog until the last unclog. In its first half hosts are clogged,
-        /// in its second half they are let go.
+        /// The time from the first clog to the last unclog. Hosts are clogged in the first half and
+        /// unclogged in the second.
         #[range("1ns..87600h", usual = "1ms..24h")]
         duration as "for": Nanos,
     }
-    models: "A network that fails and comes back piece by piece, so that what hosts have heard of \
-             each other differs. (FoundationDB's simulator does it: Simulation and Testing)",
+    models: "A network that fails and recovers gradually, so that hosts have different views of \
+         each other (FoundationDB, Simulation and Testing).",
     example: r#"{ "swizzle_clog": { "at": "2s", "for": "2s" } }"#,
     evidence: "The trace shows each clog and unclog; held messages arrive late.",
 }
@@ -82,86 +83,85 @@ impl FaultKind for SwizzleClog {
 }
 
 fault! {
-    /// Loses, duplicates or delays one single message: the `nth` of its kind from one host to
-    /// another. It needs no time: it waits for its message, and counts from the start, or from its
-    /// placement if it has one.
+    /// Loses, duplicates or delays one message: the `nth` of its kind from one host to another.
+    /// Counting begins at the start of the run, or at `at`, `when` or `every` if set.
     pub struct MessageFault {
-        /// The sender; of several, any.
+        /// The sender. With several hosts, any of them matches.
         from: Targets,
-        /// The receiver; of several, any.
+        /// The receiver. With several hosts, any of them matches.
         to: Targets,
-        /// The message kind; what clients ask and hear is `client-request` and `client-reply`.
+        /// The message kind. Client messages have the kinds `client-request` and `client-reply`.
         kind: String,
-        /// Which of them, from 1.
+        /// The position among the matching messages, counted from 1.
         #[range("1..1000000000000", usual = "1..100000")]
         nth: u64 = 1,
-        /// What happens to it.
+        /// The action to apply to the message.
         action as "do": MessageAction,
     }
-    models: "The rare case, written by hand: just this message is lost, late or doubled.",
+    models: "A hand-written corner case: one specific message is lost, late or duplicated.",
     example: r#"{ "message": { "from": "n1", "to": "n2", "kind": "vote-reply", "do": "lose",
         "optional": "n1 may never vote for n2" } }"#,
-    evidence: "`faults.message` counts the messages that were met.",
+    evidence: "`faults.message` counts the affected messages.",
 }
 
 impl FaultKind for MessageFault {
-    fn check(&self, at: &At<'_>) {
-        at.key("kind").require(Sort::Kind, &self.kind);
+    fn check(&self, at: &Cursor<'_>) {
+        at.key("kind").require(NameKind::Kind, &self.kind);
         let at = at.key("do");
         let is_none = self.action == MessageAction::Delay(Nanos::ZERO);
-        at.key("delay").refuse(is_none, "what takes no longer is not delayed");
+        at.key("delay").error_if(is_none, "`delay` must be greater than 0");
         if self.action != MessageAction::Duplicate {
             return;
         }
         if [CLIENT_REQUEST, CLIENT_REPLY].contains(&self.kind.as_str()) {
-            let message = "what clients say and hear comes over a connection: never twice";
-            at.wrong_help(message, "it can be lost or delayed");
+            let message = "client messages use a connection and cannot be duplicated";
+            at.error_with_help(message, "use `lose` or `delay`");
         } else {
             check_effect_on_streams("duplicate", &at);
         }
     }
 }
 
-fn check_link_choice(links: Option<&Targets>, select: Option<&Targets>, at: &At<'_>) {
+fn check_link_choice(links: Option<&Targets>, select: Option<&Targets>, at: &Cursor<'_>) {
     if links.is_some() && select.is_some() {
-        let help = "`select` means every link of some hosts, `from` and `to` one direction";
-        at.wrong_help("`select` does not go with `from` and `to`", help);
+        let help = "use `select` for all links of some hosts, or `from` and `to` for one direction";
+        at.error_with_help("`select` cannot be combined with `from` or `to`", help);
     }
 }
 
 fault! {
-    /// Limits the bandwidth of links. If several such faults hold a link, the lowest rate and the
-    /// shortest queue apply. When it ends, messages that still wait leave at once.
+    /// Limits the bandwidth of links. If several such faults overlap on a link, the lowest rate and
+    /// the shortest queue apply. When the fault ends, queued messages are sent immediately.
     pub struct Throttle {
         /// Bits per second of each directed link.
         rate: Bandwidth,
-        /// How many bytes may wait for each link; more are dropped. 64KiB if absent.
+        /// The queue size per link. Messages that do not fit are dropped. Defaults to 64KiB.
         queue: Option<Size>,
-        /// The senders; every host and client if absent.
+        /// The senders. Defaults to all hosts and clients.
         from: Option<Targets>,
-        /// The receivers; every host and client if absent.
+        /// The receivers. Defaults to all hosts and clients.
         to: Option<Targets>,
     }
-    lasts: "How long; until a heal if absent.",
+    lasts: "The duration. By default the fault lasts until a heal.",
     models: "A congested or misconfigured link: a port that negotiated a lower speed, a noisy \
-             neighbour, a traffic shaper. Latency grows with the queue, and a full queue drops its \
-             tail. (As `tbf` of tc, and the `bandwidth` of Chaos Mesh's NetworkChaos.)",
+         neighbour, or a traffic shaper. Latency grows with the queue, and a full queue drops new \
+         messages. Compare tc's `tbf` and `bandwidth` in Chaos Mesh's NetworkChaos.",
     example: r#"{ "bandwidth": { "at": "2s", "rate": "16kbit", "queue": "4KiB", "from": "leader",
         "for": "2s" } }"#,
-    evidence: "The trace shows messages of the link sent as `queued` and on their way for longer; \
-               `messages.queue_dropped` counts what found the queue full.",
+    evidence: "The trace shows messages sent as `queued`, with longer delivery times. \
+         `messages.queue_dropped` counts drops from a full queue.",
 }
 
 impl FaultKind for Throttle {}
 
-/// What happens to a single message.
+/// The action of a `message` fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageAction {
     /// `"lose"`: it never arrives.
     Lose,
     /// `"duplicate"`: it arrives twice.
     Duplicate,
-    /// `{"delay": "400ms"}`: it arrives so much later.
+    /// `{"delay": "400ms"}`: it arrives after this extra delay.
     Delay(Nanos),
 }
 
@@ -172,7 +172,7 @@ impl JsonType for MessageAction {
         match value.as_str() {
             Some("lose") => Ok(MessageAction::Lose),
             Some("duplicate") => Ok(MessageAction::Duplicate),
-            Some("delay") => Err(wrong("a delay says how long: {\"delay\": \"400ms\"}")),
+            Some("delay") => Err(wrong("`delay` needs a duration: {\"delay\": \"400ms\"}")),
             Some(other) => Err(unknown_name(other, &["lose", "duplicate", "delay"])),
             None => match only_entry(value, "an action")? {
                 ("delay", time) => read_under("delay", time).map(MessageAction::Delay),

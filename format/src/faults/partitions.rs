@@ -1,4 +1,4 @@
-//! Faults that cut the network.
+//! Network partitions.
 
 use super::chances::check_kinds;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
@@ -7,57 +7,58 @@ use super::kind::{Area, FaultKind, fault};
 use crate::json::record;
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
-use crate::validate::{At, check_overlap, check_pairwise, check_range};
+use crate::validate::{Cursor, check_overlap, check_pairwise, check_range};
 
 const AREA: Area = Area::Partitions;
 
 fault! {
-    /// Cuts the network, in exactly one of these forms: `groups`, `isolate`, `one_way`, `bridge`,
-    /// `majorities_ring`, `minority`, `halves` or `clients`.
+    /// Partitions the network. Set exactly one of `groups`, `isolate`, `one_way`, `bridge`,
+    /// `majorities_ring`, `minority`, `halves` and `clients`.
     pub struct Partition {
-        /// Hosts of different groups cannot reach one another; hosts in no group are not cut. If
-        /// groups overlap when they resolve, the first wins.
+        /// Hosts in different groups cannot reach each other. Hosts in no group are not affected. A
+        /// host that matches several groups belongs to the first.
         groups: Option<Vec<Targets>>,
         /// Each of these hosts is cut off from every other host.
         isolate: Option<Targets>,
-        /// Messages from some hosts to others are lost; answers still arrive.
+        /// Drops messages in one direction. The reverse direction still works.
         one_way: Option<Direction>,
-        /// This host (`"random"` draws it) sees every other one; those fall into two drawn halves
-        /// that do not see each other. As Jepsen's `bridge`.
+        /// This host can reach all others, which split into two random halves that cannot reach
+        /// each other. `"random"` picks any host. Like Jepsen's `bridge`.
         bridge: Option<Targets>,
-        /// Each host sees a majority, itself included, and no two see the same one: the hosts stand
-        /// in a ring of drawn order, and each sees its nearest neighbours on both sides. As
-        /// Jepsen's `majorities-ring`; needs four hosts.
+        /// Each host can reach a different majority, which includes itself. The hosts form a ring
+        /// in random order, and each reaches only its nearest neighbours. Needs at least four
+        /// hosts. Like Jepsen's `majorities-ring`.
         majorities_ring: bool = false => omitted,
-        /// A drawn minority of drawn size is split off from the others.
+        /// Cuts off a random minority of random size.
         minority: bool = false => omitted,
-        /// The hosts fall into two drawn halves; of an odd number the second has one more.
+        /// Splits the hosts into two random halves. With an odd number, the second half is larger.
         halves: bool = false => omitted,
-        /// Clients cannot reach some hosts, nor hear from them; hosts are not cut from each other.
+        /// Cuts clients off from some hosts, in both directions. Links between hosts are not
+        /// affected.
         clients: Option<ClientCut>,
-        /// Only messages of these kinds are cut; of all kinds if absent. What clients ask and hear
-        /// is `client-request` and `client-reply`.
+        /// The affected message kinds. Defaults to all. Client messages have the kinds
+        /// `client-request` and `client-reply`.
         kinds: Option<Vec<String>>,
-        /// The partition comes and goes, for as long as it lasts.
+        /// Turns the partition on and off repeatedly.
         flap: Option<Flap>,
     }
-    lasts: "How long; until a heal if absent.",
-    models: "A switch, a link or a firewall rule that fails: hosts that are up and cannot reach \
-             each other, all of them or only some. (Alquraan et al., An Analysis of \
-             Network-Partitioning Failures in Cloud Systems, OSDI 2018; Alfatafta et al., Toward a \
-             Generic Fault Tolerance Technique for Partial Network Partitioning, OSDI 2020)",
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A failed switch, link or firewall rule: hosts are up, but some cannot reach each \
+         other. (Alquraan et al., An Analysis of Network-Partitioning Failures in Cloud Systems, \
+         OSDI 2018; Alfatafta et al., Toward a Generic Fault Tolerance Technique for Partial \
+         Network Partitioning, OSDI 2020)",
     example: r#"{ "partition": { "at": "2s", "groups": [["leader"], ["rest"]], "for": "2s" } }"#,
-    evidence: "`messages.cut` counts what was sent into it.",
+    evidence: "`messages.cut` counts the messages that the partition dropped.",
 }
 
 impl FaultKind for Partition {
-    fn check(&self, at: &At<'_>) {
+    fn check(&self, at: &Cursor<'_>) {
         let help = "write exactly one of `groups`, `isolate`, `one_way`, `bridge`, \
                     `majorities_ring`, `minority`, `halves` and `clients`";
         match self.shapes().iter().flatten().count() {
-            0 => at.wrong_help("it does not say what is cut", help),
+            0 => at.error_with_help("the partition does not specify which links to cut", help),
             1 => {}
-            _ => at.wrong_help("it says what is cut in more than one way", help),
+            _ => at.error_with_help("the partition specifies its links in more than one way", help),
         }
         self.check_hosts(at);
         check_cut_kinds(self, at);
@@ -71,7 +72,7 @@ impl FaultKind for Partition {
             let at = at.key("groups");
             if groups.len() < 2 {
                 let help = "write two or more, such as [[\"leader\"], [\"rest\"]]";
-                at.wrong_help("one group is cut off from nothing", help);
+                at.error_with_help("`groups` needs at least two groups", help);
             }
             check_overlap(groups, &at);
         }
@@ -93,7 +94,7 @@ record! {
     /// Which clients are cut off from which hosts.
     #[derive(Eq)]
     pub struct ClientCut {
-        /// The clients; all if absent.
+        /// The clients. Defaults to all.
         select: Targets = Targets(vec![Selector::Clients]),
         /// The hosts.
         from: Targets,
@@ -101,60 +102,59 @@ record! {
 }
 
 record! {
-    /// How a partition comes and goes: both times are drawn anew each time, between two bounds. It
-    /// begins cut.
+    /// The timing of a flapping partition. Each phase has a new random duration. The first phase is
+    /// `on`.
     #[derive(Copy, Eq)]
     pub struct Flap {
-        /// How long it cuts, at least and at most.
+        /// The duration of each partitioned phase, as `[min, max]`.
         #[range("1ns..87600h", usual = "1ms..1h")]
         on: (Nanos, Nanos),
-        /// How long it lets up, at least and at most.
+        /// The duration of each connected phase, as `[min, max]`.
         #[range("1ns..87600h", usual = "1ms..1h")]
         off: (Nanos, Nanos),
     }
 }
 
-/// What a partition cuts, once validation has seen that exactly one form is given.
+/// The validated form of a [`Partition`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum PartitionShape<'a> {
-    /// Between groups.
+    /// Cuts the links between groups.
     Groups(&'a [Targets]),
-    /// Each of these from every other host.
+    /// Cuts each of these hosts off from all others.
     Isolate(&'a Targets),
-    /// One direction.
+    /// Cuts one direction.
     OneWay(&'a Direction),
-    /// All but these, into two halves.
+    /// Splits all other hosts into two halves.
     Bridge(&'a Targets),
-    /// All hosts, from those far off in a ring.
+    /// Cuts each host off from the distant hosts in a ring.
     MajoritiesRing,
-    /// A drawn minority from the others.
+    /// Cuts off a random minority.
     Minority,
-    /// One drawn half from the other.
+    /// Splits the hosts into random halves.
     Halves,
-    /// Clients from hosts.
+    /// Cuts clients off from hosts.
     Clients(&'a ClientCut),
 }
 
-/// A bridge needs two hosts that it is between.
+/// A bridge needs one host on each side.
 pub const BRIDGE_HOSTS_MIN: u64 = 3;
 
-/// A minority of two hosts is nobody.
+/// With two hosts, the only minority is empty.
 const MINORITY_HOSTS_MIN: u64 = 3;
 
 const HALVES_HOSTS_MIN: u64 = 2;
 
-/// Among three hosts, majorities that see each other are no ring but a line: a bridge.
+/// With three hosts, a ring of majorities degenerates into a bridge.
 pub const RING_HOSTS_MIN: u64 = 4;
 
 impl Partition {
-    /// What it cuts. If a file gives several forms (which validation refuses), the first counts,
-    /// and no form at all is no group.
+    /// The form of the partition. Validation requires exactly one. Before validation, the first
+    /// form wins, and no form gives an empty list of groups.
     #[must_use]
     pub fn shape(&self) -> PartitionShape<'_> {
         self.shapes().into_iter().flatten().next().unwrap_or(PartitionShape::Groups(&[]))
     }
 
-    /// Each form that is given.
     fn shapes(&self) -> [Option<PartitionShape<'_>>; 8] {
         [
             self.groups.as_deref().map(PartitionShape::Groups),
@@ -168,7 +168,7 @@ impl Partition {
         ]
     }
 
-    fn check_hosts(&self, at: &At<'_>) {
+    fn check_hosts(&self, at: &Cursor<'_>) {
         let (form, hosts_min) = match self.shape() {
             PartitionShape::Bridge(_) => ("bridge", BRIDGE_HOSTS_MIN),
             PartitionShape::MajoritiesRing => ("majorities_ring", RING_HOSTS_MIN),
@@ -184,19 +184,21 @@ impl Partition {
             check_pairwise(form, "use `bridge` or `halves`, or fewer hosts", &at);
         }
         if hosts < hosts_min {
-            let message = format!("it needs {hosts_min} hosts or more, and there are {hosts}");
+            let message = format!(
+                "this partition needs at least {hosts_min} hosts, but the scenario has {hosts}"
+            );
             if form == "majorities_ring" {
-                let help = "three hosts that each see another majority are a `bridge`";
-                at.wrong_help(message, help);
+                let help = "with three hosts, use `bridge`";
+                at.error_with_help(message, help);
             } else {
-                at.wrong(message);
+                at.error(message);
             }
         }
     }
 }
 
-/// The kinds must be such as may be sent where the partition cuts.
-fn check_cut_kinds(partition: &Partition, at: &At<'_>) {
+/// Rejects message kinds that never travel on the links being cut.
+fn check_cut_kinds(partition: &Partition, at: &Cursor<'_>) {
     check_kinds(partition.kinds.as_ref(), at);
     let among_hosts = match partition.shape() {
         // These may name clients, too.
@@ -212,32 +214,38 @@ fn check_cut_kinds(partition: &Partition, at: &At<'_>) {
     for (kind, at) in at.key("kinds").each(kinds) {
         let of_client = [CLIENT_REQUEST, CLIENT_REPLY].contains(&kind.as_str());
         match among_hosts {
-            Some(true) => at.refuse(of_client, "hosts send none of these to each other"),
-            Some(false) => at.refuse(!of_client, "clients send and hear none of these"),
+            Some(true) => at.error_if(
+                of_client,
+                "this partition cuts only links between hosts, which carry no client messages",
+            ),
+            Some(false) => at.error_if(
+                !of_client,
+                "this partition cuts only client links; use `client-request` or `client-reply`",
+            ),
             None => {}
         }
     }
 }
 
-fn check_flap(flap: &Flap, at: &At<'_>) {
+fn check_flap(flap: &Flap, at: &Cursor<'_>) {
     for (key, (shortest, longest)) in [("on", flap.on), ("off", flap.off)] {
         let at = at.key(key);
         check_range(shortest, longest, &at);
     }
 }
 
-fn check_clients(cut: &ClientCut, at: &At<'_>) {
+fn check_clients(cut: &ClientCut, at: &Cursor<'_>) {
     let is_client =
         |selector: &Selector| matches!(selector, Selector::Clients | Selector::Client(_));
     for (selector, at) in at.key("select").each(&cut.select.0) {
         if !is_client(selector) {
-            let help = "hosts are cut from each other by `groups`";
-            at.wrong_help(format!("`{selector}` is no client"), help);
+            let help = "use `groups` to cut hosts off from each other";
+            at.error_with_help(format!("`{selector}` is not a client"), help);
         }
     }
     for (selector, at) in at.key("from").each(&cut.from.0) {
         if is_client(selector) {
-            at.wrong(format!("`{selector}` is no host"));
+            at.error(format!("`{selector}` is not a host"));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A text that nobody wrote: words of a made-up language, some frequent and most rare.
+//! Generates random text from a synthetic vocabulary.
 
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Rng, VecMap};
@@ -10,7 +10,6 @@ const ONSETS: [&str; 16] =
     ["b", "d", "f", "g", "k", "l", "m", "n", "p", "r", "s", "t", "v", "st", "tr", ""];
 const VOWELS: [&str; 6] = ["a", "e", "i", "o", "u", "ea"];
 
-/// Words a line.
 const LINE_WORDS: u64 = 11;
 
 impl RandomText {
@@ -26,7 +25,7 @@ impl RandomText {
         (0..count).map(file).collect()
     }
 
-    /// By file: after which byte which word comes, in order.
+    /// For each file, the hidden words with their byte offsets, sorted by offset.
     fn places_of_hidden(&self, files: u32, rng: &mut Rng) -> VecMap<u32, Vec<(u64, &str)>> {
         let mut places: VecMap<u32, Vec<(u64, &str)>> = VecMap::new();
         for (word, times) in &self.hidden {
@@ -70,8 +69,8 @@ impl RandomText {
     }
 }
 
-/// A place below `count`: each doubling of the place is as likely as the one before, which is close
-/// to Zipf's law.
+/// A random index below `count`. Each power-of-two bound is equally likely, which approximates
+/// Zipf's law.
 fn frequent(count: u64, rng: &mut Rng) -> usize {
     let doublings = u64::from(count.ilog2()) + 1;
     let top = 1 << (rng.below(doublings) + 1);

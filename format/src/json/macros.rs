@@ -221,7 +221,7 @@ macro_rules! words {
                 match value.as_str() {
                     $(Some($word) => Ok($name::$variant),)+
                     Some(word) => Err($crate::json::unknown_name(word, &[$($word),+])),
-                    None => Err($crate::json::wrong_type(value, "string or map")),
+                    None => Err($crate::json::wrong_type(value, "a name")),
                 }
             }
 
@@ -241,14 +241,14 @@ macro_rules! words {
     };
 }
 
-/// Lets serde read and write types that others keep in their own files.
+/// Implements serde's traits through `JsonType`, for types that other crates store in files.
 macro_rules! serde_by_json {
     ($($type:ident),+) => {$(
         impl<'de> serde::Deserialize<'de> for $type {
             fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
                 let value = serde_json::Value::deserialize(deserializer)?;
                 <$type as $crate::json::JsonType>::read(&value)
-                    .map_err(|mistakes| serde::de::Error::custom(&mistakes[0]))
+                    .map_err(|errors| serde::de::Error::custom(&errors[0]))
             }
         }
 
@@ -260,14 +260,14 @@ macro_rules! serde_by_json {
     )+};
 }
 
-/// Reads and writes types as serde does.
+/// Implements `JsonType` through serde's traits.
 macro_rules! json_by_serde {
     ($($type:ident: $schema:tt),+) => {$(
         impl $crate::json::JsonType for $type {
             const NAME: &'static str = stringify!($type);
 
             fn read(value: &serde_json::Value) -> $crate::json::Read<Self> {
-                let read = seedbed_terms::decode(value).map_err(|mistake| vec![*mistake])?;
+                let read = seedbed_terms::decode(value).map_err(|error| vec![*error])?;
                 $crate::json::check_range($crate::schema::unit_ranges(Self::NAME), value)?;
                 Ok(read)
             }

@@ -1,4 +1,4 @@
-//! Steps that decide which steps are taken, how often, when, and beside what.
+//! Control flow in scripts: waits, loops, conditions and background steps.
 
 use std::fmt;
 
@@ -9,100 +9,100 @@ use crate::json::{JsonType, Read, record, wrong, wrong_type};
 use crate::selector::{Selector, Targets};
 use crate::units::{Chance, Nanos};
 
-/// Lets time pass: `"2s"`, or `["0ms", "499ms"]` for a time drawn between the two.
+/// A wait: `"2s"`, or `["0ms", "499ms"]` for a random duration in that range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// At least.
+    /// The minimum.
     pub low: Nanos,
-    /// At most.
+    /// The maximum.
     pub high: Nanos,
 }
 
-/// How often: a number, or a range of two from which it is drawn.
+/// A count, or `[min, max]` for a random count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Times {
-    /// At least.
+    /// The minimum.
     pub low: u64,
-    /// At most.
+    /// The maximum.
     pub high: u64,
 }
 
 record! {
     /// Repeats steps.
     pub struct Repeat {
-        /// How often. Beside the script it may be left out: then it ends with the script, or when
-        /// the script comes to a `finish`, after the round that has begun.
+        /// The number of rounds. Optional inside `beside`: the loop then runs until the script ends
+        /// or reaches `finish`, and completes its current round.
         #[range("0..1000000000000", usual = "0..100000")]
         times: Option<Times>,
-        /// What.
+        /// The steps to repeat.
         steps: Vec<Step>,
     }
 }
 
 record! {
-    /// Takes steps with a chance.
+    /// Runs steps with a given probability.
     pub struct ChanceSteps {
-        /// The chance.
+        /// The probability.
         p: Chance,
-        /// What is done then.
+        /// The steps to run with probability `p`.
         steps: Vec<Step>,
-        /// What is done otherwise.
+        /// The steps to run otherwise.
         otherwise as "else": Vec<Step> = Vec::new() => omitted,
     }
 }
 
 record! {
-    /// Takes steps on a condition: exactly one of `alive`, `connected`, `reachable`, `leader`,
+    /// Runs steps conditionally. Set exactly one of `alive`, `connected`, `reachable`, `leader`,
     /// `accepted`, `round` and `same`.
     pub struct If {
-        /// How many hosts are up: `"<3"`.
+        /// Compares the number of hosts that are up: `"<3"`.
         alive: Option<Comparison>,
-        /// How many hosts are up that no partition isolates: `"<3"`.
+        /// Compares the number of hosts that are up and not isolated: `"<3"`.
         connected: Option<Comparison>,
-        /// Hosts that must all be up, and isolated by no partition.
+        /// True if all of these hosts are up and not isolated.
         reachable: Option<Targets>,
         /// Whether there is a leader.
         leader: Option<bool>,
-        /// Whether the last submission was accepted by anybody.
+        /// Whether any host accepted the last submission.
         accepted: Option<bool>,
-        /// In which rounds of the innermost `repeat`, the first being 1.
+        /// True in these rounds of the innermost `repeat`, counted from 1.
         round: Option<Vec<u64>>,
-        /// Two selectors that mean the same host.
+        /// True if both selectors match the same host.
         same: Option<(Selector, Selector)>,
-        /// What is done then.
+        /// The steps to run if the condition is true.
         steps: Vec<Step>,
-        /// What is done otherwise.
+        /// The steps to run otherwise.
         otherwise as "else": Vec<Step> = Vec::new() => omitted,
     }
 }
 
-/// The condition of an [`If`], once validation has seen that exactly one is given.
+/// The validated condition of an [`If`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepCondition {
-    /// How many hosts are up.
+    /// Compares the number of hosts that are up.
     Alive(Comparison),
-    /// How many hosts are up that no partition isolates.
+    /// Compares the number of hosts that are up and not isolated.
     Connected(Comparison),
-    /// Whether these hosts are all up, and isolated by no partition.
+    /// Whether all of these hosts are up and not isolated.
     Reachable(Targets),
     /// Whether there is a leader.
     Leader(bool),
-    /// Whether the last submission was accepted by anybody.
+    /// Whether any host accepted the last submission.
     Accepted(bool),
-    /// In which rounds of the innermost `repeat`.
+    /// Whether the innermost `repeat` is in one of these rounds.
     Round(Vec<u64>),
-    /// Two selectors that mean the same host.
+    /// Whether both selectors match the same host.
     Same(Selector, Selector),
 }
 
 record! {
-    /// Takes steps under one leader: when one of them fails, and some host has come to a later term
-    /// meanwhile, what was demanded was too much, and all are taken again.
+    /// Runs steps that assume a stable leader. If a step fails after any host has entered a later
+    /// term, all steps are retried.
     pub struct InOneTerm {
-        /// How often they are tried.
+        /// The maximum number of attempts.
         #[range("1..1000000", usual = "1..100")]
         tries: u64,
-        /// How long it waits before it tries again.
+        /// The delay before a retry.
         pause: Nanos = Nanos::ZERO,
         /// The steps.
         steps: Vec<Step>,
@@ -110,9 +110,9 @@ record! {
 }
 
 record! {
-    /// Takes steps beside the script, which goes on at once.
+    /// Runs steps in the background. The script continues immediately.
     pub struct Beside {
-        /// How many do the same, each for itself: what one binds and draws is its own.
+        /// The number of concurrent copies. Each has its own variables and random values.
         #[range("1..100000", usual = "1..20000")]
         programs: u32 = 1 => omitted,
         /// The steps.
@@ -121,7 +121,7 @@ record! {
 }
 
 record! {
-    /// Waits until everything beside the script has come to its end.
+    /// Waits for all `beside` blocks to finish.
     #[derive(Copy, Eq)]
     pub struct Finish {}
 }
@@ -129,15 +129,14 @@ record! {
 /// A comparison with a number: `"<3"`, `">=2"`, `"=5"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Comparison {
-    /// How it is compared: one of `RELATIONS`.
+    /// The operator, from `RELATIONS`.
     sign: &'static str,
-    /// With what.
     number: u64,
 }
 
 impl If {
-    /// The condition. If a file gives several (which validation refuses), the first counts; none at
-    /// all is taken for a leader.
+    /// The condition. Validation requires exactly one. Before validation, the first wins, and the
+    /// fallback is `Leader(true)`.
     #[must_use]
     pub fn condition(&self) -> StepCondition {
         self.conditions().next().unwrap_or(StepCondition::Leader(true))
@@ -159,10 +158,9 @@ impl If {
     }
 }
 
-/// Whether one number stands in a relation to another.
 type Relation = fn(&u64, &u64) -> bool;
 
-/// The signs of comparison, the longer before their prefixes, and what they mean.
+/// The comparison operators. Longer ones come first, so that `<` does not match `<=`.
 const RELATIONS: &[(&str, Relation)] = &[
     ("<=", u64::le),
     (">=", u64::ge),
@@ -176,9 +174,9 @@ impl Comparison {
     /// Reads `"<3"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Comparison, String> {
-        let wrong = || format!("`{text}` is no comparison: write `<3`, `>=2` or `=5`");
+        let wrong = || format!("invalid comparison `{text}`: write `<3`, `>=2` or `=5`");
         let mut signs = RELATIONS.iter().map(|(sign, _)| *sign);
         let read = signs.find_map(|sign| Some((sign, text.strip_prefix(sign)?)));
         let (sign, number) = read.ok_or_else(wrong)?;
@@ -189,7 +187,7 @@ impl Comparison {
         Ok(Comparison { sign, number: number.parse().map_err(|_| wrong())? })
     }
 
-    /// Whether it holds of a number.
+    /// Whether `number` satisfies the comparison.
     #[must_use]
     pub fn holds(self, number: u64) -> bool {
         let mut relations = RELATIONS.iter();
@@ -229,7 +227,7 @@ fn read_range<T: JsonType + Copy>(value: &Value, expected: &str) -> Read<(T, T)>
     }
 }
 
-/// Writes a range of two equal values as the one.
+/// Writes a single value if both ends are equal.
 fn write_range<T: JsonType + PartialEq>(low: &T, high: &T) -> Value {
     if low == high { low.write() } else { json!([low.write(), high.write()]) }
 }

@@ -1,16 +1,16 @@
-//! Scripts: steps that an operator takes one after the other.
+//! Scripts: sequences of operator actions and assertions.
 //!
-//! A verb of the kernel is a struct in one of the files here and a line in the table of [`Step`];
-//! what it does is in `run/script/`.
+//! To add a built-in verb, declare a struct in this module and add it to [`Step`]. Implement it in
+//! `scenarios/src/run/script/`.
 
-mod demands;
+mod assertions;
 mod flow;
 mod operations;
 mod random;
 
 use serde_json::{Value, json};
 
-pub use self::demands::*;
+pub use self::assertions::*;
 pub use self::flow::*;
 pub use self::operations::*;
 pub use self::random::{RandomValue, with_random};
@@ -22,21 +22,21 @@ use super::json::{
 use super::path::Path;
 use super::selector::Selector;
 
-/// Declares the verbs that need no service. After them come faults and the verbs of the service.
+/// Declares the built-in verbs, and adds variants for faults and service verbs.
 macro_rules! steps {
     ($($(#[doc = $doc:literal])+ $variant:ident($type:ty) = $name:literal,)+) => {
         /// A step of a script.
         #[derive(Clone, Debug, PartialEq)]
         pub enum Step {
             $($(#[doc = $doc])+ $variant($type),)+
-            /// A fault, at once. Boxed: it is many times larger than any other step.
+            /// Fires a fault immediately. Boxed because it is much larger than the other steps.
             Fault(Box<Fault>),
-            /// A verb that the protocol's service brings, with its raw options.
+            /// A verb defined by the protocol's service, with its raw options.
             Service(Named),
         }
 
         impl Step {
-            /// The verbs that need no service, beside the faults.
+            /// The built-in verbs, excluding faults.
             pub const NAMES: &'static [&'static str] = &[$($name),+];
 
             /// The verb under which this is written.
@@ -98,45 +98,45 @@ macro_rules! steps {
 }
 
 steps! {
-    /// Hands operations to hosts, and does not wait for them.
+    /// Sends operations to hosts without waiting for them to commit.
     Submit(Submit) = "submit",
-    /// Asks hosts as a client does, and demands an answer in time.
+    /// Sends a client request, and expects a reply within a time limit.
     Ask(Ask) = "ask",
-    /// Demands that hosts have answered a submission.
+    /// Expects hosts to have replied to a submission.
     Answered(Answered) = "answered",
-    /// Submits an operation and demands that hosts agree on it in time.
+    /// Submits an operation, and expects hosts to agree on it within a time limit.
     Agree(Agree) = "agree",
-    /// Demands that hosts apply something in time.
+    /// Expects hosts to apply an operation within a time limit.
     Committed(Committed) = "committed",
-    /// Demands that something is not committed.
+    /// Expects an operation not to be committed.
     NotCommitted(NotCommitted) = "not_committed",
-    /// Lets time pass.
+    /// Waits for a duration.
     Wait(Wait) = "wait",
     /// Repeats steps.
     Repeat(Repeat) = "repeat",
-    /// Takes steps with a chance.
+    /// Runs steps with a given probability.
     Chance(ChanceSteps) = "chance",
-    /// Takes steps on a condition.
+    /// Runs steps conditionally.
     If(If) = "if",
-    /// Tries steps again if the term changed.
+    /// Retries failed steps if the term changed.
     InOneTerm(InOneTerm) = "in_one_term",
-    /// Takes steps beside the script, which goes on at once.
+    /// Runs steps in the background. The script continues immediately.
     Beside(Beside) = "beside",
-    /// Waits until everything beside the script has come to its end.
+    /// Waits for all `beside` blocks to finish.
     Finish(Finish) = "finish",
-    /// Bounds what steps cost.
+    /// Runs steps and checks how much traffic they cause.
     Measure(MeasureSteps) = "measure",
-    /// Demands exactly one leader in time.
+    /// Expects exactly one leader within a time limit.
     ExpectLeader(ExpectLeader) = "expect_leader",
-    /// Demands that nobody leads for a while.
+    /// Expects no leader for a period.
     ExpectNoLeader(ExpectNoLeader) = "expect_no_leader",
-    /// Demands that hosts are in one term.
+    /// Expects all hosts to be in the same term.
     ExpectOneTerm(ExpectOneTerm) = "expect_one_term",
-    /// Bounds what hosts keep on their disks.
+    /// Checks the disk use of hosts.
     ExpectDisk(ExpectDisk) = "expect_disk",
-    /// Bounds what hosts have in memory.
+    /// Checks the memory use of hosts.
     ExpectMemory(ExpectMemory) = "expect_memory",
-    /// Gives names to what selectors resolve to now.
+    /// Binds variables to the hosts that selectors match now.
     Bind(Bind) = "bind",
 }
 
@@ -161,7 +161,7 @@ impl Step {
     }
 }
 
-/// Gives names to what selectors resolve to now: `{"L1": "leader"}`.
+/// Binds variables to the hosts that selectors match now: `{"L1": "leader"}`.
 pub type Bind = seedbed_sim::VecMap<String, Selector>;
 
 serde_by_json!(Step);

@@ -1,93 +1,91 @@
-//! Steps that hand operations to hosts, and demand what becomes of them.
+//! Script steps that submit operations and check their outcome.
 
 use std::fmt;
 
 use serde_json::{Value, json};
 
 use super::flow::Times;
-use crate::json::{JsonType, Read, read_one_or_many, record, write_one_or_many, wrong, wrong_type};
+use crate::json::{JsonType, Read, read_one_or_many, record, write_one_or_many, wrong_type};
 use crate::selector::Targets;
 use crate::units::Nanos;
 
 record! {
-    /// Hands operations to hosts, and does not wait for what becomes of them.
+    /// Sends operations to hosts without waiting for them to commit.
     pub struct Submit {
-        /// Which hosts are asked; each of them is, if there are several.
+        /// The target hosts. Each of them receives the operation.
         to: Targets,
-        /// The operation, in the words of the service. `"$random"` in it is a number that is drawn
-        /// for each host and each time, `"$random:5000B"` a text of 5,000 bytes.
+        /// The operation, in the service's notation. `"$random"` becomes a new random number for
+        /// each host and submission. `"$random:5000B"` becomes a random string of 5,000 bytes.
         op: Value,
-        /// How many operations each host is handed at once: before it has answered any.
+        /// The number of operations sent to each host, without waiting for replies in between.
         #[range("0..100000", usual = "0..10000")]
         times: Times = Times::ONCE => omitted,
-        /// What the answer to the submission must be.
+        /// The expected reply.
         expect: Option<ExpectReply>,
-        /// How long it waits at most until some host has applied what was taken last; without it,
-        /// it does not wait. Operations that are not applied by then are not a failure.
+        /// The maximum time to wait for any host to apply the last accepted operation. A timeout is
+        /// not a failure. By default the step does not wait.
         wait: Option<Nanos>,
-        /// A name for what is submitted: `ref` of `committed` and `not_committed` takes it, and as
-        /// the selector `$name` it means the last host that accepted; one that a partition isolates
-        /// only if no other did.
+        /// Names the submission, for `ref` in `committed` and `not_committed`. The selector `$name`
+        /// matches the last host that accepted it, preferring hosts that are not isolated.
         bind: Option<String>,
     }
 }
 
 record! {
-    /// What the answer to a submission must be; every field that is given must hold.
+    /// The expected reply to a submission. Every field that is set must match.
     #[derive(Default)]
     pub struct ExpectReply {
-        /// Whether a host took it; if there are several operations, each of them.
+        /// Whether a host accepts it. Applies to each operation.
         accepted: Option<bool>,
-        /// At which index of the log, or at one of which.
+        /// The expected log index, or a list of allowed indexes.
         index: Option<Indexes>,
-        /// What was returned, in the words of the service.
+        /// The expected result, in the service's notation.
         ret: Option<Value>,
     }
 }
 
 record! {
-    /// Asks hosts for an operation as a client does, one after the other and again, and demands an
-    /// answer in time. It is in the history that checkers judge.
+    /// Sends a client request, and expects a reply within a time limit. Tries the hosts in turn,
+    /// with retries. The operation is part of the checked history.
     pub struct Ask {
-        /// The operation, as in `submit`; what is drawn in it stays the same when it is asked
-        /// again.
+        /// The operation, as in `submit`. Retries use the same random values.
         op: Value,
-        /// How soon it must be answered.
+        /// The time limit for the reply.
         within: Nanos,
-        /// Whom it asks, and beyond these whom a refusal names; if absent, all.
+        /// The hosts to try. Defaults to all. Redirects to other hosts are followed.
         among: Option<Targets>,
-        /// It must not be answered before that: an answer that comes sooner is a violation.
+        /// The minimum time until the reply. An earlier reply is a violation.
         not_before: Option<Nanos>,
-        /// What must be returned, in the words of the service.
+        /// The expected result, in the service's notation.
         ret: Option<Value>,
     }
 }
 
 record! {
-    /// Demands that hosts have answered all that they were handed, whatever they say.
+    /// Expects a reply, successful or not, to every operation of a submission.
     pub struct Answered {
-        /// The submission of that name.
+        /// The name of the submission.
         reference as "ref": String,
-        /// How soon.
+        /// The time limit.
         within: Nanos,
-        /// Whether each operation took place, as far as its host knows: `false` if none may have.
+        /// The expected outcome: `true` if every operation must be reported as done, `false` if
+        /// none may be.
         done: Option<bool>,
     }
 }
 
 record! {
-    /// Hands an operation to whoever leads, and demands that hosts agree on it in time.
+    /// Submits an operation to the leader, and expects hosts to agree on it within a time limit.
     pub struct Agree {
-        /// The operation, as in `submit`; what is drawn in it stays the same when it is submitted
-        /// again.
+        /// The operation, as in `submit`. Retries use the same random values.
         op: Value,
         /// How many hosts must have applied it.
         on: u32,
-        /// How soon.
+        /// The time limit.
         within: Nanos,
-        /// Whether it is submitted again when it gets lost; else there is one attempt.
+        /// Whether to resubmit a lost operation. Otherwise there is one attempt.
         retry: bool = false,
-        /// At which index of the log it must be, or at one of which.
+        /// The expected log index, or a list of allowed indexes.
         index: Option<Indexes>,
         /// A name for this operation, as in `submit`.
         bind: Option<String>,
@@ -95,53 +93,53 @@ record! {
 }
 
 record! {
-    /// Demands that hosts apply something in time: what `op`, `ref` or `index` says; without any of
-    /// them, everything that any host has applied so far.
+    /// Expects hosts to apply the operation given by `op`, `ref` or `index` within a time limit.
+    /// Without those fields, expects every operation that any host has applied so far.
     pub struct Committed {
         /// How many hosts must have applied it.
         on: u32,
-        /// How soon.
+        /// The time limit.
         within: Nanos,
         /// The operation.
         op: Option<Value>,
-        /// All that was accepted of the submission of that name.
+        /// The name of a submission. Selects all of its accepted operations.
         reference as "ref": Option<String>,
-        /// Whatever is at that index of the log.
+        /// The log index of the operation.
         index: Option<u64>,
     }
 }
 
 record! {
-    /// Demands that no host applies something: exactly one of `op`, `ref` and `index` says what.
+    /// Expects that no host applies an operation. Set exactly one of `op`, `ref` and `index`.
     pub struct NotCommitted {
         /// The operation.
         op: Option<Value>,
-        /// The submission of that name.
+        /// The name of a submission.
         reference as "ref": Option<String>,
-        /// Whatever is at that index of the log.
+        /// The log index of the operation.
         index: Option<u64>,
-        /// How long it must stay so; `"0"` looks once.
+        /// How long it must stay uncommitted. `"0"` checks once.
         duration as "for": Nanos,
     }
 }
 
-/// An index of the log, or a list of them: one of those.
+/// The allowed log indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Indexes(pub Vec<LogIndex>);
 
-/// Where in the log something must be.
+/// An expected position in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogIndex {
-    /// There.
+    /// Exactly this index.
     At(u64),
-    /// `next`: right after what was taken or agreed on last.
+    /// `next`: the index after the last accepted or agreed entry.
     Next,
-    /// `later`: anywhere after that.
+    /// `later`: any index after the last accepted or agreed entry.
     Later,
 }
 
 impl Indexes {
-    /// Whether something may be at `index`, where `last` is what was taken or agreed on before it.
+    /// Whether `index` is allowed. `last` is the index of the previous accepted or agreed entry.
     #[must_use]
     pub fn allow(&self, index: u64, last: u64) -> bool {
         self.0.iter().any(|allowed| match allowed {
@@ -172,10 +170,7 @@ impl JsonType for LogIndex {
             (Some(index), _) => Ok(LogIndex::At(index)),
             (None, Some("next")) => Ok(LogIndex::Next),
             (None, Some("later")) => Ok(LogIndex::Later),
-            (None, Some(other)) => {
-                Err(wrong(format!("invalid value: string \"{other}\", expected {EXPECTED}")))
-            }
-            (None, None) => Err(wrong_type(value, EXPECTED)),
+            (None, _) => Err(wrong_type(value, EXPECTED)),
         }
     }
 

@@ -1,43 +1,41 @@
-//! Operations with something in them that is drawn: `"$random"`, `"$random:5000B"`.
+//! Random placeholders in operations: `"$random"` and `"$random:5000B"`.
 
 use serde_json::Value;
 
 use crate::units::Size;
 
-/// What is drawn for a text in an operation that begins with `$`.
+/// A placeholder for a random value in an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RandomValue {
     /// `$random`: a number.
     Number,
-    /// `$random:5000B`: a text of so many bytes.
+    /// `$random:5000B`: a string of this size.
     Text(Size),
 }
 
-/// No text is longer.
 const TEXT_MAX: Size = Size(16 << 20);
 
 impl RandomValue {
-    /// Reads `$random:5000B`; none if the text is to be taken as it is.
+    /// Parses `$random:5000B`. Returns `None` for an ordinary string.
     ///
     /// # Errors
-    /// A sentence that says why the text stands for nothing, though it begins with `$`.
+    /// Fails if the text starts with `$` but is not a valid placeholder.
     pub fn parse(text: &str) -> Result<Option<RandomValue>, String> {
         let Some(word) = text.strip_prefix('$') else { return Ok(None) };
         match word.split_once(':') {
             None if word == "random" => Ok(Some(RandomValue::Number)),
             Some(("random", size)) => match Size::parse(size)? {
                 size if size > TEXT_MAX => {
-                    Err(format!("a text of {size} is longer than {TEXT_MAX}"))
+                    Err(format!("a random string of {size} is too long; the maximum is {TEXT_MAX}"))
                 }
                 size => Ok(Some(RandomValue::Text(size))),
             },
-            _ => Err(format!("nothing is drawn for `{text}`: write `$random` or `$random:5000B`")),
+            _ => Err(format!("unknown placeholder `{text}`: write `$random` or `$random:5000B`")),
         }
     }
 }
 
-/// The same operation, with what `draw` gives in the place of each text in it that stands for
-/// something drawn.
+/// Copies an operation, and replaces each placeholder with a value from `draw`.
 pub fn with_random(op: &Value, draw: &mut dyn FnMut(RandomValue) -> Value) -> Value {
     match op {
         Value::String(text) => match RandomValue::parse(text) {

@@ -1,23 +1,23 @@
-//! Checks, milestones, measures and what a sweep must find.
+//! Validates `checks`, `sometimes`, `measures` and `expect`.
 
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, Since};
 
-use super::At;
-use super::vocabulary::Sort;
+use super::Cursor;
+use super::vocabulary::NameKind;
 
-/// What a check may be beside those of the catalog.
+/// Built-in checks that the catalog does not list.
 const OWN_CHECKS: &[&str] = &["milestone", "without"];
 
-pub(super) fn check(root: &At<'_>) {
+pub(super) fn check(root: &Cursor<'_>) {
     let scenario = root.scenario;
     for (check, at) in root.key("checks").each(&scenario.checks) {
         check_one(check, &at);
     }
     for (name, share) in &scenario.sometimes {
         let at = root.key("sometimes").key(name);
-        at.require_key(Sort::Milestone, name);
-        at.refuse(share.parts == 0, "a share of nothing demands nothing");
+        at.require_key(NameKind::Milestone, name);
+        at.error_if(share.parts == 0, "the share of seeds must be greater than 0");
     }
     for (measure, at) in root.key("measures").each(&scenario.measures) {
         check_measure(measure, &at);
@@ -25,27 +25,27 @@ pub(super) fn check(root: &At<'_>) {
     if let Expect::Violation(violation) = &scenario.expect {
         let at = root.key("expect").key("violation");
         if !root.vocabulary.milestones.contains(&violation.property.as_str()) {
-            at.key("property").require(Sort::Property, &violation.property);
+            at.key("property").require(NameKind::Property, &violation.property);
         }
         let none = violation.within_seeds == 0;
-        at.key("within_seeds").refuse(none, "among no seeds nothing is found");
+        at.key("within_seeds").error_if(none, "`within_seeds` must be at least 1");
     }
 }
 
-fn check_one(check: &Check, at: &At<'_>) {
+fn check_one(check: &Check, at: &Cursor<'_>) {
     match check {
         Check::Milestone(check) => {
             let at = at.key("milestone");
-            at.key("name").require(Sort::Milestone, &check.name);
+            at.key("name").require(NameKind::Milestone, &check.name);
             let end = at.scenario.end.as_ref().map(|end| end.shape());
             let heals = matches!(end, Some(EndShape::Heal { .. }));
             let message = "this scenario has no `heal_at` to count from";
-            at.key("after").refuse(check.after == Since::Heal && !heals, message);
+            at.key("after").error_if(check.after == Since::Heal && !heals, message);
         }
         Check::Without(names) => {
             let at = at.key("without");
-            at.refuse(names.is_empty(), "nothing is taken out");
-            at.each(names).for_each(|(name, at)| at.require(Sort::Invariant, name));
+            at.error_if(names.is_empty(), "`without` must name at least one invariant");
+            at.each(names).for_each(|(name, at)| at.require(NameKind::Invariant, name));
         }
         Check::Checker(check) => {
             let known = at.vocabulary.checks.iter().find(|known| known.name == check.name);
@@ -62,12 +62,12 @@ fn check_one(check: &Check, at: &At<'_>) {
     }
 }
 
-fn check_measure(measure: &Measure, at: &At<'_>) {
+fn check_measure(measure: &Measure, at: &Cursor<'_>) {
     let name = measure.name.as_str();
     let times = ["milestones.", "milestones_after_heal."];
     match times.iter().find_map(|prefix| name.strip_prefix(prefix)) {
-        Some(milestone) => at.key("name").require(Sort::Milestone, milestone),
-        None => at.key("name").require(Sort::Measure, name),
+        Some(milestone) => at.key("name").require(NameKind::Milestone, milestone),
+        None => at.key("name").require(NameKind::Measure, name),
     }
     let bands =
         [("mean", measure.mean), ("p50", measure.p50), ("p99", measure.p99), ("max", measure.max)];
@@ -75,7 +75,9 @@ fn check_measure(measure: &Measure, at: &At<'_>) {
         if let Some(Band::Between((low, high))) = band
             && low > high
         {
-            at.key(key).key("between").wrong(format!("{} is more than {}", low.0, high.0));
+            at.key(key)
+                .key("between")
+                .error(format!("the minimum {} is above the maximum {}", low.0, high.0));
         }
     }
 }

@@ -1,73 +1,80 @@
-//! The contract: within it, no fault asks more of a protocol than it says that it tolerates.
+//! Checks that a scenario with `"contract": "within"` uses only faults that its protocols tolerate.
 
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 
 use crate::expect::Contract;
 use crate::faults::Fault;
 use crate::selector::Targets;
 
-use super::At;
+use super::Cursor;
 use super::hosts::static_hosts;
 
-/// Within the contract, a fault is of a sort that every protocol of the scenario tolerates. Of
-/// crashes it is counted how many: see [`check_crashes`].
-pub(super) fn check_strain(strain: Option<Strain>, at: &At<'_>) {
+/// Within the contract, rejects a fault class that any of the protocols does not tolerate.
+/// [`check_crashes`] checks the number of crashes.
+pub(super) fn check_tolerated(fault_class: Option<FaultClass>, at: &Cursor<'_>) {
     let scenario = at.scenario;
     let is_judged = scenario.contract == Contract::Within;
-    let unshielded = strain.filter(|strain| !scenario.network.shields_from(*strain));
-    let Some(strain) = unshielded.filter(|_| is_judged) else {
+    let unshielded = fault_class.filter(|fault_class| !scenario.network.shields_from(*fault_class));
+    let Some(fault_class) = unshielded.filter(|_| is_judged) else {
         return;
     };
     let hosts = scenario.nodes.count();
     let mut protocols = at.vocabulary.protocols.iter();
     let intolerant = protocols.find(|(_, entry)| {
-        entry.tolerance.as_ref().is_some_and(|of| !(of.0)(hosts).tolerates(strain))
+        entry.tolerance.as_ref().is_some_and(|of| !(of.0)(hosts).tolerates(fault_class))
     });
     if let Some((protocol, _)) = intolerant {
-        let help = match strain {
-            Strain::Corruption => {
+        let help = match fault_class {
+            FaultClass::Corruption => {
                 "write `\"checksum\": true` in `network`, or `\"contract\": \"beyond\"`"
             }
-            Strain::Misdirection => {
+            FaultClass::Misdirection => {
                 "write `\"addressee\": true` in `network`, or `\"contract\": \"beyond\"`"
             }
-            Strain::Crashes | Strain::Amnesia | Strain::Disks | Strain::Rot | Strain::Clocks => {
-                "write `\"contract\": \"beyond\"`: only what it promises even then is judged"
+            FaultClass::Crashes
+            | FaultClass::Amnesia
+            | FaultClass::Disks
+            | FaultClass::Rot
+            | FaultClass::Clocks => {
+                "write `\"contract\": \"beyond\"` to check only the properties that survive this \
+                 fault"
             }
         };
-        at.wrong_help(format!("`{protocol}` does not tolerate {}", describe(strain)), help);
+        let message = format!("`{protocol}` does not tolerate {}", describe(fault_class));
+        at.error_with_term(message, help, "contract");
     }
 }
 
-fn describe(strain: Strain) -> &'static str {
-    match strain {
-        Strain::Crashes => "hosts that are down",
-        Strain::Amnesia => "hosts that come back with blank disks",
-        Strain::Disks => "disks that lose what they said they have",
-        Strain::Rot => "bits that flip on disks",
-        Strain::Clocks => "clocks that do not run as clocks should",
-        Strain::Corruption => "messages whose bits have flipped",
-        Strain::Misdirection => "messages that were for another host",
+fn describe(fault_class: FaultClass) -> &'static str {
+    match fault_class {
+        FaultClass::Crashes => "hosts that are down",
+        FaultClass::Amnesia => "hosts that restart with blank disks",
+        FaultClass::Disks => "disks that lose acknowledged writes",
+        FaultClass::Rot => "bit rot on disks",
+        FaultClass::Clocks => "faulty clocks",
+        FaultClass::Corruption => "corrupted messages",
+        FaultClass::Misdirection => "misdirected messages",
     }
 }
 
-/// Of the hosts that begin the run, those that the targets name whatever happens.
-fn named_members(targets: &Targets, at: &At<'_>) -> Vec<usize> {
+/// The non-spare hosts that the targets match in every run.
+fn named_members(targets: &Targets, at: &Cursor<'_>) -> Vec<usize> {
     let members = at.scenario.nodes.count();
     let named = targets.0.iter().filter_map(|it| static_hosts(it, at)).flatten();
     named.filter(|host| (*host as u64) < members).collect()
 }
 
-/// Whether a join may bring a host back that has left: not if the file says that it comes first.
+/// Whether `join` can happen after `left`. False only if fixed times put it first.
 fn joins_later(join: &Fault, left: &Fault) -> bool {
     let at = |fault: &Fault| fault.common().and_then(|common| common.at);
     !matches!((at(join), at(left)), (Some(joined), Some(left)) if joined < left)
 }
 
-/// Within the contract, no more hosts may be down for good than the protocol tolerates. Only what
-/// the file says outright is looked at: hosts by name that leave and join no more, which no heal
-/// brings back, and crashes if nothing in the file ends any before the heal.
-pub(super) fn check_crashes(at: &At<'_>) {
+/// Within the contract, rejects a scenario that keeps more hosts down than the protocol tolerates.
+///
+/// Counts only hosts that are known before the run: those that leave without rejoining, and those
+/// that crash without a restart before the heal.
+pub(super) fn check_crashes(at: &Cursor<'_>) {
     let scenario = at.scenario;
     if scenario.contract == Contract::Beyond {
         return;
@@ -105,15 +112,15 @@ pub(super) fn check_crashes(at: &At<'_>) {
     for (place, fault) in &faults {
         let (named, are, help) = match fault {
             Fault::Crash(crash) if crash.duration.is_none() && !crashes_end => {
-                let help = "let them restart with `for`, or write `\"contract\": \"beyond\"`";
+                let help = "add `for` to restart them, or write `\"contract\": \"beyond\"`";
                 (named_members(&crash.select, at), "are down until the heal", help)
             }
             Fault::Leave(leave) => {
                 let mut named = named_members(&leave.select, at);
                 let joins = joining_after(fault);
                 named.retain(|host| !joins[*host]);
-                let help = "let them `join` again, or write `\"contract\": \"beyond\"`";
-                (named, "have left, which no heal ends, or are down", help)
+                let help = "add a later `join`, or write `\"contract\": \"beyond\"`";
+                (named, "are down or have left permanently", help)
             }
             _ => continue,
         };
@@ -122,9 +129,10 @@ pub(super) fn check_crashes(at: &At<'_>) {
         }
         if down > tolerated {
             let message = format!(
-                "with this, {down} of {hosts} hosts {are}, and `{protocol}` tolerates {tolerated}"
+                "after this fault, {down} of {hosts} hosts {are}, but `{protocol}` tolerates \
+                 {tolerated}"
             );
-            at.at(place.key(fault.key()).key("select")).wrong_help(message, help);
+            at.at(place.key(fault.key()).key("select")).error_with_term(message, help, "contract");
             return;
         }
     }

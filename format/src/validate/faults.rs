@@ -1,4 +1,4 @@
-//! Faults: placed once, before the end, on something, and within the contract.
+//! Validates the timing, targets and names of faults.
 
 use std::collections::BTreeMap;
 
@@ -12,41 +12,41 @@ use crate::units::Nanos;
 
 use super::hosts::{check_range, static_hosts};
 use super::top::check_params_over;
-use super::vocabulary::Sort;
-use super::{At, check_effect_on_streams, contract};
+use super::vocabulary::NameKind;
+use super::{Cursor, check_effect_on_streams, contract};
 
-/// Where a fault stands.
+/// The part of the scenario that contains a fault.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Where {
-    /// In `faults`: it says when.
+pub(super) enum FaultContext {
+    /// In `faults`, where it needs its own timing.
     Placed,
-    /// In a sequence or a script: its time has come when it is reached.
+    /// In a sequence or script, where it fires when it is reached.
     Inline,
 }
 
-pub(super) fn check(at: &At<'_>) {
+pub(super) fn check(at: &Cursor<'_>) {
     for (fault, at) in at.each(&at.scenario.faults) {
-        check_fault(fault, &at, Where::Placed);
+        check_fault(fault, &at, FaultContext::Placed);
     }
     check_names(at);
     contract::check_crashes(at);
 }
 
 /// Checks one fault; `at` is the object with the one key.
-pub(super) fn check_fault(fault: &Fault, at: &At<'_>, place: Where) {
+pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     for (selectors, at) in at.selectors(fault) {
-        at.refuse(selectors.is_empty(), "this names no host");
+        at.error_if(selectors.is_empty(), "the list of hosts is empty");
     }
     let at = &at.key(fault.key());
     match (fault.common(), place) {
-        (Some(common), Where::Placed) => {
+        (Some(common), FaultContext::Placed) => {
             check_placement(&common, matches!(fault, Fault::Message(_)), at);
         }
-        (Some(common), Where::Inline) => check_inline(&common, at),
-        (None, Where::Placed) => {}
-        (None, Where::Inline) => {
+        (Some(common), FaultContext::Inline) => check_inline(&common, at),
+        (None, FaultContext::Placed) => {}
+        (None, FaultContext::Inline) => {
             let help = "write it in `faults`, or use `chance` and `repeat`";
-            at.wrong_key("`random` draws its own times, so it cannot be a step", Some(help));
+            at.key_error("`random` chooses its own times, so it cannot be a step", Some(help));
         }
     }
     check_effect_on_streams(fault.key(), at);
@@ -54,27 +54,27 @@ pub(super) fn check_fault(fault: &Fault, at: &At<'_>, place: Where) {
     if let Some(params) = fault.params() {
         check_params_over(params, &at.key("params"));
     }
-    contract::check_strain(fault.strain(), at);
+    contract::check_tolerated(fault.fault_class(), at);
     for (index, inner) in fault.inner() {
-        check_fault(inner, &at.key("steps").index(index), Where::Inline);
+        check_fault(inner, &at.key("steps").index(index), FaultContext::Inline);
     }
 }
 
-fn check_placement(common: &CommonFields<'_>, waits_itself: bool, at: &At<'_>) {
+fn check_placement(common: &CommonFields<'_>, waits_itself: bool, at: &Cursor<'_>) {
     let ways = [common.at.is_some(), common.when.is_some(), common.every.is_some()];
     match ways.iter().filter(|given| **given).count() {
         0 if !waits_itself => {
-            at.wrong_help("it does not say when", "write `at`, `when` or `every`");
+            at.error_with_help("the fault has no time or trigger", "write `at`, `when` or `every`");
         }
         0 | 1 => {}
         _ => {
             let help = "keep one of `at`, `when` and `every`";
-            at.wrong_help("it says when in more than one way", help);
+            at.error_with_help("the fault has more than one time or trigger", help);
         }
     }
     if common.after.is_some() && common.when.is_none() {
-        let help = "write `at` for a time from the start";
-        at.key("after").wrong_key("`after` counts from a `when`, and there is none", Some(help));
+        let help = "use `at` for a time from the start of the run";
+        at.key("after").key_error("`after` requires `when`", Some(help));
     }
     if let Some(time) = common.at {
         check_before_end(time, "at", &at.key("at"));
@@ -87,8 +87,8 @@ fn check_placement(common: &CommonFields<'_>, waits_itself: bool, at: &At<'_>) {
     }
 }
 
-/// In a step, time is given by the steps before.
-fn check_inline(common: &CommonFields<'_>, at: &At<'_>) {
+/// Rejects timing fields in a step.
+fn check_inline(common: &CommonFields<'_>, at: &Cursor<'_>) {
     let given = [
         ("at", common.at.is_some()),
         ("when", common.when.is_some()),
@@ -96,33 +96,33 @@ fn check_inline(common: &CommonFields<'_>, at: &At<'_>) {
         ("every", common.every.is_some()),
     ];
     for (key, _) in given.into_iter().filter(|(_, given)| *given) {
-        let message = format!("a step happens when it is reached, so `{key}` means nothing here");
-        at.key(key).wrong_key(message, Some("put a `wait` before it"));
+        let message = format!("`{key}` is not allowed in a step, which runs when it is reached");
+        at.key(key).key_error(message, Some("put a `wait` before it"));
     }
 }
 
-fn check_before_end(time: Nanos, key: &str, at: &At<'_>) {
+fn check_before_end(time: Nanos, key: &str, at: &Cursor<'_>) {
     let Some(end) = &at.scenario.end else { return };
     let faults_end = end.faults_end();
     if time >= faults_end {
-        let what = if end.when.is_some() { "the latest end" } else { "`heal_at`" };
-        at.wrong(format!("`{key}` is {time}, and no fault happens from {what}, {faults_end}, on"));
+        let what = if end.when.is_some() { "`at_most`" } else { "`heal_at`" };
+        at.error(format!("`{key}` is {time}, but must be before {what} ({faults_end})"));
     }
 }
 
-fn check_condition(condition: &Condition, at: &At<'_>) {
+fn check_condition(condition: &Condition, at: &Cursor<'_>) {
     match condition {
-        Condition::Milestone(name) => at.key("milestone").require(Sort::Milestone, name),
+        Condition::Milestone(name) => at.key("milestone").require(NameKind::Milestone, name),
         Condition::Operations(_) => {}
         Condition::Sent(sent) => {
             let at = at.key("sent");
-            at.key("kind").require(Sort::Kind, &sent.kind);
+            at.key("kind").require(NameKind::Kind, &sent.kind);
         }
     }
 }
 
-fn check_every(every: &Every, at: &At<'_>) {
-    at.key("period").refuse(every.period == Nanos::ZERO, "a period is longer than nothing");
+fn check_every(every: &Every, at: &Cursor<'_>) {
+    at.key("period").error_if(every.period == Nanos::ZERO, "`period` must be greater than 0");
     let first = every.from.unwrap_or(every.period);
     if let Some(until) = every.until {
         check_before(first, until, at);
@@ -130,50 +130,52 @@ fn check_every(every: &Every, at: &At<'_>) {
     check_before_end(first, "from", &at.key("from"));
 }
 
-fn check_before(from: Nanos, until: Nanos, at: &At<'_>) {
+fn check_before(from: Nanos, until: Nanos, at: &Cursor<'_>) {
     if from >= until {
-        at.key("until").wrong(format!("`until` is {until}, which is not after `from`, {from}"));
+        at.key("until").error(format!("`until` is {until}, but must be after `from` ({from})"));
     }
 }
 
-pub(crate) fn check_random(random: &RandomFaults, at: &At<'_>) {
+pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     check_before(random.from, random.until, at);
     let end = at.scenario.end.as_ref().map(|end| end.faults_end());
     if let Some(end) = end.filter(|end| random.until > *end) {
-        let message = format!("`until` is {}, and no fault happens from {end} on", random.until);
-        at.key("until").wrong(message);
+        let message =
+            format!("`until` is {}, but must be at most {end}, when faults end", random.until);
+        at.key("until").error(message);
     }
     let (fewest, most) = random.times;
     if fewest > most {
         let help = format!("write [{most}, {fewest}]");
-        at.key("times").wrong_help(format!("{fewest} is more than {most}"), help);
+        at.key("times")
+            .error_with_help(format!("the minimum {fewest} is above the maximum {most}"), help);
     } else {
-        at.key("times").refuse(most == 0, "nothing is ever drawn");
+        at.key("times").error_if(most == 0, "the maximum of `times` must be at least 1");
     }
     let (shortest, longest) = random.duration;
     check_range(shortest, longest, &at.key("for"));
-    at.key("for").refuse(longest == Nanos::ZERO, "a fault of no duration has no effect");
+    at.key("for").error_if(longest == Nanos::ZERO, "the maximum of `for` must be greater than 0");
     let at = at.key("kinds");
-    at.refuse(random.kinds.is_empty(), "`kinds` must name at least one kind");
+    at.error_if(random.kinds.is_empty(), "`kinds` must name at least one kind");
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {
-        at.refuse(random.kinds[..index].contains(kind), "this kind is listed twice");
+        at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
         check_effect_on_streams(kind.key(), &at);
-        contract::check_strain(kind.strain(), &at);
+        contract::check_tolerated(kind.fault_class(), &at);
     }
 }
 
-/// No host, and no name, may be written into two groups.
-pub(crate) fn check_overlap(groups: &[Targets], at: &At<'_>) {
+/// Rejects a host or selector that appears in two groups.
+pub(crate) fn check_overlap(groups: &[Targets], at: &Cursor<'_>) {
     let mut group_of_host = vec![None; at.vocabulary.hosts.len()];
     let mut group_of_name: BTreeMap<&Selector, usize> = BTreeMap::new();
     for (number, (group, at)) in (1..).zip(at.each(groups)) {
         for (selector, at) in at.each(&group.0) {
             let overlap = |name: &dyn std::fmt::Display, earlier: usize| {
-                at.wrong(format!(
-                    "`{name}`: group {earlier} has it already: a host is in one group"
+                at.error(format!(
+                    "`{name}` is already in group {earlier}; groups must not overlap"
                 ));
             };
-            // Each `random` is drawn anew, so two of them are two.
+            // Each `random` is chosen independently, so it may repeat.
             let is_drawn = *selector == Selector::Random;
             if let Some(earlier) = group_of_name.insert(selector, number).filter(|_| !is_drawn) {
                 overlap(selector, earlier);
@@ -189,16 +191,16 @@ pub(crate) fn check_overlap(groups: &[Targets], at: &At<'_>) {
     }
 }
 
-/// A name is a random stream of its own, so two faults cannot share it.
-fn check_names(at: &At<'_>) {
+/// A name selects the fault's random stream, so names must be unique.
+fn check_names(at: &Cursor<'_>) {
     let mut seen: VecMap<String, Path> = VecMap::new();
     for (place, fault) in at.scenario.all_faults() {
         let Some(name) = fault.name().filter(|_| at.path.holds(&place)) else { continue };
         let at = at.at(place.key(fault.key()).key("name"));
         if name.is_empty() {
-            at.wrong("the name is empty");
+            at.error("the name is empty");
         } else if let Some(first) = seen.get(name) {
-            at.wrong(format!("`{first}` has the name `{name}` already"));
+            at.error(format!("`{first}` already uses the name `{name}`"));
         } else {
             seen.insert(name.to_owned(), at.path);
         }

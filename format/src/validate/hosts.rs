@@ -1,4 +1,4 @@
-//! Hosts, zones and links: they exist, and each has one role and one zone.
+//! Validates hosts, roles and zones. A host has at most one role and one zone.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,13 +10,13 @@ use crate::names::list_names;
 use crate::selector::Selector;
 use crate::units::{Nanos, Size};
 
-use super::At;
+use super::Cursor;
 use super::network::check_latency;
 
 /// The kernel numbers zones with 16 bits.
 const ZONES_MAX: usize = 65_535;
 
-pub(super) fn check(root: &At<'_>) {
+pub(super) fn check(root: &Cursor<'_>) {
     check_nodes(&root.key("nodes"));
     check_zones(&root.key("zones"));
     for (host, at) in root.key("hosts").each(&root.scenario.hosts) {
@@ -25,69 +25,72 @@ pub(super) fn check(root: &At<'_>) {
             if let Some(latency) = &disk.latency {
                 check_latency(latency, &at.key("latency"));
             }
-            at.key("capacity").refuse(disk.capacity == Some(Size(0)), "nothing fits on this disk");
+            at.key("capacity")
+                .error_if(disk.capacity == Some(Size(0)), "`capacity` must be greater than 0");
             if *disk == DiskSettings::default() {
                 let help = "write `latency`, `throughput` or `capacity`";
-                at.wrong_help("this says nothing about the disk", help);
+                at.error_with_help("`disk` is empty", help);
             }
         }
         if let Some(uncertainty) = host.clock.as_ref().and_then(|clock| clock.uncertainty) {
             let at = at.key("clock").key("uncertainty");
             let always = uncertainty.poll == Nanos::ZERO;
-            at.key("poll").refuse(always, "a clock is set now and then, not all the time");
+            at.key("poll").error_if(always, "`poll` must be greater than 0");
             let is_bound = (0..1_000_000).contains(&uncertainty.drift_bound.ppm);
-            let message = "a bound on drift lies between 0ppm and 999999ppm";
-            at.key("drift_bound").refuse(!is_bound, message);
+            let message = "`drift_bound` must be from 0ppm to 999999ppm";
+            at.key("drift_bound").error_if(!is_bound, message);
         }
         let is_object = host.params.as_ref().is_none_or(Value::is_object);
-        at.key("params").refuse(!is_object, "expected an object");
+        at.key("params").error_if(!is_object, "expected an object");
     }
 }
 
-fn check_nodes(at: &At<'_>) {
+fn check_nodes(at: &Cursor<'_>) {
     let scenario = at.scenario;
     let count = scenario.nodes.count();
     if count == 0 {
-        return at.wrong_help("there are no hosts", "write at least 1");
+        return at.error_with_help("there are no hosts", "write at least 1");
     }
     if count + u64::from(scenario.spare) > u64::from(HOSTS_MAX) {
-        let message = format!("{count} hosts and {} spare ones are too many", scenario.spare);
-        return at.wrong_help(message, format!("at most {HOSTS_MAX}"));
+        let message = format!("too many hosts: {count} plus {} spare", scenario.spare);
+        return at.error_with_help(message, format!("the maximum is {HOSTS_MAX}"));
     }
     let Nodes::Roles(roles) = &scenario.nodes else {
         let mut protocols = at.vocabulary.protocols.iter();
         if let Some((name, entry)) = protocols.find(|(_, entry)| !entry.roles.is_empty()) {
             let roles: Vec<&str> = entry.roles.iter().map(|role| role.name.as_str()).collect();
-            let help =
-                format!("write an object from role to number; roles: {}", list_names(&roles));
-            at.wrong_help(format!("hosts of protocol `{name}` have roles"), help);
+            let help = format!(
+                "write an object that maps roles to host counts; the roles are {}",
+                list_names(&roles)
+            );
+            at.error_with_help(format!("protocol `{name}` requires host roles"), help);
         }
         return;
     };
     for (role, set) in roles {
         if set.count() == 0 {
-            at.key(role).wrong(format!("role `{role}` has no hosts"));
+            at.key(role).error(format!("role `{role}` has no hosts"));
         }
         check_role(role, &at.key(role));
     }
     let is_counted = |set: &HostSet| matches!(set, HostSet::Count(_));
     if roles.values().any(is_counted) && !roles.values().all(is_counted) {
-        let help = "a counted role and a named one could claim the same host";
-        return at.wrong_help("either count every role or name every role's hosts", help);
+        let help = "use counts for all roles, or host names for all roles";
+        return at.error_with_help("roles cannot mix host counts and host names", help);
     }
-    // Counted hosts are numbered apart; only names can clash.
+    // Counts always give distinct numbers, so only names can collide.
     let mut role_of: BTreeMap<u32, &str> = BTreeMap::new();
     for (role, set) in roles {
         let HostSet::Names(numbers) = set else { continue };
         for (number, at) in at.key(role).each(numbers) {
             if let Some(earlier) = role_of.insert(*number, role) {
-                at.wrong(format!("`n{number}` is `{earlier}` already"));
+                at.error(format!("`n{number}` already has the role `{earlier}`"));
             }
         }
     }
 }
 
-fn check_role(role: &str, at: &At<'_>) {
+fn check_role(role: &str, at: &Cursor<'_>) {
     let roles = &at.vocabulary.roles;
     if !at.vocabulary.is_complete || roles.contains(&role) {
         return;
@@ -95,33 +98,37 @@ fn check_role(role: &str, at: &At<'_>) {
     let owner = at.vocabulary.owner();
     if roles.is_empty() {
         let message = format!("hosts of {owner} have no roles");
-        at.wrong_key(message, Some("write a number of hosts"));
+        at.key_error(message, Some("write a number of hosts"));
     } else {
         at.unknown_key(format!("{owner} has no host role `{role}`"), role, roles.iter().copied());
     }
 }
 
-fn check_zones(at: &At<'_>) {
+fn check_zones(at: &Cursor<'_>) {
     let scenario = at.scenario;
     if scenario.zones.len() > ZONES_MAX {
-        let message = format!("{} zones are too many: at most {ZONES_MAX}", scenario.zones.len());
-        return at.wrong_key(message, Some("put more hosts into each zone"));
+        let message =
+            format!("too many zones: {}; the maximum is {ZONES_MAX}", scenario.zones.len());
+        return at.key_error(message, Some("put more hosts into each zone"));
     }
     let mut zone_of = vec![None; at.vocabulary.hosts.len()];
     for (zone, targets) in &scenario.zones {
         let at = at.key(zone);
         if !matches!(Selector::parse(zone), Ok(Selector::Named { offset: 0, .. })) {
-            at.wrong_key(format!("`{zone}` cannot name a zone: it means something else"), None);
+            at.key_error(
+                format!("invalid zone name `{zone}`: use a word that is not a built-in selector"),
+                None,
+            );
         }
         let is_role = scenario.nodes.roles().any(|role| role == zone);
         if is_role || at.vocabulary.selectors.contains(&zone.as_str()) {
             let what = if is_role { "a host role" } else { "a selector of the protocol" };
-            at.wrong_key(format!("`{zone}` is {what}, so no zone can have that name"), None);
+            at.key_error(format!("invalid zone name `{zone}`: it is already {what}"), None);
         }
         if targets.0.is_empty() {
-            at.wrong(format!("zone `{zone}` has no hosts"));
+            at.error(format!("zone `{zone}` has no hosts"));
         }
-        // A zone in a zone is refused as such.
+        // Selector validation reports nested zones.
         let members = at.each(&targets.0).filter(|(it, _)| !matches!(it, Selector::Zone(_)));
         for (selector, at) in members {
             let mut overlap = None;
@@ -131,19 +138,20 @@ fn check_zones(at: &At<'_>) {
                 }
             }
             if let Some((number, earlier)) = overlap {
-                at.wrong(format!("`n{number}` is in zone `{earlier}` already"));
+                at.error(format!("`n{number}` is already in zone `{earlier}`"));
             }
         }
     }
 }
 
 /// Refuses a setting that lists every pair of hosts, if there are too many hosts.
-pub(crate) fn check_pairwise(key: &str, help: &str, at: &At<'_>) {
+pub(crate) fn check_pairwise(key: &str, help: &str, at: &Cursor<'_>) {
     let hosts = at.scenario.nodes.count();
     if hosts > PAIRWISE_HOSTS_MAX {
-        let message =
-            format!("`{key}` allows at most {PAIRWISE_HOSTS_MAX} hosts, and there are {hosts}");
-        at.wrong_help(message, help);
+        let message = format!(
+            "`{key}` allows at most {PAIRWISE_HOSTS_MAX} hosts, but the scenario has {hosts}"
+        );
+        at.error_with_help(message, help);
     }
 }
 
@@ -154,7 +162,7 @@ fn positions(numbers: &[u32], first: u32, last: u32) -> Range<usize> {
 
 /// The hosts that a selector matches, as positions in `Vocabulary::hosts`; `None` if they depend
 /// on the run.
-pub(super) fn static_hosts(selector: &Selector, at: &At<'_>) -> Option<Vec<usize>> {
+pub(super) fn static_hosts(selector: &Selector, at: &Cursor<'_>) -> Option<Vec<usize>> {
     let (scenario, numbers) = (at.scenario, &at.vocabulary.hosts);
     let of_role = |role: &str| {
         let hosts = scenario.nodes.hosts();
@@ -170,7 +178,7 @@ pub(super) fn static_hosts(selector: &Selector, at: &At<'_>) -> Option<Vec<usize
         }
         Selector::Zone(zone) => {
             let members = scenario.zones.get(zone)?.0.iter();
-            // Zones hold hosts and roles only, so this does not come back here.
+            // Skipping nested zones bounds the recursion.
             let plain = members.filter(|member| !matches!(member, Selector::Zone(_)));
             Some(plain.filter_map(|member| static_hosts(member, at)).flatten().collect())
         }
@@ -187,11 +195,11 @@ pub(super) fn static_hosts(selector: &Selector, at: &At<'_>) -> Option<Vec<usize
     }
 }
 
-/// A range of two times, the lower first.
-pub(crate) fn check_range(low: Nanos, high: Nanos, at: &At<'_>) {
+/// Requires `low <= high`.
+pub(crate) fn check_range(low: Nanos, high: Nanos, at: &Cursor<'_>) {
     if low > high {
-        at.wrong_help(
-            format!("{low} is longer than {high}"),
+        at.error_with_help(
+            format!("the minimum {low} is above the maximum {high}"),
             format!("write [\"{high}\", \"{low}\"]"),
         );
     }
@@ -202,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_means_hosts_that_are_there() {
+    fn a_range_matches_only_existing_hosts() {
         assert_eq!(positions(&[1, 2, 5, 6], 2, u32::MAX), 1..4);
         assert_eq!(positions(&[1, 2, 5, 6], 1, 4), 0..2);
     }

@@ -1,10 +1,10 @@
-//! Whether a scenario makes sense: names exist, times fit together, nothing contradicts.
+//! Semantic validation: names must exist, and times and settings must be consistent.
 //!
-//! Everything here runs over a scenario whose shape is right, and finds as much as it can at once.
+//! It runs on a decoded scenario and reports as many errors as possible at once.
 
-mod at;
 mod checks;
 mod contract;
+mod cursor;
 mod faults;
 mod hosts;
 mod network;
@@ -18,28 +18,28 @@ use super::document::Document;
 use super::error::Errors;
 use super::path::Path;
 use super::spec::Scenario;
-pub(crate) use at::At;
-use at::Found;
+pub(crate) use cursor::Cursor;
+use cursor::Diagnostics;
 pub(crate) use faults::{check_overlap, check_random};
 pub(crate) use hosts::{check_pairwise, check_range};
 pub(crate) use network::{check_correlation, check_effect_on_streams, check_latency};
-pub(crate) use vocabulary::Sort;
+pub(crate) use vocabulary::NameKind;
 use vocabulary::Vocabulary;
 
-/// Checks a scenario against the catalog, and puts what each selector means in its place.
+/// Validates a scenario against the catalog, and resolves its named selectors.
 ///
 /// # Errors
-/// Everything that does not make sense, with its place.
+/// Returns all errors, with their locations.
 pub fn validate(
     document: &Document,
     scenario: &mut Scenario,
     catalog: &Catalog,
 ) -> Result<(), Errors> {
     let vocabulary = Vocabulary::new(scenario, catalog);
-    let found = Found::default();
+    let found = Diagnostics::default();
     selectors::resolve(scenario, &vocabulary, &mut found.problems.borrow_mut());
     let (path, vocabulary) = (Path::root(), &vocabulary);
-    let root = At { path, scenario, catalog, vocabulary, document, found: &found };
+    let root = Cursor { path, scenario, catalog, vocabulary, document, found: &found };
     top::check(&root);
     hosts::check(&root);
     network::check(&root.key("network"));

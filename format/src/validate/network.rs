@@ -1,6 +1,6 @@
-//! The network: distributions that can be drawn from, zones that exist, settings that go together.
+//! Validates network settings and latency distributions.
 
-use seedbed_terms::Strain;
+use seedbed_terms::FaultClass;
 
 use crate::latency::{Latency, Part, Shape};
 use crate::names::suggest;
@@ -9,17 +9,17 @@ use crate::path::Path;
 use crate::selector::{Selector, Targets};
 use crate::units::{Chance, Nanos};
 
-use super::At;
-use super::contract::check_strain;
+use super::Cursor;
+use super::contract::check_tolerated;
 use super::hosts::{check_pairwise, check_range};
 
-/// How often priorities of links change at most.
+/// The maximum number of priority changes.
 const PRIORITIES_MAX: u32 = 100;
 
 /// The most pairs of zones in one entry of `links`. Each pair stores its own settings.
 const ZONE_PAIRS_MAX: usize = 250_000;
 
-pub(super) fn check(at: &At<'_>) {
+pub(super) fn check(at: &Cursor<'_>) {
     let (scenario, network) = (at.scenario, &at.scenario.network);
     let general = network.link();
     check_link(&general, &LinkFields::default(), at);
@@ -29,53 +29,53 @@ pub(super) fn check(at: &At<'_>) {
             |end: &Targets| end.0.iter().filter(|it| matches!(it, Selector::Zone(_))).count();
         let pairs = zones(&settings.from).saturating_mul(zones(&settings.to));
         if pairs > ZONE_PAIRS_MAX {
-            let message = format!("{pairs} pairs of zones are too many: at most {ZONE_PAIRS_MAX}");
-            at.wrong_help(message, "write `all` or a range of hosts in `from` or `to`");
+            let message =
+                format!("too many pairs of zones: {pairs}; the maximum is {ZONE_PAIRS_MAX}");
+            at.error_with_help(message, "write `all` or a range of hosts in `from` or `to`");
         }
     }
     if let Some(times) = network.priorities {
         let at = at.key("priorities");
         check_pairwise("priorities", "remove it, or use fewer hosts", &at);
         if times > PRIORITIES_MAX {
-            at.wrong(format!("at most {PRIORITIES_MAX} times"));
+            at.error(format!("`priorities` must be at most {PRIORITIES_MAX}"));
         }
         if scenario.end.as_ref().is_none_or(|end| end.heal_at.is_none()) {
-            at.wrong_key("links have priorities until the heal, and nothing heals here", None);
+            at.key_error("`priorities` requires `end.heal_at`", None);
         }
     }
     check_stream_settings(at);
     check_zones(&at.key("zones"));
     if network.uplink.is_some() && scenario.zones.is_empty() {
-        let help = "write `\"zones\": {\"rack1\": \"n1..n3\", ..}` at the top";
-        at.key("uplink").wrong_key("only zones have uplinks, and there are none", Some(help));
+        let help = "add a top-level `\"zones\": {\"rack1\": \"n1..n3\", ..}`";
+        at.key("uplink").key_error("`uplink` requires zones", Some(help));
     }
     check_wan(&at.key("wan"));
 }
 
-/// Settings of links that only streams have.
-fn check_stream_settings(at: &At<'_>) {
+fn check_stream_settings(at: &Cursor<'_>) {
     let network = &at.scenario.network;
     for (key, time) in [("dead_link", network.dead_link), ("retransmit", network.retransmit)] {
         let (Some(time), at) = (time, at.key(key)) else { continue };
         if network.is_stream() {
-            at.refuse(time == Nanos::ZERO, "this must be longer than nothing");
+            at.error_if(time == Nanos::ZERO, "must be greater than 0");
         } else {
             let help = "write `\"transport\": \"stream\"`";
-            at.wrong_key(format!("`{key}` means nothing to datagrams"), Some(help));
+            at.key_error(format!("`{key}` applies only to streams"), Some(help));
         }
     }
 }
 
-/// Refuses a kind of fault that does nothing to the streams over which hosts talk.
-pub(crate) fn check_effect_on_streams(kind: &str, at: &At<'_>) {
+/// Rejects a fault kind that has no effect on the stream transport.
+pub(crate) fn check_effect_on_streams(kind: &str, at: &Cursor<'_>) {
     if kind == "duplicate" && at.scenario.network.is_stream() {
-        let help = "leave it out, or let hosts talk by datagrams";
-        at.wrong_help("a stream delivers nothing twice", help);
+        let help = "remove it, or write `\"transport\": \"datagram\"`";
+        at.error_with_help("streams never duplicate messages", help);
     }
 }
 
-/// What a setting means that needs another one, which may stand in `general`.
-fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &At<'_>) {
+/// Validates link settings. A setting's prerequisite may come from `general`.
+fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &Cursor<'_>) {
     for (key, latency) in [("latency", link.latency), ("reorder_by", link.reorder_by)] {
         if let Some(latency) = latency {
             check_latency(latency, &at.key(key));
@@ -88,51 +88,50 @@ fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &At<'_>) {
         let at = at.key("correlation");
         check_correlation(correlation, &at);
         if correlation != Chance::NEVER && !is_on(link.loss, general.loss) {
-            let message = "nothing is lost here, so nothing is lost in bursts";
-            at.wrong_help(message, "write `loss` as well");
+            let message = "`correlation` has no effect without message loss";
+            at.error_with_help(message, "also set `loss`");
         }
     }
     let limited = [*link, *general].iter().any(|it| it.bandwidth.is_some() || it.cost.is_some());
     if link.queue.is_some() && !limited {
-        let message = "nothing waits where nothing is limited";
-        at.key("queue").wrong_key(message, Some("write `bandwidth` as well"));
+        let message = "`queue` has no effect on an unlimited link";
+        at.key("queue").key_error(message, Some("also set `bandwidth`"));
     }
     if link.reorder_by.is_some() && !is_on(link.reorder, general.reorder) {
-        let message = "nothing is held back here, for however long";
-        at.key("reorder_by").wrong_help(message, "write `reorder` as well");
+        let message = "`reorder_by` has no effect without reordering";
+        at.key("reorder_by").error_with_help(message, "also set `reorder`");
     }
     if is_on(link.duplicate, None) {
         check_effect_on_streams("duplicate", &at.key("duplicate"));
     }
     if is_on(link.corrupt, None) {
-        check_strain(Some(Strain::Corruption), &at.key("corrupt"));
+        check_tolerated(Some(FaultClass::Corruption), &at.key("corrupt"));
     }
     if is_on(link.misdirect, None) {
-        check_strain(Some(Strain::Misdirection), &at.key("misdirect"));
+        check_tolerated(Some(FaultClass::Misdirection), &at.key("misdirect"));
     }
 }
 
-/// Of a correlation of 1 nothing ever changes.
-pub(crate) fn check_correlation(correlation: Chance, at: &At<'_>) {
+pub(crate) fn check_correlation(correlation: Chance, at: &Cursor<'_>) {
     if correlation == Chance::ALWAYS {
-        let message = "if each message shares the fate of the one before, none ever changes";
-        at.wrong_help(message, "a correlation is below 1");
+        let message = "`correlation` must be less than 1";
+        at.error_with_help(message, "with 1, a link would lose either all messages or none");
     }
 }
 
-fn check_zones(at: &At<'_>) {
+fn check_zones(at: &Cursor<'_>) {
     let known = &at.scenario.zones;
-    let require = |zone: &str, at: &At<'_>| {
+    let require = |zone: &str, at: &Cursor<'_>| {
         if !known.contains_key(zone) {
             let help = suggest(zone, known.keys().map(String::as_str));
-            let help = help.as_deref().or(Some("put hosts into it in `zones`, at the top"));
-            at.wrong_key(format!("there is no zone `{zone}`"), help);
+            let help = help.as_deref().or(Some("define it in the top-level `zones`"));
+            at.key_error(format!("unknown zone `{zone}`"), help);
         }
     };
     for (from, row) in &at.scenario.network.zones {
         let at = at.key(from);
         require(from, &at);
-        at.refuse(row.is_empty(), "this says nothing of any zone");
+        at.error_if(row.is_empty(), "list at least one destination zone");
         for (to, latency) in row {
             require(to, &at.key(to));
             check_latency(latency, &at.key(to));
@@ -140,69 +139,73 @@ fn check_zones(at: &At<'_>) {
     }
 }
 
-fn check_wan(at: &At<'_>) {
+fn check_wan(at: &Cursor<'_>) {
     let (Some(wan), zones) = (at.scenario.network.wan, &at.scenario.zones) else { return };
     if zones.is_empty() {
-        let help = "write `\"zones\": {\"virginia\": [\"n1\"], ..}` at the top";
-        at.wrong_help("no host is in any region", help);
+        let help = "add a top-level `\"zones\": {\"virginia\": [\"n1\"], ..}`";
+        at.error_with_help("`wan` requires zones", help);
     }
     let regions = wan.regions();
     for zone in zones.keys().filter(|zone| !regions.contains(&zone.as_str())) {
-        let message = format!("`{zone}` is no region of the network `{}`", wan.key());
+        let message = format!("`{zone}` is not a region of the network `{}`", wan.key());
         let at = at.at(Path::root().key("zones").key(zone));
         at.unknown_key(message, zone, regions.iter().copied());
     }
 }
 
-/// Bounds the right way round, a mean above its minimum, a table that rises.
-pub(crate) fn check_latency(latency: &Latency, at: &At<'_>) {
+/// Validates the parameters of a distribution.
+pub(crate) fn check_latency(latency: &Latency, at: &Cursor<'_>) {
     match latency {
         Latency::Constant(_) => {}
         Latency::Uniform(low, high) => check_range(*low, *high, &at.key("uniform")),
         Latency::Exponential(shape) => check_mean(shape.mean, shape.min, &at.key("exponential")),
         Latency::Empirical(table) => {
             let at = at.key("empirical");
-            at.refuse(table.len() < 2, "a table has at least two quantiles");
+            at.error_if(table.len() < 2, "the table needs at least two quantiles");
             check_rising(table, &at);
         }
-        Latency::Normal(bell) => check_mean(bell.mean, bell.min, &at.key("normal")),
-        Latency::LogNormal(bell) => {
+        Latency::Normal(normal) => check_mean(normal.mean, normal.min, &at.key("normal")),
+        Latency::LogNormal(normal) => {
             let at = at.key("lognormal").key("mean");
-            at.refuse(bell.mean == Nanos::ZERO, "the mean is zero, and so would be all else");
+            at.error_if(normal.mean == Nanos::ZERO, "`mean` must be greater than 0");
         }
-        Latency::Pareto(law) => {
+        Latency::Pareto(pareto) => {
             let at = at.key("pareto");
-            let message = "the scale is zero, and so would be all else";
-            at.key("scale").refuse(law.scale == Nanos::ZERO, message);
-            let has_mean = law.shape.millionths > Shape::ONE.millionths;
-            at.key("shape").refuse(!has_mean, "a shape of 1 or less has no mean");
+            let message = "`scale` must be greater than 0";
+            at.key("scale").error_if(pareto.scale == Nanos::ZERO, message);
+            let has_mean = pareto.shape.millionths > Shape::ONE.millionths;
+            at.key("shape").error_if(!has_mean, "`shape` must be greater than 1");
         }
         Latency::Mixture(parts) => check_mixture(parts, 1, &at.key("mixture")),
         Latency::Quantiles(table) => check_table(table, &at.key("quantiles")),
     }
 }
 
-fn check_mean(mean: Nanos, min: Nanos, at: &At<'_>) {
+fn check_mean(mean: Nanos, min: Nanos, at: &Cursor<'_>) {
     if mean < min {
-        at.key("mean").wrong(format!("the mean {mean} is below `min` {min}"));
+        at.key("mean").error(format!("the mean {mean} is below `min` {min}"));
     }
 }
 
-fn check_rising(table: &[Nanos], at: &At<'_>) {
+fn check_rising(table: &[Nanos], at: &Cursor<'_>) {
     for (index, pair) in table.windows(2).enumerate().filter(|(_, pair)| pair[0] > pair[1]) {
-        let message = format!("quantiles rise, and {} comes after {}", pair[1], pair[0]);
-        at.index(index + 1).wrong(message);
+        let message =
+            format!("quantiles must be in ascending order, but {} follows {}", pair[1], pair[0]);
+        at.index(index + 1).error(message);
     }
 }
 
-/// `depth` counts mixtures, this one included.
-fn check_mixture(parts: &[Part], depth: u32, at: &At<'_>) {
-    at.refuse(parts.iter().all(|part| part.weight == 0), "no part of it has a weight above 0");
+/// `depth` is the nesting level, starting at 1.
+fn check_mixture(parts: &[Part], depth: u32, at: &Cursor<'_>) {
+    at.error_if(
+        parts.iter().all(|part| part.weight == 0),
+        "at least one `weight` must be greater than 0",
+    );
     for (part, at) in at.each(parts) {
         let at = at.key("latency");
         match &part.latency {
             Latency::Mixture(_) if depth > 1 => {
-                at.wrong("a mixture in a mixture in a mixture is too much");
+                at.error("mixtures can be nested at most two levels deep");
             }
             Latency::Mixture(inner) => check_mixture(inner, depth + 1, &at.key("mixture")),
             other => check_latency(other, &at),
@@ -210,15 +213,15 @@ fn check_mixture(parts: &[Part], depth: u32, at: &At<'_>) {
     }
 }
 
-fn check_table(table: &[(Chance, Nanos)], at: &At<'_>) {
+fn check_table(table: &[(Chance, Nanos)], at: &Cursor<'_>) {
     let ends = (table.first().map(|pair| pair.0), table.last().map(|pair| pair.0));
     if ends != (Some(Chance::NEVER), Some(Chance::ALWAYS)) {
-        let help = "the first is the least, [0, \"1ms\"], the last the greatest, [1, \"9ms\"]";
-        at.wrong_help("a table goes from position 0 to position 1", help);
+        let help = "start with the minimum, [0, \"1ms\"], and end with the maximum, [1, \"9ms\"]";
+        at.error_with_help("the table must start at position 0 and end at position 1", help);
     }
     for (index, pair) in table.windows(2).enumerate() {
-        let message = "positions rise, and this is not above the one before";
-        at.index(index + 1).index(0).refuse(pair[0].0 >= pair[1].0, message);
+        let message = "each position must be greater than the previous one";
+        at.index(index + 1).index(0).error_if(pair[0].0 >= pair[1].0, message);
     }
     check_rising(&table.iter().map(|pair| pair.1).collect::<Vec<Nanos>>(), at);
 }

@@ -1,35 +1,35 @@
-//! Selectors: every one is found, checked, and given its meaning.
+//! Validates and resolves all selectors.
 
 use crate::decode::Problem;
 use crate::json::JsonType;
-use crate::names::suggest;
+use crate::names::{nearest, suggest};
 use crate::path::{Path, Segment};
 use crate::selector::Selector;
 use crate::spec::Scenario;
 
 use super::vocabulary::Vocabulary;
 
-/// Where a selector stands, which limits what it may be.
+/// The context of a selector, which determines the allowed forms.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Use {
-    /// Fixed for the whole run: names, host roles, zones, `all`.
+enum SelectorContext {
+    /// In `hosts`: names, roles, zones and `all`.
     Hosts,
     /// In a zone: names and host roles.
     ZoneMembers,
-    /// Fixed, and clients too.
+    /// In `network.links`: like `Hosts`, plus clients.
     Links,
-    /// Whatever resolves when a fault fires.
+    /// In a fault: also selectors that are resolved at run time.
     Fault,
-    /// The same, in a group of a partition, where `rest` means something.
+    /// In a partition group: like `Fault`, plus `rest`.
     Group,
-    /// The same in a script, where names are bound.
+    /// In a script: like `Fault`, plus variables.
     Script,
-    /// In a script's group.
+    /// In a partition group in a script.
     ScriptGroup,
 }
 
-impl Use {
-    fn of(path: &Path) -> Use {
+impl SelectorContext {
+    fn of(path: &Path) -> SelectorContext {
         let is_key =
             |segment: &Segment, key: &str| matches!(segment, Segment::Key(it) if it == key);
         let is_group = path.0.windows(2).any(|pair| {
@@ -41,18 +41,18 @@ impl Use {
             Segment::Index(_) => "",
         });
         match (top, is_group) {
-            ("zones", _) => Use::ZoneMembers,
-            ("hosts", _) => Use::Hosts,
-            ("network", _) => Use::Links,
-            ("script", false) => Use::Script,
-            ("script", true) => Use::ScriptGroup,
-            (_, false) => Use::Fault,
-            (_, true) => Use::Group,
+            ("zones", _) => SelectorContext::ZoneMembers,
+            ("hosts", _) => SelectorContext::Hosts,
+            ("network", _) => SelectorContext::Links,
+            ("script", false) => SelectorContext::Script,
+            ("script", true) => SelectorContext::ScriptGroup,
+            (_, false) => SelectorContext::Fault,
+            (_, true) => SelectorContext::Group,
         }
     }
 }
 
-/// Resolves every selector of the scenario, or says why it cannot be.
+/// Resolves every selector in the scenario, and records the errors.
 pub(super) fn resolve(
     scenario: &mut Scenario,
     vocabulary: &Vocabulary<'_>,
@@ -61,7 +61,8 @@ pub(super) fn resolve(
     scenario.visit_selectors(&Path::root(), &mut |path, selectors| {
         for (index, selector) in selectors.iter_mut().enumerate() {
             let resolved = resolve_one(selector, vocabulary);
-            let misplaced = || misplaced(Use::of(path), selector).map(|message| (message, None));
+            let misplaced =
+                || misplaced(SelectorContext::of(path), selector).map(|message| (message, None));
             if let Some((message, help)) = resolved.err().or_else(misplaced) {
                 problems.push(Problem::value(&path.index(index), message).help(help));
             }
@@ -69,28 +70,28 @@ pub(super) fn resolve(
     });
 }
 
-/// What is wrong, and what to do about it.
-type Wrong = (String, Option<String>);
+/// An error message and its help.
+type SelectorError = (String, Option<String>);
 
-fn resolve_one(selector: &mut Selector, vocabulary: &Vocabulary<'_>) -> Result<(), Wrong> {
+fn resolve_one(selector: &mut Selector, vocabulary: &Vocabulary<'_>) -> Result<(), SelectorError> {
     let hosts = &vocabulary.hosts;
-    // Without hosts, that is what is wrong.
+    // An empty host list is reported elsewhere.
     let is_missing = |number: u32| !hosts.is_empty() && !vocabulary.has_host(number);
     match selector {
         Selector::Host(number) if is_missing(*number) => {
-            Err((format!("there is no host `n{number}`"), Some(describe_hosts(hosts))))
+            Err((format!("unknown host `n{number}`"), Some(describe_hosts(hosts))))
         }
         Selector::Hosts(first, last) if is_missing(*first) || is_missing(*last) => {
-            let message = format!("not all of `n{first}` to `n{last}` are there");
+            let message = format!("the range `n{first}..n{last}` includes unknown hosts");
             Err((message, Some(describe_hosts(hosts))))
         }
         Selector::Client(number) => match vocabulary.clients {
             Some(count) if u64::from(*number) > count => {
                 let help = match count {
                     0 => "there are no clients".to_owned(),
-                    count => format!("there are `c1` to `c{count}`"),
+                    count => format!("the clients are `c1` to `c{count}`"),
                 };
-                Err((format!("there is no client `c{number}`"), Some(help)))
+                Err((format!("unknown client `c{number}`"), Some(help)))
             }
             Some(_) | None => Ok(()),
         },
@@ -105,22 +106,28 @@ fn resolve_one(selector: &mut Selector, vocabulary: &Vocabulary<'_>) -> Result<(
 pub(super) fn describe_hosts(numbers: &[u32]) -> String {
     let contiguous = numbers.windows(2).all(|pair| pair[0] + 1 == pair[1]);
     match numbers {
-        [one] => format!("there is only `n{one}`"),
-        [first, .., last] if contiguous => format!("there are `n{first}` to `n{last}`"),
+        [one] => format!("the only host is `n{one}`"),
+        [first, .., last] if contiguous => format!("the hosts are `n{first}` to `n{last}`"),
         many => {
             let shown: Vec<String> = many.iter().take(10).map(|n| format!("`n{n}`")).collect();
             let dots = if many.len() > 10 { " ..." } else { "" };
-            format!("there are {}{dots}", shown.join(", "))
+            format!("the hosts are {}{dots}", shown.join(", "))
         }
     }
 }
 
-/// What a plain word means: a host role, a zone, or a selector of the protocol.
-fn resolve_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<Selector, Wrong> {
+/// Resolves a word to a host role, a zone, or a protocol selector.
+fn resolve_name(
+    name: &str,
+    offset: u32,
+    vocabulary: &Vocabulary<'_>,
+) -> Result<Selector, SelectorError> {
     let is_role = vocabulary.host_roles.iter().any(|role| role == name);
     let is_zone = vocabulary.zones.binary_search_by(|zone| zone.as_str().cmp(name)).is_ok();
     if (is_role || is_zone) && offset > 0 {
-        let message = format!("`{name}+{offset}` means nothing: `{name}` is a set of hosts");
+        let message = format!(
+            "invalid selector `{name}+{offset}`: `{name}` is a set of hosts and takes no offset"
+        );
         return Err((message, None));
     }
     let known = vocabulary.selectors.contains(&name) || !vocabulary.is_complete;
@@ -133,8 +140,9 @@ fn resolve_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<
             let own = vocabulary.selectors.iter().copied();
             let valid: Vec<&str> =
                 own.chain(sets).chain(Selector::words().map(|word| -> &str { word })).collect();
+            let is_typo = nearest(name, valid.iter().copied()).is_some();
             let help = match suggest(name, valid) {
-                Some(help) if help.starts_with("expected one of ") => {
+                Some(help) if !is_typo => {
                     format!("{help}, or a host such as `n1`")
                 }
                 Some(help) => help,
@@ -145,8 +153,8 @@ fn resolve_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<
     }
 }
 
-/// Why a selector cannot stand where it does.
-fn misplaced(place: Use, selector: &Selector) -> Option<String> {
+/// The error for a selector that is not allowed in its context.
+fn misplaced(place: SelectorContext, selector: &Selector) -> Option<String> {
     let is_member = matches!(selector, Selector::Host(_) | Selector::Hosts(..) | Selector::Role(_));
     let is_fixed = match selector {
         Selector::Host(_)
@@ -154,7 +162,7 @@ fn misplaced(place: Use, selector: &Selector) -> Option<String> {
         | Selector::Role(_)
         | Selector::All
         | Selector::Zone(_) => true,
-        Selector::Client(_) | Selector::Clients => place == Use::Links,
+        Selector::Client(_) | Selector::Clients => place == SelectorContext::Links,
         Selector::Random
         | Selector::Several(_)
         | Selector::Majority
@@ -165,24 +173,26 @@ fn misplaced(place: Use, selector: &Selector) -> Option<String> {
         | Selector::Protocol { .. } => false,
     };
     match place {
-        Use::Hosts | Use::Links if !is_fixed => {
+        SelectorContext::Hosts | SelectorContext::Links if !is_fixed => {
             Some(format!("`{selector}` is not known before the run: name hosts, roles or zones"))
         }
-        Use::ZoneMembers if !is_member => {
+        SelectorContext::ZoneMembers if !is_member => {
             Some(format!("`{selector}` cannot be in a zone: name hosts or host roles"))
         }
-        Use::Fault | Use::Group if matches!(selector, Selector::Bound { .. }) => {
-            Some(format!("`{selector}` is bound nowhere: only a script binds names"))
+        SelectorContext::Fault | SelectorContext::Group
+            if matches!(selector, Selector::Bound { .. }) =>
+        {
+            Some(format!("the variable `{selector}` can be used only in a script"))
         }
-        Use::Fault | Use::Script if matches!(selector, Selector::Rest) => {
-            Some("`rest` means something only in a group of a partition".to_owned())
+        SelectorContext::Fault | SelectorContext::Script if matches!(selector, Selector::Rest) => {
+            Some("`rest` can be used only in a partition group".to_owned())
         }
-        Use::Hosts
-        | Use::Links
-        | Use::ZoneMembers
-        | Use::Fault
-        | Use::Group
-        | Use::Script
-        | Use::ScriptGroup => None,
+        SelectorContext::Hosts
+        | SelectorContext::Links
+        | SelectorContext::ZoneMembers
+        | SelectorContext::Fault
+        | SelectorContext::Group
+        | SelectorContext::Script
+        | SelectorContext::ScriptGroup => None,
     }
 }

@@ -1,4 +1,4 @@
-//! The fields at the top: version, name, protocol, params, workloads, end, seeds.
+//! Validates the top-level fields: version, name, protocol, params, workloads, end and seeds.
 
 use serde_json::Value;
 
@@ -9,14 +9,14 @@ use crate::path::Path;
 use crate::spec::FORMAT_VERSION;
 use crate::units::Nanos;
 
-use super::At;
-use super::vocabulary::Sort;
+use super::Cursor;
+use super::vocabulary::NameKind;
 
-pub(super) fn check(root: &At<'_>) {
+pub(super) fn check(root: &Cursor<'_>) {
     let scenario = root.scenario;
     if scenario.format_version != FORMAT_VERSION {
-        root.key("format_version").wrong_help(
-            format!("version {} is not known to this build", scenario.format_version),
+        root.key("format_version").error_with_help(
+            format!("unsupported format version {}", scenario.format_version),
             format!("this build reads version {FORMAT_VERSION}"),
         );
     }
@@ -28,17 +28,17 @@ pub(super) fn check(root: &At<'_>) {
     match &scenario.end {
         Some(end) => check_end(end, &root.key("end")),
         None if scenario.script.is_empty() => {
-            let help = "write `\"end\": {\"heal_at\": \"40s\", \"settle\": \"10s\"}`; \
-                        only a script ends by itself";
-            root.wrong_help("`end` is missing", help);
+            let help = "write `\"end\": {\"heal_at\": \"40s\", \"settle\": \"10s\"}`; `end` is \
+                 optional only with a script";
+            root.error_with_term("`end` is missing", help, "settle");
         }
         None => {}
     }
     check_reseeds(&root.key("reseeds"));
-    root.key("seeds").refuse(scenario.seeds == 0, "a sweep of no seed shows nothing");
+    root.key("seeds").error_if(scenario.seeds == 0, "`seeds` must be at least 1");
 }
 
-fn check_reseeds(at: &At<'_>) {
+fn check_reseeds(at: &Cursor<'_>) {
     let over = at.scenario.end.as_ref().map(|end| match end.shape() {
         EndShape::Heal { at, settle } => Nanos(at.0.saturating_add(settle.0)),
         EndShape::Milestone { at_most, .. } => at_most,
@@ -46,12 +46,12 @@ fn check_reseeds(at: &At<'_>) {
     for (reseed, at) in at.each(&at.scenario.reseeds) {
         if let Some(over) = over.filter(|over| reseed.at >= *over) {
             let message = format!("{} is not before the end of the run at {over}", reseed.at);
-            at.key("at").wrong(message);
+            at.key("at").error(message);
         }
     }
 }
 
-fn check_inputs(at: &At<'_>) {
+fn check_inputs(at: &Cursor<'_>) {
     let (scenario, known) = (at.scenario, &at.catalog.protocols);
     let without = scenario.protocol.names().find(|name| {
         !scenario.inputs.is_empty() && known.get(*name).is_some_and(|entry| !entry.takes_inputs)
@@ -59,54 +59,55 @@ fn check_inputs(at: &At<'_>) {
     if let Some(name) = without {
         let takes = known.iter().filter(|(_, entry)| entry.takes_inputs);
         let takes: Vec<&str> = takes.map(|(name, _)| name.as_str()).collect();
-        let help = format!("these do: {}", takes.join(", "));
-        at.wrong_help(format!("`{name}` has nowhere to keep files"), help);
+        let help = format!("protocols that support inputs: {}", takes.join(", "));
+        at.error_with_help(format!("`{name}` does not support `inputs`"), help);
     }
 }
 
-/// With protocol, point and seed after it, a file name stays below the 255 bytes of common systems.
+/// Leaves room for the protocol, point and seed within the usual 255-byte limit on file names.
 const NAME_MAX: usize = 120;
 
 /// The name becomes part of file names.
-fn check_name(name: &str, at: &At<'_>) {
+fn check_name(name: &str, at: &Cursor<'_>) {
     let fine = |c: char| c.is_ascii_alphanumeric() || "-_./+ ".contains(c);
     if name.trim().is_empty() {
-        at.wrong("the name is empty");
+        at.error("the name is empty");
     } else if name.len() > NAME_MAX {
-        at.wrong(format!("the name has {} characters: at most {NAME_MAX}", name.len()));
+        at.error(format!("the name has {} characters; the maximum is {NAME_MAX}", name.len()));
     } else if !name.chars().all(fine) || name.starts_with('/') || name.contains("..") {
         let help = "use letters, digits, `-`, `_`, `.` and `/`, as in `raft/cut-leader`";
-        at.wrong_help(format!("`{name}` cannot be part of a file name"), help);
+        at.error_with_help(format!("`{name}` cannot be part of a file name"), help);
     }
 }
 
-fn check_protocols(at: &At<'_>) {
+fn check_protocols(at: &Cursor<'_>) {
     let (protocol, known) = (&at.scenario.protocol, &at.catalog.protocols);
-    at.refuse(protocol.0.is_empty(), "the list of protocols is empty");
+    at.error_if(protocol.0.is_empty(), "the list of protocols is empty");
     for (index, (name, at)) in at.each(&protocol.0).enumerate() {
         if protocol.0[..index].contains(name) {
-            at.wrong(format!("protocol `{name}` is listed twice"));
+            at.error(format!("protocol `{name}` is listed twice"));
         }
         if !known.contains_key(name) {
             let help = suggest(name, known.keys().map(String::as_str));
-            let help = help.unwrap_or_else(|| "there is none".to_owned());
-            at.wrong_help(format!("unknown protocol `{name}`"), help);
+            let help = help.unwrap_or_else(|| "this program has no protocols".to_owned());
+            at.error_with_help(format!("unknown protocol `{name}`"), help);
         }
     }
     let protocols = &at.vocabulary.protocols;
     let is_one = protocols.windows(2).all(|pair| pair[0].1.service == pair[1].1.service);
-    at.refuse(!is_one, "these protocols do not offer the same service");
+    at.error_if(!is_one, "these protocols do not offer the same service");
 }
 
-fn check_params(at: &At<'_>) {
+fn check_params(at: &Cursor<'_>) {
     let scenario = at.scenario;
     if !scenario.params.is_null() && !scenario.params.is_object() {
-        return at.wrong("expected an object");
+        return at.error("expected an object");
     }
     let (protocols, is_list) = (&scenario.protocol, scenario.protocol.is_list());
     let keys = scenario.params.as_object().filter(|_| is_list).into_iter().flatten();
     for (key, _) in keys.filter(|(key, _)| !protocols.0.contains(key)) {
-        let message = format!("`{key}` is none of the protocols, which key `params` here");
+        let message =
+            format!("`params` is keyed by protocol here, but `{key}` is not listed in `protocol`");
         at.key(key).unknown_key(message, key, protocols.names());
     }
     for (name, entry) in &at.vocabulary.protocols {
@@ -120,7 +121,8 @@ fn check_params(at: &At<'_>) {
             let at = at.at(Path::root().key("hosts").index(index).key("params"));
             let (own, at) = own_params(name, own, at);
             check_bug(name, entry, own, &at);
-            // Only the whole can be read, so what is wrong with the common part is not said again.
+            // Overrides are checked after merging, which would repeat any error in the shared
+            // params.
             if is_right {
                 at.options(entry.params.as_ref(), &scenario.params_of_host(name, host));
             }
@@ -128,19 +130,23 @@ fn check_params(at: &At<'_>) {
     }
 }
 
-/// What `params` say of one protocol, and where. They may be keyed by protocol.
-fn own_params<'v, 'a>(protocol: &str, params: &'v Value, at: At<'a>) -> (&'v Value, At<'a>) {
+/// One protocol's part of `params`, with its cursor.
+fn own_params<'v, 'a>(
+    protocol: &str,
+    params: &'v Value,
+    at: Cursor<'a>,
+) -> (&'v Value, Cursor<'a>) {
     match params.get(protocol) {
         Some(own) if at.scenario.protocol.is_list() => (own, at.key(protocol)),
         Some(_) | None => (params, at),
     }
 }
 
-/// What is wrong with the `params` that a fault puts over those of hosts. Hosts that have their own
-/// are looked at when the run is built.
-pub(super) fn check_params_over(over: &Value, at: &At<'_>) {
+/// Validates a fault's `params` override. Combinations with per-host `params` are checked when the
+/// run is built.
+pub(super) fn check_params_over(over: &Value, at: &Cursor<'_>) {
     if !over.is_object() {
-        return at.wrong("expected an object");
+        return at.error("expected an object");
     }
     for (name, entry) in &at.vocabulary.protocols {
         let (own, at) = own_params(name, over, at.at(at.path.clone()));
@@ -151,28 +157,28 @@ pub(super) fn check_params_over(over: &Value, at: &At<'_>) {
     }
 }
 
-fn check_bug(name: &str, entry: &ProtocolEntry, params: &Value, at: &At<'_>) {
+fn check_bug(name: &str, entry: &ProtocolEntry, params: &Value, at: &Cursor<'_>) {
     let place = at.key("bug");
-    // The protocol may have said so already, when it read its params.
+    // Decoding the params may have reported this already.
     if let Some(bug) = params.get("bug").and_then(Value::as_str)
         && !entry.bugs.iter().any(|known| known.name == bug)
-        && !place.is_known_wrong()
+        && !place.has_options_error()
     {
         let help = suggest(bug, entry.bugs.iter().map(|bug| bug.name.as_str()));
-        let help = help.unwrap_or_else(|| "it has none".to_owned());
-        place.wrong_help(format!("protocol `{name}` has no planted bug `{bug}`"), help);
+        let help = help.unwrap_or_else(|| "it has no planted bugs".to_owned());
+        place.error_with_help(format!("protocol `{name}` has no planted bug `{bug}`"), help);
     }
 }
 
-fn check_workloads(at: &At<'_>) {
+fn check_workloads(at: &Cursor<'_>) {
     if !at.vocabulary.is_complete {
         return;
     }
     for (workload, at) in at.each(&at.scenario.workloads) {
         let (name, at) = (&workload.name, at.key(&workload.name));
         let Some(service) = at.vocabulary.service else {
-            let message = format!("{} takes no client operations", at.vocabulary.owner());
-            at.wrong_key(message, Some("leave `workloads` out"));
+            let message = format!("{} accepts no client operations", at.vocabulary.owner());
+            at.key_error(message, Some("remove `workloads`"));
             continue;
         };
         match service.workloads.iter().find(|known| known.name == *name) {
@@ -185,46 +191,49 @@ fn check_workloads(at: &At<'_>) {
     }
 }
 
-fn check_end(end: &End, at: &At<'_>) {
+fn check_end(end: &End, at: &Cursor<'_>) {
     let heals = end.heal_at.is_some() || end.settle.is_some();
     let waits = end.when.is_some() || end.at_most.is_some();
     if end.core_only {
         check_core(waits, &at.key("core_only"));
     }
     if heals && waits {
-        at.wrong("`heal_at` and `settle` do not go with `when` and `at_most`");
+        at.error("`heal_at` and `settle` cannot be combined with `when` and `at_most`");
     } else if heals {
         match (end.heal_at, end.settle) {
             (Some(_), Some(settle)) => check_settle(settle, &at.key("settle")),
             (Some(_), None) => {
-                let help = "it is how long the run goes on after `heal_at`";
-                at.wrong_help("`settle` is missing", help);
+                let help = "`settle` is how long the run continues after `heal_at`";
+                at.error_with_term("`settle` is missing", help, "settle");
             }
-            (None, _) => at.wrong("`heal_at` is missing"),
+            (None, _) => at.error("`heal_at` is missing"),
         }
     } else if let Some(name) = &end.when {
-        at.key("when").require(Sort::Milestone, name);
+        at.key("when").require(NameKind::Milestone, name);
         let none = end.at_most.unwrap_or_default() == Nanos::ZERO;
-        at.refuse(none, "`at_most` is missing, or zero");
+        at.error_if(none, "`at_most` is required and must be greater than 0");
     } else if waits {
-        at.wrong("`when` is missing");
+        at.error("`when` is missing");
     } else {
-        at.wrong_help("it says nothing", "write `heal_at` and `settle`, or `when` and `at_most`");
+        at.error_with_help(
+            "`end` is empty",
+            "write `heal_at` and `settle`, or `when` and `at_most`",
+        );
     }
 }
 
-fn check_core(waits: bool, at: &At<'_>) {
+fn check_core(waits: bool, at: &Cursor<'_>) {
     if waits {
-        at.wrong_key("nothing heals where a milestone ends the run", None);
+        at.key_error("`core_only` requires `heal_at`, and cannot be combined with `when`", None);
     }
     let mut protocols = at.vocabulary.protocols.iter();
     if let Some((name, _)) = protocols.find(|(_, entry)| !entry.names_cores) {
-        let help = "leave it out, and everything is healed";
-        at.wrong_key(format!("`{name}` names no core that would be healed"), Some(help));
+        let help = "remove `core_only` to heal all hosts";
+        at.key_error(format!("`{name}` does not define a core"), Some(help));
     }
 }
 
-fn check_settle(settle: Nanos, at: &At<'_>) {
+fn check_settle(settle: Nanos, at: &Cursor<'_>) {
     let (scenario, hosts) = (at.scenario, at.scenario.nodes.count());
     for (name, entry) in &at.vocabulary.protocols {
         let bound =
@@ -233,8 +242,8 @@ fn check_settle(settle: Nanos, at: &At<'_>) {
             let message = format!(
                 "{settle} is shorter than the liveness bound of `{name}`, which is {bound} here"
             );
-            let help = "nothing could be said about liveness: settle for at least that long";
-            at.wrong_help(message, help);
+            let help = "set `settle` to at least that bound, so that liveness can be checked";
+            at.error_with_term(message, help, "settle");
         }
     }
 }

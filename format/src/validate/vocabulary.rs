@@ -1,4 +1,4 @@
-//! The names that a scenario's protocols give it.
+//! The names that a scenario's protocols define.
 
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde_json::Value;
@@ -13,9 +13,9 @@ pub(super) struct Vocabulary<'a> {
     pub(super) protocols: Vec<(String, &'a ProtocolEntry)>,
     /// The numbers of all hosts, spare ones included, in order.
     pub(super) hosts: Vec<u32>,
-    /// Their service, if they all offer one and the same.
+    /// The service that they offer.
     pub(super) service: Option<&'a ServiceEntry>,
-    /// Whether all protocols exist. If not, no name of theirs can be called wrong.
+    /// Whether all protocols are known. If not, unknown names are not reported.
     pub(super) is_complete: bool,
     pub(super) roles: Vec<&'a str>,
     pub(super) selectors: Vec<&'a str>,
@@ -28,7 +28,7 @@ pub(super) struct Vocabulary<'a> {
     /// The host roles that the scenario gives.
     pub(super) host_roles: Vec<String>,
     pub(super) zones: Vec<String>,
-    /// How many clients there are; known if every workload says.
+    /// The number of clients, if every workload specifies it.
     pub(super) clients: Option<u64>,
 }
 
@@ -95,20 +95,20 @@ impl<'a> Vocabulary<'a> {
         self.hosts.binary_search(&number).is_ok()
     }
 
-    /// What is wrong with a name that the protocols do not have, and what to do about it.
-    pub(super) fn missing(&self, sort: Sort, name: &str) -> Option<(String, String)> {
+    /// The error message and help if the protocols do not define this name.
+    pub(super) fn missing(&self, sort: NameKind, name: &str) -> Option<(String, String)> {
         let (what, valid) = match sort {
-            Sort::Milestone => ("milestone", &self.milestones),
-            Sort::Kind => ("message kind", &self.kinds),
-            Sort::Invariant => ("invariant", &self.invariants),
-            Sort::Measure => ("measure", &self.measures),
-            Sort::Property => ("property", &self.properties),
+            NameKind::Milestone => ("milestone", &self.milestones),
+            NameKind::Kind => ("message kind", &self.kinds),
+            NameKind::Invariant => ("invariant", &self.invariants),
+            NameKind::Measure => ("measure", &self.measures),
+            NameKind::Property => ("property", &self.properties),
         };
         if !self.is_complete || valid.contains(&name) {
             return None;
         }
         let help = suggest(name, valid.iter().copied());
-        let help = help.unwrap_or_else(|| format!("it has no {what} at all"));
+        let help = help.unwrap_or_else(|| format!("it defines no {what}"));
         Some((format!("{} has no {what} `{name}`", self.owner()), help))
     }
 
@@ -126,7 +126,7 @@ impl<'a> Vocabulary<'a> {
 
 /// Which list of the vocabulary a name must be in.
 #[derive(Clone, Copy)]
-pub(crate) enum Sort {
+pub(crate) enum NameKind {
     Milestone,
     Kind,
     Invariant,

@@ -1,78 +1,86 @@
-//! Every host answers at once, and the last writer wins.
+//! A last-writer-wins store in which every host replies immediately.
 //!
-//! A host carries out what it is asked with what it has, stamps the keys that changed with its
-//! clock, and tells the others. Of two values of a key the one with the later stamp stays. Now and
-//! then each host tells another one everything, for what was lost on the way. (The rule is that of
-//! Cassandra and of many replicated caches; *eventual consistency* is what is left of it.)
+//! A host applies each request to its local state, timestamps the changed keys with its wall clock,
+//! and broadcasts them. For each key, the value with the later timestamp wins. To repair lost
+//! messages, each host periodically sends its full state to a random peer. Cassandra and many
+//! replicated caches use this rule, which gives only *eventual consistency*.
 //!
-//! No host ever waits for another one, so nothing but its own death keeps it from answering. In
-//! return a read may find what was long replaced, of two concurrent changes one is lost although
-//! both were acknowledged, and a slow clock loses to a fast one whatever the order of events was.
+//! Hosts never wait for each other, so every running host is available. This has a price:
+//!
+//! - Reads may return stale values.
+//! - One of two concurrent writes is lost, although both were acknowledged.
+//! - A write on a host with a slow clock can lose to an earlier write on another host.
 
 use std::time::Duration;
 
 use seedbed_sim::{Context, Invariant, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
-use seedbed_services::kv::{Held, Keys, Text};
+use seedbed_services::kv::{Keys, Text, VersionedValue};
 use seedbed_services::options::options;
 use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::units::Nanos;
+use seedbed_services::{FaultClass, Tolerance};
 use seedbed_services::{Kv, KvOp, KvRet};
-use seedbed_services::{Strain, Tolerance};
 
-/// A host.
+/// A replica of the last-writer-wins store.
 #[derive(Debug, Serialize)]
 pub struct LastWriterWins {
     #[serde(skip)]
     params: Params,
     keys: Keys,
-    /// When each key was changed last, by the clock of who did it; those that went missing, too.
-    stamps: VecMap<Text, Stamp>,
-    /// Its own last change: two changes of one host never have the same stamp.
+    /// The timestamp of each key's last change, including deleted keys.
+    stamps: VecMap<Text, Timestamp>,
+    /// The time of the last local change. Keeps this host's timestamps unique.
     last_ns: i64,
 }
 
 options! {
     /// The options of the protocol.
     pub struct Params {
-        /// How often a host tells another one, drawn at random, everything that it has.
+        /// How often a host sends its full state to a random peer.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pub exchange: Nanos = Nanos::from_millis(200),
     }
 }
 
-/// A moment on the wall clock of a host; of two that are equal, the later host's counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Stamp {
+/// A wall-clock timestamp. The higher host id wins a tie.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Timestamp {
     time_ns: i64,
     host: NodeId,
 }
 
-/// What a key holds, and since when.
+impl std::fmt::Debug for Timestamp {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{:.4}s on {}", self.time_ns as f64 / 1e9, self.host)
+    }
+}
+
+/// A key with its value and timestamp.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Entry {
     key: Text,
-    held: Option<Held>,
-    stamp: Stamp,
+    held: Option<VersionedValue>,
+    stamp: Timestamp,
 }
 
-/// What hosts say to each other.
+/// Messages between replicas.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-pub enum Message {
-    /// These keys have changed.
+pub enum LwwMessage {
+    /// The keys that one operation changed.
     Changes(Vec<Entry>),
-    /// This is all that I have.
+    /// The sender's full state.
     Everything(Vec<Entry>),
 }
 
-/// The only timer: tell somebody everything.
+/// The timer for sending the full state to a random peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Exchange;
 
 impl Node for LastWriterWins {
     type Service = Kv;
-    type Message = Message;
+    type Message = LwwMessage;
     type Timer = Exchange;
     type Params = Params;
 
@@ -82,8 +90,8 @@ impl Node for LastWriterWins {
         LastWriterWins { params, keys, stamps: VecMap::new(), last_ns: i64::MIN }
     }
 
-    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, message: Message) {
-        let (Message::Changes(entries) | Message::Everything(entries)) = message;
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, message: LwwMessage) {
+        let (LwwMessage::Changes(entries) | LwwMessage::Everything(entries)) = message;
         for Entry { key, held, stamp } in entries {
             if self.stamps.get(&key).is_none_or(|own| *own < stamp) {
                 self.stamps.insert(key.clone(), stamp);
@@ -97,21 +105,21 @@ impl Node for LastWriterWins {
         if !peers.is_empty() && !self.stamps.is_empty() {
             let peer = peers[ctx.rng().below(peers.len() as u64) as usize];
             let entries = self.stamps.keys().map(|key| self.entry(key)).collect();
-            ctx.send(peer, Message::Everything(entries));
+            ctx.send(peer, LwwMessage::Everything(entries));
         }
         ctx.set_timer(Exchange, self.params.exchange.duration());
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
-        let answer = self.keys.carry_out(&op);
+        let answer = self.keys.apply(&op);
         let changed: Vec<Text> = op.changes().into_iter().cloned().collect();
-        // What was refused has changed nothing, and must not win over what did.
+        // A refused operation changed nothing, so it must not get a newer timestamp.
         if answer == KvRet::Done {
             self.last_ns = ctx.now().nanos().max(self.last_ns.saturating_add(1));
-            let stamp = Stamp { time_ns: self.last_ns, host: ctx.me() };
+            let stamp = Timestamp { time_ns: self.last_ns, host: ctx.me() };
             self.stamps.extend(changed.iter().map(|key| (key.clone(), stamp)));
             let entries = changed.iter().map(|key| self.entry(key)).collect();
-            ctx.broadcast(Message::Changes(entries));
+            ctx.broadcast(LwwMessage::Changes(entries));
         }
         ctx.reply(id, answer);
     }
@@ -125,7 +133,7 @@ impl LastWriterWins {
 
 impl Protocol for LastWriterWins {
     const NAME: &'static str = "last-writer-wins";
-    const ABOUT: &'static str = "a baseline: every host answers at once, and the latest clock wins";
+    const ABOUT: &'static str = "baseline: every host replies at once; the latest timestamp wins";
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
@@ -135,7 +143,7 @@ impl Protocol for LastWriterWins {
     fn milestones() -> Vec<Milestone<Self>> {
         vec![Milestone::anywhere(
             "copies-alike",
-            "every host that is up has the same keys, and at least one",
+            "all running hosts have the same non-empty state",
             |world, _, node: &Self| {
                 let alike = |(_, other): (NodeId, &Self)| {
                     (&other.stamps, &other.keys) == (&node.stamps, &node.keys)
@@ -149,7 +157,7 @@ impl Protocol for LastWriterWins {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &Params, _: Strain, _: &str) -> bool {
+    fn promises_beyond(_: &Params, _: FaultClass, _: &str) -> bool {
         false
     }
 

@@ -5,10 +5,10 @@
 //! Both are correct while all hosts can communicate. During a partition they lose writes, which the
 //! check `linearizable` reports.
 //!
-//! | | answers when | loses |
+//! | | replies when the write is on | loses |
 //! |---|---|---|
-//! | [`PrimaryBackup`] | all backups have it that seem alive | what was done while taken for dead |
-//! | [`LastWriterWins`] | one host has it | the earlier of two writes, by clocks that differ |
+//! | [`PrimaryBackup`] | all backups that seem alive | writes to a primary presumed dead |
+//! | [`LastWriterWins`] | one host | the write with the earlier wall-clock timestamp |
 //!
 //! A [`PrimaryBackup`] of one host is the single server of the first key/value lab of MIT 6.5840.
 

@@ -4,17 +4,16 @@ use seedbed_services::planted::bugs;
 
 bugs! {
     TakesOver = "takes-over" breaks "merge-is-join" {
-        about: "A host that hears another's state takes it for its own, and forgets what only it \
-                knew.",
-        source: "G-S7 of every list: merge is no assignment",
+        about: "A host overwrites its state with a received one instead of merging the two.",
+        source: "a common mistake: assignment in place of merge",
     }
     AnswersBeforeDisk = "answers-before-disk" breaks "all-counted" {
-        about: "A change is acknowledged before it is durable, and a crash takes it back.",
+        about: "An update is acknowledged before it is durable, so a crash can lose it.",
         source: "Almeida et al. 2018, algorithm 2: durable state, left out",
     }
     OneNameForAllLives = "one-name-for-all-lives" breaks "nothing-lost" {
-        about: "A host that boots again goes on counting under its old name, from where its disk \
-                left off: others have heard of such changes already, and miss the new ones.",
-        source: "basho/riak_dt#79 (an actor that forgets what it has done)",
+        about: "A restarted host keeps its replica id and reuses sequence numbers that its disk \
+             lost. Other hosts ignore the new updates as duplicates.",
+        source: "basho/riak_dt#79 (an actor loses its own history)",
     }
 }

@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use super::lattice::{Crdt, Outcome, Replica};
 use seedbed_services::Counter;
 
-/// A counter that only grows: what each replica has added. (Shapiro et al. 2011, specification 6.)
+/// A grow-only counter with one count per replica (Shapiro et al. 2011, specification 6).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GCounter {
     counts: VecMap<Replica, u64>,
 }
 
 impl GCounter {
-    /// The sum.
+    /// The sum over all replicas.
     pub fn value(&self) -> i64 {
         let sum = self.counts.values().fold(0_u64, |sum, count| sum.saturating_add(*count));
         i64::try_from(sum).unwrap_or(i64::MAX)
     }
 
-    /// What changes when `me` adds so much.
+    /// The delta for adding `number` at replica `me`.
     fn added(&self, me: Replica, number: u64) -> GCounter {
         let count = self.counts.get(&me).copied().unwrap_or_default().saturating_add(number);
         GCounter { counts: VecMap::from([(me, count)]) }
@@ -39,7 +39,7 @@ impl Crdt for GCounter {
     const NAME: &'static str = "g-counter";
     const ABOUT: &'static str = "a replicated counter that only grows";
 
-    fn carry_out(&self, me: Replica, op: &CounterOp) -> Option<Outcome<Self>> {
+    fn prepare(&self, me: Replica, op: &CounterOp) -> Option<Outcome<Self>> {
         Some(match op {
             CounterOp::Read => (CounterRet::Value(self.value()), None),
             CounterOp::Add(number) => {
@@ -57,8 +57,7 @@ impl Crdt for GCounter {
     }
 }
 
-/// A counter that goes up and down: one of what was added, and one of what was taken away.
-/// (Specification 7.)
+/// A counter with separate totals for increments and decrements (specification 7).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PnCounter {
     up: GCounter,
@@ -70,7 +69,7 @@ impl Crdt for PnCounter {
     const NAME: &'static str = "pn-counter";
     const ABOUT: &'static str = "a replicated counter that goes up and down";
 
-    fn carry_out(&self, me: Replica, op: &CounterOp) -> Option<Outcome<Self>> {
+    fn prepare(&self, me: Replica, op: &CounterOp) -> Option<Outcome<Self>> {
         Some(match op {
             CounterOp::Read => (CounterRet::Value(self.value()), None),
             CounterOp::Add(number) => {
@@ -96,7 +95,7 @@ impl Crdt for PnCounter {
 }
 
 impl PnCounter {
-    /// What was added less what was taken away.
+    /// The increments minus the decrements.
     pub fn value(&self) -> i64 {
         self.up.value() - self.down.value()
     }

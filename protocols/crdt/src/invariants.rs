@@ -1,18 +1,17 @@
-//! What must hold of every replicated data type.
+//! Invariants of every replicated data type.
 
 use seedbed_sim::{Invariant, NodeId, Observation, VecMap, Watch, ensure, invariant};
 
 use super::lattice::Crdt;
 use super::node::{Message, Replicated};
 
-/// Merge is join: a host has the same state whichever of two states it merges first, and merging
-/// one again changes nothing (Shapiro et al. 2011, section 2.3).
+/// Checks that merging is commutative and idempotent (Shapiro et al. 2011, section 2.3).
 ///
 /// Observes messages as they arrive, and the state of the receiver before and after.
 pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
-    // The state that each host must have after the message that has arrived.
+    // The expected state of each host after it handles the current message.
     let mut expected: VecMap<NodeId, C> = VecMap::new();
-    let about = "it does not matter in which order, or how often, states are merged";
+    let about = "merging states is commutative and idempotent";
     invariant::<Replicated<C>>(
         "merge-is-join",
         about,
@@ -35,7 +34,7 @@ pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
             Observation::Handled { host, node } => {
                 let Some(expected) = expected.remove(&host) else { return Ok(()) };
                 ensure(expected == node.state, || {
-                    format!("{host} has {:?} after a merge that must give {expected:?}", node.state)
+                    format!("the new state of {host} is not the join of the two merged states")
                 })
             }
             _ => Ok(()),

@@ -1,4 +1,4 @@
-//! What all replicated data types have in common: states that can be merged.
+//! The trait that all replicated data types implement.
 
 use std::fmt::Debug;
 
@@ -8,42 +8,42 @@ use serde::{Deserialize, Serialize};
 
 use seedbed_services::service::Tested;
 
-/// Who changes a state: a host in one of its lives. A host that has crashed may have told others
-/// what it then lost; if it went on counting where its disk left off, two changes would have the
-/// same name.
+/// A replica id: one incarnation of a host.
+///
+/// A host can send an update and then lose it in a crash. If the host kept its id after the
+/// restart, it would reuse the sequence number of that update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Replica {
     /// The host.
     pub host: NodeId,
-    /// How often it had booted.
+    /// The host's incarnation.
     pub life: u32,
 }
 
 /// A replicated data type: its states form a lattice, and [`Crdt::merge`] is the join.
 ///
-/// So merging is commutative, associative and idempotent: in whatever order, and however often,
-/// hosts hear of changes, those that have heard of the same ones have the same state. A change is
-/// itself a state, a small one (Almeida, Shoker, Baquero 2018).
+/// Merging is commutative, associative and idempotent. Hosts that have received the same updates
+/// therefore have the same state, regardless of order and duplicates. An update is itself a small
+/// state, called a *delta* (Almeida, Shoker, Baquero 2018).
 pub trait Crdt:
     Clone + Debug + Default + PartialEq + Serialize + DeserializeOwned + 'static
 {
-    /// What clients may ask.
+    /// The service offered to clients.
     type Service: Tested;
-    /// The name of the protocol that replicates it.
+    /// The protocol's name in scenario files.
     const NAME: &'static str;
-    /// One line about it.
+    /// A one-line description.
     const ABOUT: &'static str;
 
-    /// What an operation finds at replica `me`, and what it changes; none if this type does not
-    /// know it.
-    fn carry_out(&self, me: Replica, op: &<Self::Service as Service>::Op) -> Option<Outcome<Self>>;
+    /// Computes an operation's result and delta at replica `me`, or `None` if it is unsupported.
+    fn prepare(&self, me: Replica, op: &<Self::Service as Service>::Op) -> Option<Outcome<Self>>;
 
-    /// Takes in another state.
+    /// Merges another state into this one.
     fn merge(&mut self, other: &Self);
 
-    /// What hosts hand upward when the state has changed, if anything.
+    /// The item to deliver after a state change, if any.
     fn item(&self) -> Option<<Self::Service as Service>::Item>;
 }
 
-/// An answer, and the change that it is about, if there is any.
+/// An operation's result, and its delta if it changes the state.
 pub type Outcome<C> = (<<C as Crdt>::Service as Service>::Ret, Option<C>);

@@ -1,40 +1,39 @@
-//! Replicated data types: every host answers at once, and all come to the same state.
+//! Conflict-free replicated data types (CRDTs): hosts reply immediately and converge later.
 //!
 //! Shapiro, Preguica, Baquero, Zawirski, "A comprehensive study of convergent and commutative
 //! replicated data types", INRIA 7506, 2011; and Almeida, Shoker, Baquero, "Delta state replicated
-//! data types", JPDC 2018. A host that must ask nobody can always answer. The price is that two
-//! may change the same thing at once, and that somebody has to make one state out of two. Here the
-//! type of the data does: its states can be *merged*, and it does not matter in which order, or how
-//! often.
+//! data types", JPDC 2018.
+//!
+//! Hosts stay available because they do not coordinate, but their updates can conflict. Each data
+//! type resolves conflicts with a *merge* function that tolerates reordering and duplicates.
 //!
 //! # The types
 //!
-//! | protocol | service | two changes at once |
+//! | protocol | service | two concurrent updates |
 //! |---|---|---|
 //! | `g-counter` | counter | both count |
 //! | `pn-counter` | counter | both count |
-//! | `g-set` | set | both are there |
-//! | `or-set` | set | an add wins over a removal that had not seen it |
+//! | `g-set` | set | both elements are kept |
+//! | `or-set` | set | an add wins over a removal |
 //! | `lww-register` | kv, with one key | one write is lost, the same one everywhere |
-//! | `lww-map` | kv | the same for each key |
+//! | `lww-map` | kv | like `lww-register`, for each key |
 //!
-//! # How hosts hear of changes
+//! # Replication
 //!
-//! Now and then each talks to a random other one. With `"exchange": "states"` it tells all that it
-//! has. With `"deltas"` it tells what the other has not acknowledged: a change is a small state,
-//! several of them merge into one, and only who has missed too much gets everything.
+//! Each host periodically contacts a random peer. With `"exchange": "states"` it sends its full
+//! state. With `"deltas"` it merges and sends the deltas that the peer has not acknowledged. A peer
+//! that is too far behind gets the full state.
 //!
 //! # How this differs from the papers
 //!
-//! - What a client has changed is on the disk before the client is answered; what a host hears of
-//!   others it hears again. So a host that boots has all that was acknowledged there.
-//! - Each life of a host is a replica of its own: see [`Replica`].
-//! - When a host has nothing new to tell it tells a digest, which finds out who has lost something.
+//! - A host persists a client's update before it replies. It does not persist updates from peers,
+//!   because they send them again after a restart.
+//! - Each incarnation of a host is a separate [`Replica`].
+//! - A host without new deltas sends a digest, to detect peers that have lost state.
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! Names of former lives stay in counters and sets for ever, and the file of changes is never made
-//! shorter.
+//! Old replica ids are never removed from counters and sets, and the journal is never compacted.
 
 mod bugs;
 mod counter;
@@ -58,7 +57,7 @@ pub use params::{Exchange, Params};
 pub use set::{GSet, OrSet};
 
 use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{ASKED_IN, AnyProtocol, Strain, Tolerance, entry, logarithm};
+use seedbed_services::{AnyProtocol, FINAL_READ_TIME, FaultClass, Tolerance, entry, logarithm};
 
 /// The protocols of this package, for the registry.
 #[must_use]
@@ -79,7 +78,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
-        vec![self.remembered() as u64]
+        vec![self.buffered_deltas() as u64]
     }
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
@@ -87,9 +86,9 @@ impl<C: Crdt> Protocol for Replicated<C> {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::alike(
+        vec![Milestone::converged(
             "state-converged",
-            "all hosts have the same state, and it is not that of the beginning",
+            "all hosts have the same state, other than the initial one",
             |host: &Self| (host.state != C::default()).then_some(host.digest),
             |_, _| true,
         )]
@@ -103,23 +102,22 @@ impl<C: Crdt> Protocol for Replicated<C> {
         params.bug.map(Bug::name)
     }
 
-    /// Any host may be down; but what was acknowledged is on the disk of who did it, and perhaps
-    /// nowhere else yet.
+    /// Any host may crash, but disks must survive: an acknowledged update may be on only one.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, ..Tolerance::default() }
     }
 
-    /// No clock decides anything.
-    fn promises_beyond(_: &Params, strain: Strain, _: &str) -> bool {
-        matches!(strain, Strain::Clocks | Strain::Crashes)
+    /// Correctness does not depend on clocks.
+    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 
-    /// An epidemic reaches everybody in a time that grows with the logarithm of their number.
+    /// Gossip reaches all hosts in O(log n) rounds.
     fn convergence_bound(params: &Params, hosts: usize) -> Duration {
         params.every.duration() * (10 + 4 * logarithm::rounds(hosts) as u32)
     }
 
     fn liveness_bound(_: &Params, hosts: usize) -> Duration {
-        Duration::from_secs(5) + ASKED_IN * hosts as u32
+        Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
     }
 }

@@ -1,23 +1,22 @@
-//! Registers, and a map of them.
+//! Last-writer-wins registers and maps.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::lattice::{Crdt, Outcome, Replica};
-use seedbed_services::kv::{Applied, Held, Keys, Text};
+use seedbed_services::kv::{Applied, Keys, Text, VersionedValue};
 use seedbed_services::{Kv, KvOp};
 
-/// A register in which the later write wins. *Later* is not what clocks say: a write that has seen
-/// another one comes after it, and only of two that have not seen each other is one lost. (Shapiro
-/// et al. 2011, specification 8, with logical time.)
+/// A last-writer-wins register with logical timestamps (Shapiro et al. 2011, specification 8). A
+/// write supersedes every write that its host has seen. One of two concurrent writes is lost.
 ///
-/// What a host has heard of others is in its memory. So a write that it accepts right after a crash
-/// may not know of one that it had seen before, and lose to it.
+/// Hosts do not persist writes from peers. Right after a restart, a new write can therefore lose to
+/// one that the host saw before the crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LwwRegister {
     written: (u64, Replica),
-    /// Nothing once the key was deleted.
-    held: Option<Held>,
+    /// `None` if the key was deleted.
+    held: Option<VersionedValue>,
 }
 
 impl LwwRegister {
@@ -28,14 +27,14 @@ impl LwwRegister {
     }
 }
 
-/// A map of such registers: a key/value store that agrees on nothing.
+/// A key/value store with one [`LwwRegister`] per key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LwwMap {
     registers: VecMap<Text, LwwRegister>,
 }
 
 impl LwwMap {
-    /// The keys that an operation may look at, as they are here.
+    /// The local values of the keys that `op` may access.
     fn seen_by(&self, op: &KvOp) -> Keys {
         let mut keys = Keys::default();
         let wanted: Vec<&Text> = match op {
@@ -57,10 +56,10 @@ impl Crdt for LwwMap {
     const NAME: &'static str = "lww-map";
     const ABOUT: &'static str = "a replicated map in which the later write wins, by logical time";
 
-    fn carry_out(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
+    fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
         let before = self.seen_by(op);
         let mut after = before.clone();
-        let answer = after.carry_out(op);
+        let answer = after.apply(op);
         if before == after {
             return Some((answer, None));
         }
@@ -83,7 +82,7 @@ impl Crdt for LwwMap {
         }
     }
 
-    /// Nobody can say at which place in an order something was done.
+    /// Operations have no total order, so there is no position to report.
     fn item(&self) -> Option<Applied> {
         None
     }
@@ -92,7 +91,7 @@ impl Crdt for LwwMap {
 /// The only key of a [`SingleRegister`], as in workloads with `"keys": 1`.
 const KEY: &str = "k1";
 
-/// One such register: a store that has a single key, `k1`, and refuses all others.
+/// A store with one [`LwwRegister`] under the key `k1`. It rejects all other keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SingleRegister(LwwMap);
 
@@ -101,12 +100,12 @@ impl Crdt for SingleRegister {
     const NAME: &'static str = "lww-register";
     const ABOUT: &'static str = "one replicated register in which the later write wins";
 
-    fn carry_out(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
+    fn prepare(&self, me: Replica, op: &KvOp) -> Option<Outcome<Self>> {
         let is_known = |key: &Text| &**key == KEY;
-        if !op.looks_at().into_iter().chain(op.changes()).all(is_known) {
+        if !op.read_key().into_iter().chain(op.changes()).all(is_known) {
             return None;
         }
-        let (answer, change) = self.0.carry_out(me, op)?;
+        let (answer, change) = self.0.prepare(me, op)?;
         Some((answer, change.map(SingleRegister)))
     }
 

@@ -11,14 +11,13 @@ use super::lattice::{Crdt, Replica};
 use super::params::{Exchange, Params};
 use seedbed_services::journal;
 
-/// The file of the changes that clients have made at this host.
+/// The journal of updates that clients made at this host.
 const CHANGES: &str = "changes";
 
-/// So many changes are kept for those who have not acknowledged them; who is farther behind gets
-/// the whole state.
+/// The maximum number of buffered deltas. A peer that is further behind gets the full state.
 const CHANGES_MAX: usize = 1000;
 
-/// A host.
+/// A node that replicates the data type `C`.
 #[derive(Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Replicated<C: Crdt> {
@@ -27,50 +26,50 @@ pub struct Replicated<C: Crdt> {
     me: Replica,
     pub(super) state: C,
     pub(super) digest: u64,
-    /// What has changed in this life, each change with its number.
+    /// The buffered deltas of this incarnation, with their sequence numbers.
     changes: VecDeque<(u64, C)>,
-    /// The number of the last one.
+    /// The sequence number of the latest delta.
     last: u64,
-    /// Up to which each other host has them. Who is not here has never heard of this life.
+    /// The highest sequence number that each peer has acknowledged in this incarnation.
     acknowledged: VecMap<NodeId, u64>,
 }
 
-/// What hosts say to each other.
+/// Messages between replicas.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 #[serde(bound = "")]
 pub enum Message<C: Crdt> {
-    /// This is all that I have; and I want all that you have, if it is not the same.
+    /// A full state transfer.
     State {
-        /// All of it.
+        /// The sender's state.
         state: C,
-        /// Whether an answer is wanted.
+        /// Whether the receiver should reply with its own state if the two differ.
         wants: bool,
-        /// The last of the sender's changes that is in it.
+        /// The sequence number of the latest delta included.
         last: u64,
-        /// The life of the sender in which it counts them so.
+        /// The sender's incarnation.
         life: u32,
     },
-    /// This has changed since you acknowledged something.
+    /// The deltas since the receiver's last acknowledgement.
     Changes {
-        /// All of it, merged.
+        /// The deltas, merged into one.
         change: C,
-        /// As in a state.
+        /// The sequence number of the latest delta included.
         last: u64,
-        /// As in a state.
+        /// The sender's incarnation.
         life: u32,
     },
-    /// I have your changes up to this one.
+    /// Acknowledges all deltas up to `last`.
     Acknowledged {
-        /// The number of the change.
+        /// The sequence number of the latest delta received.
         last: u64,
-        /// The life of the receiver in which it counted it so.
+        /// The incarnation that sent the deltas.
         life: u32,
     },
-    /// I have nothing new for you, and this is the digest of what I have.
+    /// The digest of the sender's state, sent when there are no new deltas.
     Digest(u64),
 }
 
-/// The only timer: talk to somebody.
+/// The timer for contacting a random peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Talk;
 
@@ -84,7 +83,7 @@ impl<C: Crdt> Node for Replicated<C> {
         let is_nameless = params.bug == Some(Bug::OneNameForAllLives);
         let life = if is_nameless { 0 } else { ctx.incarnation() };
         let me = Replica { host: ctx.me(), life };
-        // A disk that cannot be read may have changes on it that nobody else has.
+        // Crash if the journal is unreadable: it may hold the only copy of an update.
         let changes = journal::open(&mut ctx.disk(), CHANGES).unwrap_or_else(|_| {
             ctx.crash();
             Vec::new()
@@ -115,7 +114,7 @@ impl<C: Crdt> Node for Replicated<C> {
             Message::Acknowledged { last, life } if life == ctx.incarnation() => {
                 let known = self.acknowledged.entry(from).or_default();
                 *known = last.max(*known);
-                self.forget_changes(ctx.members().len() - 1);
+                self.trim_deltas(ctx.members().len() - 1);
             }
             Message::Acknowledged { .. } => {}
             Message::Digest(digest) if digest == self.digest => {}
@@ -135,7 +134,7 @@ impl<C: Crdt> Node for Replicated<C> {
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: Op<Self>) {
-        let Some((answer, change)) = self.state.carry_out(self.me, &op) else {
+        let Some((answer, change)) = self.state.prepare(self.me, &op) else {
             return ctx.reject(id);
         };
         if let Some(change) = change {
@@ -152,12 +151,12 @@ impl<C: Crdt> Node for Replicated<C> {
 }
 
 impl<C: Crdt> Replicated<C> {
-    /// How many changes some other host may not have.
-    pub(super) fn remembered(&self) -> usize {
+    /// The number of buffered deltas.
+    pub(super) fn buffered_deltas(&self) -> usize {
         self.changes.len()
     }
 
-    /// Takes in what it did not know, and remembers it for others.
+    /// Merges a delta. If the state changes, buffers the delta for peers.
     fn learn(&mut self, ctx: &mut Context<'_, Self>, change: C) {
         let mut joined = self.state.clone();
         joined.merge(&change);
@@ -183,7 +182,7 @@ impl<C: Crdt> Replicated<C> {
         ctx.send(to, Message::State { state, wants, last, life });
     }
 
-    /// Sends what `to` has not acknowledged; all, if some of that is forgotten.
+    /// Sends the unacknowledged deltas, or the full state if some are no longer buffered.
     fn send_changes(&self, ctx: &mut Context<'_, Self>, to: NodeId) {
         let known = self.acknowledged.get(&to).copied();
         match known {
@@ -200,8 +199,8 @@ impl<C: Crdt> Replicated<C> {
         }
     }
 
-    /// What all others have acknowledged need not be kept.
-    fn forget_changes(&mut self, others: usize) {
+    /// Drops the deltas that all peers have acknowledged.
+    fn trim_deltas(&mut self, others: usize) {
         if self.acknowledged.len() == others {
             let known = self.acknowledged.values().copied().min().unwrap_or_default();
             while self.changes.front().is_some_and(|(number, _)| *number <= known) {

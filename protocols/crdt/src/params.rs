@@ -7,24 +7,24 @@ use seedbed_services::options::options;
 use seedbed_services::units::Nanos;
 
 options! {
-    /// How replicas hear of each other's changes.
+    /// How replicas exchange updates.
     pub struct Params {
-        /// How often a host talks to another one, drawn at random.
+        /// How often a host contacts a random peer.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_millis(200),
-        /// What it tells.
+        /// Whether hosts send full states or deltas.
         pub exchange: Exchange = Exchange::Deltas,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
 }
 
-/// What hosts tell each other.
+/// The data that hosts send to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Exchange {
-    /// All that they have.
+    /// The full state.
     States,
-    /// What the other one has not acknowledged yet.
+    /// The deltas that the peer has not acknowledged yet.
     Deltas,
 }

@@ -18,7 +18,7 @@ impl Crdt for GSet {
     const NAME: &'static str = "g-set";
     const ABOUT: &'static str = "a replicated set that only grows";
 
-    fn carry_out(&self, _: Replica, op: &SetOp<u64>) -> Option<Outcome<Self>> {
+    fn prepare(&self, _: Replica, op: &SetOp<u64>) -> Option<Outcome<Self>> {
         Some(match op {
             SetOp::Read => (SetRet::Members(self.values.iter().copied().collect()), None),
             SetOp::Contains(value) => (SetRet::Answer(self.values.contains(value)), None),
@@ -36,23 +36,21 @@ impl Crdt for GSet {
     }
 }
 
-/// The name of an add: who did it, and which of its adds it was.
+/// The unique id of an add: a replica and a sequence number.
 type Dot = (Replica, u64);
 
-/// A set in which a removal takes out the adds that it has seen, and no others: of an add and a
-/// removal at the same time the add wins. (An observed-remove set without tombstones: Bieniusa et
-/// al. 2012; with deltas as Almeida et al. 2018, section 7.2.)
+/// An observed-remove set. A removal cancels only the adds that it has seen, so a concurrent add
+/// wins (Bieniusa et al. 2012; deltas as in Almeida et al. 2018, section 7.2).
 ///
-/// It remembers which adds it has heard of, not what was removed: an add that it has heard of, and
-/// that is not there, was taken out.
+/// The set needs no tombstones: an add that is in `seen` but not in `adds` has been removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrSet {
-    /// The adds that are there, by value.
+    /// The live adds of each value.
     adds: VecMap<u64, VecSet<Dot>>,
     seen: Dots,
 }
 
-/// The adds that were heard of: of each replica all up to a number, and single ones beyond it.
+/// The causal context: a version vector, plus the dots that arrived out of order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Dots {
     upto: VecMap<Replica, u64>,
@@ -73,7 +71,7 @@ impl Dots {
             let upto = self.upto.entry(*replica).or_default();
             *upto = (*upto).max(*count);
         }
-        // In order, so that each may close a gap for the next.
+        // Visit the dots in order, because each may close the gap before the next.
         let mut beyond = std::mem::take(&mut self.beyond);
         beyond.extend(other.beyond.iter().copied());
         for (replica, number) in beyond {
@@ -90,9 +88,9 @@ impl Dots {
 impl Crdt for OrSet {
     type Service = Set;
     const NAME: &'static str = "or-set";
-    const ABOUT: &'static str = "a replicated set in which a removal takes out what it has seen";
+    const ABOUT: &'static str = "a replicated observed-remove set: concurrent adds win";
 
-    fn carry_out(&self, me: Replica, op: &SetOp<u64>) -> Option<Outcome<Self>> {
+    fn prepare(&self, me: Replica, op: &SetOp<u64>) -> Option<Outcome<Self>> {
         let single = |dots: VecSet<Dot>| Dots { upto: VecMap::new(), beyond: dots };
         Some(match op {
             SetOp::Read => (SetRet::Members(self.adds.keys().copied().collect()), None),
@@ -116,7 +114,7 @@ impl Crdt for OrSet {
     }
 
     fn merge(&mut self, other: &Self) {
-        // What one has and the other has not stays only if the other has never heard of it.
+        // A dot that only one side has survives unless the other side has seen and removed it.
         for (value, dots) in &mut self.adds {
             let theirs = other.adds.get(value);
             dots.retain(|dot| {

@@ -1,5 +1,4 @@
-//! Replicated data types: whatever hosts do, and in whatever order they hear of each other, merging
-//! is a join (Shapiro et al. 2011, definition 2.3).
+//! Tests that merging is a join for every data type (Shapiro et al. 2011, definition 2.3).
 
 use seedbed_checkers::{CounterOp, SetOp};
 use seedbed_crdt::{Crdt, GCounter, GSet, LwwMap, OrSet, PnCounter, Replica};
@@ -10,7 +9,7 @@ use seedbed_sim::{NodeId, Op, Service};
 type OpOf<C> = <<C as Crdt>::Service as Service>::Op;
 
 const REPLICAS: usize = 3;
-const STORIES: u64 = 300;
+const SEEDS: u64 = 300;
 
 fn joined<C: Crdt>(one: &C, other: &C) -> C {
     let mut all = one.clone();
@@ -18,9 +17,8 @@ fn joined<C: Crdt>(one: &C, other: &C) -> C {
     all
 }
 
-/// Three replicas change what they have, and hear of single changes and whole states of each other,
-/// in any order. All states that ever were, and all changes.
-fn story<C: Crdt>(seed: u64, draw: fn(&mut Rng) -> OpOf<C>) -> (Vec<C>, Vec<C>) {
+/// Runs random updates and merges on three replicas. Returns all intermediate states and deltas.
+fn random_history<C: Crdt>(seed: u64, draw: fn(&mut Rng) -> OpOf<C>) -> (Vec<C>, Vec<C>) {
     let mut rng = Streams::new(seed).open(Purpose::Script, 0);
     let mut states = vec![C::default(); REPLICAS];
     let (mut seen, mut changes) = (vec![C::default()], Vec::<C>::new());
@@ -38,7 +36,7 @@ fn story<C: Crdt>(seed: u64, draw: fn(&mut Rng) -> OpOf<C>) -> (Vec<C>, Vec<C>) 
             }
             _ => {
                 let me = Replica { host: NodeId::host(at as u32), life: 1 };
-                if let Some((_, Some(change))) = states[at].carry_out(me, &draw(&mut rng)) {
+                if let Some((_, Some(change))) = states[at].prepare(me, &draw(&mut rng)) {
                     states[at].merge(&change);
                     changes.push(change);
                 }
@@ -51,8 +49,8 @@ fn story<C: Crdt>(seed: u64, draw: fn(&mut Rng) -> OpOf<C>) -> (Vec<C>, Vec<C>) 
 
 fn is_a_lattice<C: Crdt>(draw: fn(&mut Rng) -> OpOf<C>) {
     let mut differing = 0;
-    for seed in 0..STORIES {
-        let (seen, changes) = story::<C>(seed, draw);
+    for seed in 0..SEEDS {
+        let (seen, changes) = random_history::<C>(seed, draw);
         let mut rng = Streams::new(seed).open(Purpose::Script, 1);
         for _ in 0..20 {
             let [a, b, c] = [(); 3].map(|()| rng.pick(&seen).expect("states").clone());
@@ -62,14 +60,14 @@ fn is_a_lattice<C: Crdt>(draw: fn(&mut Rng) -> OpOf<C>) {
             assert_eq!(joined(&a, &a), a, "idempotent, seed {seed}");
             differing += u32::from(a != b);
         }
-        // Whoever has heard of all changes has the same, in whatever order, and however often.
+        // The same deltas give the same state, regardless of order and duplicates.
         let mut shuffled = changes.clone();
         shuffled.extend(changes.iter().take(5).cloned());
         rng.shuffle(&mut shuffled);
         let all = |changes: &[C]| changes.iter().fold(C::default(), |all, one| joined(&all, one));
         assert_eq!(all(&changes), all(&shuffled), "seed {seed}");
     }
-    assert!(differing > 1000, "states that are all alike prove nothing");
+    assert!(differing > 1000, "too few distinct states were tested");
 }
 
 #[test]
@@ -93,13 +91,11 @@ fn merging_is_a_join() {
     });
 }
 
-/// Of an add and a removal at the same time the add wins; a removal takes out only what it has seen
-/// (Bieniusa et al. 2012, section 2).
+/// An add wins over a concurrent removal (Bieniusa et al. 2012, section 2).
 #[test]
 fn a_removal_takes_out_what_it_has_seen() {
     let [one, other] = [0, 1].map(|host| Replica { host: NodeId::host(host), life: 1 });
-    let change =
-        |state: &OrSet, me, op| state.carry_out(me, &op).expect("it does").1.expect("some");
+    let change = |state: &OrSet, me, op| state.prepare(me, &op).expect("valid").1.expect("some");
     let mut left = OrSet::default();
     left.merge(&change(&left.clone(), one, SetOp::Add(7)));
     let mut right = left.clone();
@@ -110,24 +106,24 @@ fn a_removal_takes_out_what_it_has_seen() {
     assert_eq!(joined(&left, &right).item(), Some(1), "the second add was not seen");
     let mut gone = joined(&left, &right);
     gone.merge(&change(&gone.clone(), one, SetOp::Remove(7)));
-    assert_eq!(joined(&gone, &right).item(), Some(0), "now it was");
-    assert_eq!(joined(&gone, &again).item(), Some(0), "and its change comes too late");
+    assert_eq!(joined(&gone, &right).item(), Some(0), "the removal saw the second add");
+    assert_eq!(joined(&gone, &again).item(), Some(0), "a late delta has no effect");
 }
 
-/// A write that has seen another one comes after it, whatever the names of who did it.
+/// A write supersedes the writes that it has seen, regardless of replica ids.
 #[test]
 fn the_later_write_wins_by_logical_time() {
     let [low, high] = [0, 9].map(|host| Replica { host: NodeId::host(host), life: 1 });
     let put = |state: &LwwMap, me, value: &str| {
         let op = KvOp::Put("k".into(), value.into());
-        joined(state, &state.carry_out(me, &op).expect("it does").1.expect("some"))
+        joined(state, &state.prepare(me, &op).expect("valid").1.expect("some"))
     };
     let first = put(&LwwMap::default(), high, "first");
     let second = put(&first, low, "second");
     assert_eq!(joined(&second, &first), second);
     let (here, there) = (put(&first, low, "here"), put(&first, high, "there"));
-    assert_eq!(joined(&here, &there), there, "of two at once one is lost, the same everywhere");
+    assert_eq!(joined(&here, &there), there, "the replica id orders concurrent writes");
 }
 
-/// Only so that the alias of the kernel is what the types here mean.
+/// Checks at compile time that `OpOf` matches the kernel's `Op`.
 const _: fn(Op<seedbed_crdt::Replicated<GSet>>) -> OpOf<GSet> = |op| op;

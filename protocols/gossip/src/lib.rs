@@ -1,4 +1,4 @@
-//! Protocols in which hosts tell random others what they have heard.
+//! Gossip protocols: epidemic broadcast and Plumtree.
 
 pub mod epidemic;
 pub mod plumtree;

@@ -1,4 +1,4 @@
-//! Failure detectors: hosts that find out which others are alive.
+//! Group membership and failure detection: SWIM and gossiped heartbeats.
 
 pub mod heartbeat;
 pub mod swim;

@@ -1,4 +1,4 @@
-//! The store's state machine: each request counts once, whatever the log repeats.
+//! The store's state machine executes each request once, even if the log has duplicates.
 
 use seedbed_raft::kv::{Machine, Request};
 use seedbed_services::kv::Keys;
@@ -7,7 +7,6 @@ use seedbed_sim::{NodeId, OpId};
 
 const MINUTE: u64 = 60_000_000_000;
 
-/// Request `number` of a client, appended at a time.
 fn request(client: u32, number: u64, at_ns: u64, op: KvOp) -> Option<Request> {
     Some(Request { id: OpId { client: NodeId::client(client), number }, at_ns, op })
 }
@@ -16,7 +15,7 @@ fn append(more: &str) -> KvOp {
     KvOp::Append("x".into(), more.into())
 }
 
-/// A machine that has applied these in order, one index each.
+/// A state machine that has applied `requests` in order.
 fn after(requests: Vec<Option<Request>>) -> Machine {
     let mut machine = Machine::default();
     for (index, request) in (1..).zip(requests) {
@@ -40,15 +39,13 @@ fn a_repeated_request_counts_once() {
     assert_eq!(machine.applied(), 4);
 }
 
-/// A copy that was on its way while the client went on is still a copy.
 #[test]
 fn a_late_copy_of_an_earlier_request_counts_for_nothing() {
     let (first, second) = (request(0, 1, 0, append("a")), request(0, 2, 0, append("b")));
     assert_eq!(x(&after(vec![first.clone(), second, first])), "ab");
 }
 
-/// Thesis, section 6.3: the answer is kept with the session, so that asking again gives the answer
-/// that there was, and not one that the request itself has brought about.
+/// Thesis, section 6.3: a retry gets the stored reply, not one computed from the new state.
 #[test]
 fn the_first_answer_is_given_again() {
     let swap = KvOp::CompareAndSet("x".into(), "".into(), "mine".into());
@@ -58,7 +55,7 @@ fn the_first_answer_is_given_again() {
     assert_eq!(machine.sessions().answer_to(id), Some(&KvRet::Done));
 }
 
-/// Answers go when they are old in the time of the log; what was done does not.
+/// Replies expire by log time, but duplicates are still detected.
 #[test]
 fn old_answers_are_forgotten_and_old_requests_are_not() {
     let first = request(0, 1, 0, append("a"));
@@ -72,13 +69,13 @@ fn old_answers_are_forgotten_and_old_requests_are_not() {
 }
 
 #[test]
-fn a_snapshot_has_all_of_it() {
+fn a_snapshot_round_trips() {
     let machine = after(vec![request(0, 1, 5, append("a")), request(1, 9, 7, append("b"))]);
     assert_eq!(Machine::decode(&machine.encode()), Ok(machine));
 }
 
 #[test]
-fn money_is_moved_and_never_made() {
+fn transfers_conserve_money() {
     let transfer = |from: &str, to: &str, amount| KvOp::Transfer(from.into(), to.into(), amount);
     let machine = after(vec![
         request(0, 1, 0, transfer("a", "b", 30)),
@@ -91,9 +88,9 @@ fn money_is_moved_and_never_made() {
     assert_eq!(balances, ["a -30", "b -20", "c 50"]);
 }
 
-/// A key that is not there and one that is empty are the same.
+/// An empty value is equivalent to a missing key.
 #[test]
-fn what_is_emptied_is_gone() {
+fn an_empty_value_deletes_the_key() {
     let machine = after(vec![
         request(0, 1, 0, append("a")),
         request(0, 2, 0, KvOp::CompareAndSet("x".into(), "a".into(), "".into())),
@@ -108,13 +105,13 @@ fn a_put_replaces_the_version_that_it_names() {
     let put = |value: &str, version| KvOp::PutVersioned("k".into(), value.into(), version);
     let get = |key: &str| KvOp::GetVersioned(key.into());
     let mut keys = Keys::default();
-    assert_eq!(keys.carry_out(&put("a", 0)), KvRet::Done);
-    assert_eq!(keys.carry_out(&get("k")), KvRet::Versioned("a".into(), 1));
-    assert_eq!(keys.carry_out(&put("b", 0)), KvRet::Refused);
-    assert_eq!(keys.carry_out(&KvOp::PutVersioned("y".into(), "c".into(), 1)), KvRet::NoKey);
-    assert_eq!(keys.carry_out(&get("y")), KvRet::NoKey);
-    // An empty value is still one, and any other change counts as well.
-    assert_eq!(keys.carry_out(&put("", 1)), KvRet::Done);
-    assert_eq!(keys.carry_out(&KvOp::Append("k".into(), "z".into())), KvRet::Done);
-    assert_eq!(keys.carry_out(&get("k")), KvRet::Versioned("z".into(), 3));
+    assert_eq!(keys.apply(&put("a", 0)), KvRet::Done);
+    assert_eq!(keys.apply(&get("k")), KvRet::Versioned("a".into(), 1));
+    assert_eq!(keys.apply(&put("b", 0)), KvRet::Refused);
+    assert_eq!(keys.apply(&KvOp::PutVersioned("y".into(), "c".into(), 1)), KvRet::NoKey);
+    assert_eq!(keys.apply(&get("y")), KvRet::NoKey);
+    // A versioned key survives an empty value, and every write increments its version.
+    assert_eq!(keys.apply(&put("", 1)), KvRet::Done);
+    assert_eq!(keys.apply(&KvOp::Append("k".into(), "z".into())), KvRet::Done);
+    assert_eq!(keys.apply(&get("k")), KvRet::Versioned("z".into(), 3));
 }

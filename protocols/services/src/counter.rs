@@ -1,9 +1,8 @@
-//! The service **counter**: add, and read the sum.
+//! The `counter` service: an eventually consistent counter.
 //!
-//! Hosts may answer from what they know, so that a read may miss what others have added, and what
-//! it finds may be less than what was found before, elsewhere. But nothing that was acknowledged is
-//! lost: once hosts had time to agree ([`crate::Protocol::convergence_bound`]) every one of them
-//! finds the sum of all that was added. (Challenge 4 of the Gossip Glomers asks the same.)
+//! Hosts may reply from local state, so reads can be stale and need not be monotonic. Acknowledged
+//! additions are never lost: after [`crate::Protocol::convergence_bound`], every host returns the
+//! full sum. This matches challenge 4 of Gossip Glomers.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +19,7 @@ use crate::service::{
 };
 use crate::units::{Chance, Nanos, Rate};
 
-/// The service: see the module.
+/// The `counter` service.
 #[derive(Debug)]
 pub enum Counter {}
 
@@ -28,12 +27,13 @@ impl Service for Counter {
     const NAME: &'static str = "counter";
     type Op = CounterOp;
     type Ret = CounterRet;
-    /// What a host has counted, when that has changed.
+    /// The host's new counter value, after each change.
     type Item = i64;
 }
 
 impl Tested for Counter {
-    const ABOUT: &'static str = "add to a counter anywhere; in the end every host knows the sum";
+    const ABOUT: &'static str =
+        "a counter that accepts additions at any host and converges to their sum";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -42,7 +42,7 @@ impl Tested for Counter {
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind {
             name: "adds",
-            about: "each client adds small numbers at random hosts, and reads now and then",
+            about: "each client adds small numbers at random hosts and may read the sum",
             options: Options::schema,
             build: |options| plan(&parse_options(options)?),
         }]
@@ -56,17 +56,17 @@ impl Tested for Counter {
         vec![
             CheckKind {
                 name: "all-counted",
-                about: "in the end every host finds the sum of all that was added",
+                about: "every host ends up with the sum of all additions",
                 judge: all_counted,
             },
             CheckKind {
                 name: "replicas-equal",
-                about: "in the end every host finds the same sum",
+                about: "all hosts end up with the same sum",
                 judge: replicas_equal,
             },
             CheckKind {
                 name: "reads-sound",
-                about: "no read finds more than was added by then, or less than was taken away",
+                about: "every read lies between the sums of the decrements and increments so far",
                 judge: reads_sound,
             },
         ]
@@ -76,11 +76,14 @@ impl Tested for Counter {
         match value {
             Value::String(text) if text == "read" => Ok(CounterOp::Read),
             Value::Number(number) => number.as_i64().map(CounterOp::Add).ok_or_else(|| {
-                OptionsError::new("", format!("{number} is no whole number that fits 64 bits"))
+                OptionsError::new(
+                    "",
+                    format!("invalid amount {number}: use a signed 64-bit integer"),
+                )
             }),
             other => Err(OptionsError::new(
                 "",
-                format!("expected a whole number to add, or \"read\", not {other}"),
+                format!("expected an integer to add, or \"read\", not {other}"),
             )),
         }
     }
@@ -89,19 +92,19 @@ impl Tested for Counter {
 options! {
     /// The options of the workload `adds`.
     struct Options {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 3,
-        /// How many operations there are in a time, over all clients.
+        /// The rate of operations, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// How many of them read.
+        /// The share of operations that are reads.
         #[range("0%..100%", usual = "0%..100%")]
         reads: Chance = Chance::NEVER,
-        /// How many of the others take away. A counter that only grows refuses them.
+        /// The share of updates that are decrements. A grow-only counter rejects them.
         #[range("0%..100%", usual = "0%..100%")]
         decrements: Chance = Chance::NEVER,
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(1),
     }
@@ -119,7 +122,7 @@ fn plan(options: &Options) -> Result<WorkloadPlan<Counter>, OptionsError> {
     Ok(mix.plan(options.clients, config))
 }
 
-/// The adds, and of the reads only the final ones.
+/// The history of all additions and the final reads.
 fn finals(records: &[HistoryRecord<Counter>]) -> seedbed_checkers::History<CounterOp, CounterRet> {
     let last: BTreeSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
@@ -133,16 +136,15 @@ fn finals(records: &[HistoryRecord<Counter>]) -> seedbed_checkers::History<Count
 fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
     let scan = scans::counter(&finals(records), 0);
     if scan.report.acknowledged == 0 || scan.report.reads == 0 {
-        return Verdict::Unknown("all-counted: nobody has added and read anything".to_owned());
+        return Verdict::unknown("all-counted: needs an addition and a final read".to_owned());
     }
     scan.verdict
 }
 
-/// A host may miss what others have counted, so that any part of the sum may be found: but of
-/// nothing that nobody had asked for yet.
+/// A read may miss any additions, but must not include one that was invoked after it completed.
 fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
     let history = translated(records, |_, op| Some(*op), |ret| *ret);
-    // When something was asked for, and the least and the most that may be counted from then on.
+    // For each invocation: its time, and the lowest and highest possible sums from then on.
     let mut bounds = vec![(0, 0_i128, 0_i128)];
     let mut has_read = false;
     for operation in history.operations() {
@@ -161,14 +163,14 @@ fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
         let known = bounds.partition_point(|(since, ..)| *since <= ended_ns);
         let (_, least, most) = bounds[known - 1];
         if !(least..=most).contains(&i128::from(value)) {
-            let summary = format!("a host finds {value}, where only {least} to {most} is possible");
+            let summary = format!("a read returned {value}, expected {least} to {most}");
             return Verdict::Fail(Explanation::new("reads-sound", summary, &history, [id]));
         }
     }
     if has_read {
         Verdict::Pass
     } else {
-        Verdict::Unknown("reads-sound: nobody has read anything".to_owned())
+        Verdict::unknown("reads-sound: no read completed".to_owned())
     }
 }
 
@@ -183,13 +185,13 @@ fn replicas_equal(records: &[HistoryRecord<Counter>]) -> Verdict {
         };
         let (other, expected) = *first.get_or_insert((id, *sum));
         if expected != *sum {
-            let summary = format!("one host finds {expected} in the end, and one {sum}");
+            let summary = format!("final reads disagree: one returned {expected}, another {sum}");
             let explanation = Explanation::new("replicas-equal", summary, &history, [other, id]);
             return Verdict::Fail(explanation);
         }
     }
     match first {
         Some(_) => Verdict::Pass,
-        None => Verdict::Unknown("replicas-equal: nobody has read anything in the end".into()),
+        None => Verdict::unknown("replicas-equal: no final read completed".into()),
     }
 }

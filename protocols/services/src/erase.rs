@@ -1,7 +1,7 @@
-//! The adapter between protocols with their types and the registry, which knows none.
+//! Type erasure: adapts typed protocols and services to the untyped registry.
 //!
-//! All code that is compiled for each protocol beside its own is here and in the typed part of the
-//! kernel. Keep it small: what needs no type belongs into the runner.
+//! This file is compiled again for every protocol, like the typed part of the kernel. Keep it
+//! small, and put code that needs no type parameter in the runner.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -14,13 +14,13 @@ use seedbed_sim::{
     Target, Value, View, Watch, codec,
 };
 use seedbed_terms::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, Asked, Availability, Bug, ClientHistory,
-    ClientPlan, DecodeError, Delivered, Described, FileRange, HostPlace, InputFile, OptionsError,
-    Setup, Strain, Tolerance, Verdict, Vocabulary, decode, encode,
+    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, Bug, ClientHistory, ClientPlan,
+    DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
+    OptionsError, Setup, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
 };
 use serde_json::Value as Json;
 
-use crate::history::availability_of;
+use crate::history::{availability_of, subject_of};
 use crate::measure::{Measure, Totals};
 use crate::protocol::{Protocol, Selector};
 use crate::service::{HistoryRecord, Tested};
@@ -31,13 +31,13 @@ pub fn entry<P: Protocol>() -> &'static dyn AnyProtocol {
     const { &Typed::<P>(PhantomData) }
 }
 
-/// A service without its types.
+/// Returns the type-erased form of a service.
 #[must_use]
 pub fn service<S: Tested>() -> &'static dyn AnyService {
     const { &Typed::<S>(PhantomData) }
 }
 
-/// Stands for a protocol or a service.
+/// A zero-sized handle for a protocol or a service.
 struct Typed<T>(PhantomData<fn() -> T>);
 
 struct TypedParams<P: Protocol>(Rc<P::Params>);
@@ -74,7 +74,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             words.selectors.push((one.name, one.about));
         }
         for one in P::milestones() {
-            if one.is_of_the_run() {
+            if one.is_run_level() {
                 words.milestones.push((one.name, one.about));
             }
         }
@@ -136,12 +136,12 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::core(&self.0, hosts, rng)
     }
 
-    fn deliver(&self, inputs: &[InputFile], hosts: &[HostPlace<'_>]) -> Vec<Delivered> {
+    fn deliver(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
         P::deliver(&self.0, inputs, hosts)
     }
 
-    fn promises_beyond(&self, strain: Strain, property: &str) -> bool {
-        P::promises_beyond(&self.0, strain, property)
+    fn promises_beyond(&self, fault_class: FaultClass, property: &str) -> bool {
+        P::promises_beyond(&self.0, fault_class, property)
     }
 
     fn convergence_bound(&self, hosts: usize) -> Duration {
@@ -153,10 +153,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
     }
 }
 
-/// A measure that is being taken. Shared, because the simulation owns what watches it.
-type Taken<P> = Rc<RefCell<Box<dyn Measure<P>>>>;
+/// An active measure. It is shared because the simulation owns its observers.
+type SharedMeasure<P> = Rc<RefCell<Box<dyn Measure<P>>>>;
 
-/// Every number that can be measured of a protocol: its own, and those of its service.
+/// The measures of a protocol and of its service.
 fn measures<P: Protocol>() -> Vec<Box<dyn Measure<P>>> {
     let mut all = P::measures();
     all.extend(P::Service::measures());
@@ -164,7 +164,7 @@ fn measures<P: Protocol>() -> Vec<Box<dyn Measure<P>>> {
 }
 
 /// Feeds events to a measure. Unlike an invariant it never reports a violation.
-struct Gauge<P: Protocol>(Taken<P>);
+struct Gauge<P: Protocol>(SharedMeasure<P>);
 
 impl<P: Protocol> Invariant<P> for Gauge<P> {
     fn name(&self) -> &'static str {
@@ -188,7 +188,7 @@ impl<P: Protocol> Invariant<P> for Gauge<P> {
 struct TypedRun<P: Protocol> {
     sim: Sim<P>,
     selectors: Vec<Selector<P>>,
-    measures: Vec<Taken<P>>,
+    measures: Vec<SharedMeasure<P>>,
 }
 
 impl<P: Protocol> AnyRun for TypedRun<P> {
@@ -222,6 +222,10 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         self.sim.view().node(host).map(P::standing).unwrap_or_default()
     }
 
+    fn term(&self, host: NodeId) -> Option<u64> {
+        self.sim.view().node(host)?.current_term()
+    }
+
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str) {
         self.sim.set_params(host, typed::<P>(params).clone(), text);
     }
@@ -244,7 +248,7 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
     fn measures(&self) -> Vec<(&'static str, f64)> {
         let (view, sim) = (self.sim.view(), &self.sim);
         let totals = Totals { end: sim.now(), messages: sim.counts() };
-        let value = |taken: &Taken<P>| {
+        let value = |taken: &SharedMeasure<P>| {
             let measure = taken.borrow();
             Some((measure.name(), measure.value(&totals, &view)?))
         };
@@ -252,20 +256,21 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
     }
 }
 
-fn verdict(verdict: seedbed_checkers::Verdict) -> Verdict {
+fn verdict(verdict: seedbed_checkers::Verdict, history: &ClientHistory) -> Verdict {
     match verdict {
         seedbed_checkers::Verdict::Pass => Verdict::Pass,
-        seedbed_checkers::Verdict::Fail(explanation) => Verdict::Fail(explanation.to_string()),
-        seedbed_checkers::Verdict::Unknown(why) => Verdict::Unknown(why),
+        seedbed_checkers::Verdict::Fail(explanation) => {
+            Verdict::Fail(explanation.to_string(), subject_of(&explanation, history))
+        }
+        seedbed_checkers::Verdict::Unknown(why) => Verdict::Unknown(why.message),
     }
 }
 
-/// A history with the types of its service.
 fn typed_history<S: Service>(history: &ClientHistory) -> Vec<HistoryRecord<S>> {
     history.iter().map(Record::typed::<S>).collect()
 }
 
-fn ask<S: Service>(operations: Vec<(S::Op, Target)>) -> Vec<Asked> {
+fn ask<S: Service>(operations: Vec<(S::Op, Target)>) -> Vec<TargetedOp> {
     operations.into_iter().map(|(op, target)| (Value::new(op), target)).collect()
 }
 
@@ -282,7 +287,7 @@ impl<S: Tested> AnyService for Typed<S> {
         S::RETRY
     }
 
-    fn workloads(&self) -> Vec<(Described, Json)> {
+    fn workloads(&self) -> Vec<(NameAndAbout, Json)> {
         S::workloads().iter().map(|kind| ((kind.name, kind.about), (kind.options)())).collect()
     }
 
@@ -292,28 +297,28 @@ impl<S: Tested> AnyService for Typed<S> {
             clients: plan.clients,
             config: plan.config,
             program: Box::new(move |number| Box::new((plan.program)(number))),
-            amends: Box::new(move |members| ask::<S>((plan.amends)(members))),
+            cleanup: Box::new(move |members| ask::<S>((plan.cleanup)(members))),
         }))
     }
 
-    fn finals(&self, members: &[NodeId]) -> Vec<Asked> {
+    fn finals(&self, members: &[NodeId]) -> Vec<TargetedOp> {
         ask::<S>(S::finals(members))
     }
 
-    fn checks(&self) -> Vec<Described> {
+    fn checks(&self) -> Vec<NameAndAbout> {
         S::checks().iter().map(|check| (check.name, check.about)).collect()
     }
 
     fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
-        let (known, history) = (S::checks(), typed_history::<S>(history));
+        let (known, typed) = (S::checks(), typed_history::<S>(history));
         let judge = |name: &&str| {
             let check = known.iter().find(|check| check.name == *name)?;
-            Some(verdict((check.judge)(&history)))
+            Some(verdict((check.judge)(&typed), history))
         };
         checks.iter().map(judge).collect()
     }
 
-    fn readings(&self) -> Vec<Described> {
+    fn readings(&self) -> Vec<NameAndAbout> {
         S::readings().iter().map(|reading| (reading.name, reading.about)).collect()
     }
 
@@ -337,7 +342,7 @@ impl<S: Tested> AnyService for Typed<S> {
 
     fn history_text(&self, history: &ClientHistory) -> String {
         let text = S::history_text(&typed_history::<S>(history));
-        text.unwrap_or_else(|error| panic!("a history without a JSON form: {error}"))
+        text.unwrap_or_else(|error| panic!("cannot encode the history as JSON: {error}"))
     }
 
     fn parse_op(&self, op: &Json) -> Result<Value, OptionsError> {

@@ -1,5 +1,4 @@
-//! What final reads must show of something that hosts add to and take from, each on its own, and
-//! that comes to be the same everywhere once they had time.
+//! Checks on the final reads of eventually consistent sets.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +7,13 @@ use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet
 use seedbed_sim::OpId;
 
 use crate::history::translated;
-use crate::service::{HistoryRecord, Reading, Tested};
+use crate::service::{HistoryMeasure, HistoryRecord, Tested};
 
-/// What reads show of how long values take to be in all of them. (The stable latencies of the
-/// Gossip Glomers.)
-pub(super) fn readings<S: Tested>(finals: fn(&[HistoryRecord<S>]) -> Finals) -> Vec<Reading<S>> {
-    let reading = |name, about, number: fn(&SetReport) -> u64| Reading {
+/// Measures how long values take to appear in all reads (the stable latencies of Gossip Glomers).
+pub(super) fn readings<S: Tested>(
+    finals: fn(&[HistoryRecord<S>]) -> Finals,
+) -> Vec<HistoryMeasure<S>> {
+    let reading = |name, about, number: fn(&SetReport) -> u64| HistoryMeasure {
         name,
         about,
         of: Box::new(move |records| {
@@ -24,31 +24,30 @@ pub(super) fn readings<S: Tested>(finals: fn(&[HistoryRecord<S>]) -> Finals) -> 
     vec![
         reading(
             "stale_values",
-            "how many values some read missed after they were known",
+            "the number of values that a read missed after they were known to exist",
             |report| report.stale,
         ),
         reading(
             "stable_p50_ns",
-            "from when a value was known until no read missed it, the median",
+            "the median time until a known value appears in all reads",
             |report| report.stable_latency.p50_ns,
         ),
         reading(
             "stable_max_ns",
-            "from when a value was known until no read missed it, the longest",
+            "the longest time until a known value appears in all reads",
             |report| report.stable_latency.greatest_ns,
         ),
     ]
 }
 
-/// A history in the words of a set, and which of its operations were final ones.
+/// A history of set operations, with the ids of its final operations.
 pub(super) struct Finals {
     history: History<SetOp<u64>, SetRet<u64>>,
     finals: Vec<OperationId>,
 }
 
 impl Finals {
-    /// Translates what clients asked and heard. A removal is answered by whether it took out what
-    /// had been added.
+    /// Translates a client history. The result of a removal must say whether the value was present.
     pub(super) fn of<S: Tested>(
         records: &[HistoryRecord<S>],
         ask: impl Fn(&S::Op) -> SetOp<u64>,
@@ -68,7 +67,7 @@ impl Finals {
         Finals { history, finals }
     }
 
-    /// The final reads that were answered, with what they found.
+    /// The successful final reads and their results.
     fn reads(&self) -> impl Iterator<Item = (OperationId, BTreeSet<u64>)> + '_ {
         self.finals.iter().filter_map(|id| match &self.history.operation(*id).outcome {
             Outcome::Ok(SetRet::Members(members)) => Some((*id, members.iter().copied().collect())),
@@ -76,7 +75,7 @@ impl Finals {
         })
     }
 
-    /// Judges each final read by `wrong`, which says what is wrong with one.
+    /// Checks each final read with `wrong`, which returns a summary and evidence on a violation.
     fn judge(
         &self,
         clause: &str,
@@ -93,11 +92,11 @@ impl Finals {
         if is_judged {
             Verdict::Pass
         } else {
-            Verdict::Unknown(format!("{clause}: nobody has read anything in the end"))
+            Verdict::unknown(format!("{clause}: no final read completed"))
         }
     }
 
-    /// What was added, and acknowledged, is there, unless somebody tried to take it out.
+    /// Final reads contain every acknowledged value, unless a client tried to remove it.
     pub(super) fn nothing_lost(&self) -> Verdict {
         let mut added: Vec<(u64, OperationId)> = Vec::new();
         let mut removed = BTreeSet::new();
@@ -112,15 +111,15 @@ impl Finals {
         }
         added.retain(|(value, _)| !removed.contains(value));
         if added.is_empty() {
-            return Verdict::Unknown("nothing-lost: nobody has added anything to stay".to_owned());
+            return Verdict::unknown("nothing-lost: no value was added and kept".to_owned());
         }
         self.judge("nothing-lost", |members| {
             let (value, id) = added.iter().find(|(value, _)| !members.contains(value))?;
-            Some((format!("{value} was added, and is not there in the end"), vec![*id]))
+            Some((format!("{value} was added, but is missing from a final read"), vec![*id]))
         })
     }
 
-    /// What was taken out is not there. Each value is added only once.
+    /// Final reads contain no removed value. Assumes that each value is added only once.
     pub(super) fn nothing_revived(&self) -> Verdict {
         let removed = self.history.iter().filter_map(|(id, operation)| {
             match (&operation.op, &operation.outcome) {
@@ -130,26 +129,26 @@ impl Finals {
         });
         let removed: Vec<(u64, OperationId)> = removed.collect();
         if removed.is_empty() {
-            return Verdict::Unknown("nothing-revived: nothing was taken out".to_owned());
+            return Verdict::unknown("nothing-revived: no value was removed".to_owned());
         }
         self.judge("nothing-revived", |members| {
             let (value, id) = removed.iter().find(|(value, _)| members.contains(value))?;
-            Some((format!("{value} was taken out, and is there in the end"), vec![*id]))
+            Some((format!("{value} was removed, but appears in a final read"), vec![*id]))
         })
     }
 
-    /// All final reads found the same.
+    /// All final reads return the same values.
     pub(super) fn replicas_equal(&self) -> Verdict {
         let Some((first, expected)) = self.reads().next() else {
-            return Verdict::Unknown("replicas-equal: nobody has read anything in the end".into());
+            return Verdict::unknown("replicas-equal: no final read completed".into());
         };
         self.judge("replicas-equal", |members| {
             let value = members.symmetric_difference(&expected).next()?;
-            Some((format!("one has {value} in the end, and one has not"), vec![first]))
+            Some((format!("final reads disagree: only some contain {value}"), vec![first]))
         })
     }
 
-    /// Nothing is there that nobody has added, in any read.
+    /// All reads return only values that a client added.
     pub(super) fn nothing_invented(&self) -> Verdict {
         let added = self.history.operations().iter().filter_map(|operation| match operation.op {
             SetOp::Add(value) if !matches!(operation.outcome, Outcome::Fail) => Some(value),
@@ -159,7 +158,7 @@ impl Finals {
         for (id, operation) in self.history.iter() {
             let Outcome::Ok(SetRet::Members(members)) = &operation.outcome else { continue };
             if let Some(value) = members.iter().find(|value| !added.contains(value)) {
-                let summary = format!("{value} was read, but nobody ever added it");
+                let summary = format!("a read returned {value}, which no client added");
                 let verdict = Explanation::new("only-added", summary, &self.history, [id]);
                 return Verdict::Fail(verdict);
             }

@@ -1,15 +1,15 @@
-//! Histories of a run in the form that checkers judge.
+//! Converts the client history of a run to the checkers' format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::scans::{AvailabilityDemand, availability};
-use seedbed_checkers::{History, Process};
-use seedbed_sim::{HistoryEvent, OpId, Record, Service, Value};
+use seedbed_checkers::{Explanation, History, Process};
+use seedbed_sim::{HistoryEvent, OpId, Record, Service, Subject, Value};
 use seedbed_terms::{Availability, ClientHistory};
 
 use crate::service::HistoryRecord;
 
-/// The windows in which operations are counted.
+/// The width of the windows in which availability is counted.
 const WINDOW_NS: u64 = 1_000_000_000;
 
 /// The history of a run's clients. Operations that had not ended count as `info`.
@@ -17,8 +17,18 @@ pub fn checkable<S: Service>(records: &[HistoryRecord<S>]) -> History<S::Op, S::
     translated(records, |_, op| Some(op.clone()), S::Ret::clone)
 }
 
-/// How much of what clients asked was answered, and for how long nothing was. None if they asked
-/// nothing. Final operations, which are repeated until they are answered, do not count.
+/// The client operations that a checker cites as evidence.
+pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> Subject {
+    let cited = records.iter().filter(|record| {
+        let invocation = Some((process_of(record), record.time.nanos()));
+        matches!(record.event, HistoryEvent::Invoke { .. })
+            && explanation.operations.iter().any(|evidence| evidence.invocation == invocation)
+    });
+    Subject { hosts: Vec::new(), items: cited.map(|record| record.op.to_string()).collect() }
+}
+
+/// The share of successful operations and the longest gap between them, or `None` without
+/// operations. Final operations are excluded because clients retry them until they succeed.
 pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
     let finals: BTreeSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
@@ -32,7 +42,7 @@ pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
     })
 }
 
-/// The same in the words of another model; `ask` leaves out what that does not know.
+/// Translates a history to another model. Drops the operations for which `ask` returns `None`.
 pub(crate) fn translated<Asked, Answered, O, R>(
     records: &[Record<Asked, Answered>],
     ask: impl Fn(OpId, &Asked) -> Option<O>,
@@ -58,8 +68,8 @@ pub(crate) fn translated<Asked, Answered, O, R>(
     history
 }
 
-/// The process of a client: clients count from 1, and so do generations. Of operators each is a
-/// generation of *the* operator.
+/// The checker process of a record. Clients and generations are numbered from 1. Each operator
+/// becomes one generation of `Process::OPERATOR`.
 pub(crate) fn process_of<O, R>(record: &Record<O, R>) -> Process {
     if record.op.client.is_operator() {
         let generation = record.op.client.index() as u32 + 1;

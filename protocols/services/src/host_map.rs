@@ -1,10 +1,10 @@
-//! A map from hosts to what is known of each, for protocols that ask it with every message.
+//! A map keyed by host, fast enough for a lookup on every message.
 
 use seedbed_sim::NodeId;
 use serde::{Serialize, Serializer};
 
-/// A sorted vector of hosts, each with a value. While no host is missing, each is found at the
-/// index of its number; otherwise by binary search.
+/// A vector of entries sorted by host. Lookups index it directly if no host is missing, and use
+/// binary search otherwise.
 #[derive(Clone, Debug)]
 pub struct HostMap<T>(Vec<(NodeId, T)>);
 
@@ -32,54 +32,54 @@ impl<T> FromIterator<(NodeId, T)> for HostMap<T> {
 
 impl<T> HostMap<T> {
     #[inline]
-    fn place(&self, host: NodeId) -> Result<usize, usize> {
+    fn index_of(&self, host: NodeId) -> Result<usize, usize> {
         match self.0.get(host.index()) {
             Some((there, _)) if *there == host => Ok(host.index()),
             _ => self.0.binary_search_by_key(&host, |(there, _)| *there),
         }
     }
 
-    /// How many hosts are in it.
+    /// The number of entries.
     pub fn count(&self) -> usize {
         self.0.len()
     }
 
     /// The entry of a host.
     pub fn get(&self, host: NodeId) -> Option<&T> {
-        self.place(host).ok().map(|place| &self.0[place].1)
+        self.index_of(host).ok().map(|index| &self.0[index].1)
     }
 
     /// The entry of a host, mutable.
     pub fn get_mut(&mut self, host: NodeId) -> Option<&mut T> {
-        self.place(host).ok().map(|place| &mut self.0[place].1)
+        self.index_of(host).ok().map(|index| &mut self.0[index].1)
     }
 
-    /// What is there, or else what `new` makes.
+    /// Returns the entry of a host, inserting `new()` if it is missing.
     pub fn get_or_insert_with(&mut self, host: NodeId, new: impl FnOnce() -> T) -> &mut T {
-        let place = self.place(host).unwrap_or_else(|place| {
-            self.0.insert(place, (host, new()));
-            place
+        let index = self.index_of(host).unwrap_or_else(|index| {
+            self.0.insert(index, (host, new()));
+            index
         });
-        &mut self.0[place].1
+        &mut self.0[index].1
     }
 
-    /// Returns what was there before.
+    /// Sets the entry of a host and returns the previous value.
     pub fn insert(&mut self, host: NodeId, value: T) -> Option<T> {
-        match self.place(host) {
-            Ok(place) => Some(std::mem::replace(&mut self.0[place].1, value)),
-            Err(place) => {
-                self.0.insert(place, (host, value));
+        match self.index_of(host) {
+            Ok(index) => Some(std::mem::replace(&mut self.0[index].1, value)),
+            Err(index) => {
+                self.0.insert(index, (host, value));
                 None
             }
         }
     }
 
-    /// Returns what was there.
+    /// Removes the entry of a host and returns it.
     pub fn remove(&mut self, host: NodeId) -> Option<T> {
-        self.place(host).ok().map(|place| self.0.remove(place).1)
+        self.index_of(host).ok().map(|index| self.0.remove(index).1)
     }
 
-    /// Removes the hosts for which `keeps` says no.
+    /// Keeps only the hosts for which `keeps` returns true.
     pub fn retain(&mut self, mut keeps: impl FnMut(NodeId) -> bool) {
         self.0.retain(|(host, _)| keeps(*host));
     }
@@ -104,9 +104,8 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// It is a map, whoever is in it.
         #[test]
-        fn it_does_what_a_map_does(steps in prop::collection::vec((0_u32..12, 0_u8..4), 0..60)) {
+        fn it_matches_a_btree_map(steps in prop::collection::vec((0_u32..12, 0_u8..4), 0..60)) {
             let (mut ours, mut plain) = (HostMap::default(), BTreeMap::new());
             for (step, (host, what)) in steps.into_iter().enumerate() {
                 let host = if host == 11 { NodeId::client(0) } else { NodeId::host(host) };

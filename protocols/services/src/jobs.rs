@@ -1,8 +1,8 @@
-//! The `jobs` service: clients hand in work on a whole set of files, and are told when it is done.
+//! The `jobs` service: clients submit batch jobs and wait for them to finish.
 //!
-//! A job reads files that are there and leaves others ([`super::files::INPUT`] and
-//! [`super::files::OUTPUT`]). It runs once, however often its client asks, and is over when all of
-//! its output is there. In the end every client waits until no job is left.
+//! A job reads files under [`super::files::INPUT`] and writes files under [`super::files::OUTPUT`].
+//! It runs once even if its client retries, and finishes when all of its output exists. After heal,
+//! every client waits for all jobs to finish.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -20,28 +20,28 @@ use serde_json::Value;
 use crate::history::checkable;
 use crate::options::options;
 use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind, WorkloadPlan,
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
 };
 use crate::units::Size;
 
-/// The programs that jobs can run, by name, with a line about each.
+/// The programs that jobs can run.
 pub trait Programs: 'static {
-    /// Each of them.
+    /// The name and one-line description of each program.
     fn known() -> Vec<(&'static str, &'static str)>;
 }
 
-/// The service, for some programs.
+/// The `jobs` service for the programs `P`.
 #[derive(Debug)]
 pub struct Jobs<P>(PhantomData<P>);
 
-/// What clients may ask.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum JobOp {
-    /// Run this, and say when it is over.
+    /// Run this job and reply when it has finished.
     Run(Box<JobSpec>),
-    /// Say when every job is over that was handed in.
+    /// Reply when all submitted jobs have finished.
     Wait,
 }
 
@@ -50,42 +50,42 @@ options! {
     pub struct JobSpec {
         /// The program.
         pub run: String = String::new(),
-        /// The input files whose names begin like this; all of them if absent.
+        /// The name prefix of the input files. If omitted, the job reads all input files.
         pub input: String = String::new(),
-        /// A word for the program: what `grep` looks for.
+        /// An argument for the program, such as the pattern for `grep`.
         pub argument: String = String::new(),
-        /// Into how many parts the output is divided.
+        /// The number of reduce tasks. Each writes one part of the output.
         #[range("1..65535", usual = "1..5000")]
         pub reduces: u32 = 10,
-        /// Files that are longer are cut into pieces of this size; none are if absent.
+        /// The maximum size of an input split. If omitted, files are not split.
         #[range("1B..1024GiB", usual = "256B..1GiB")]
         pub split: Option<Size> = None,
-        /// The folder of the output under `out/`; named after the program if absent.
+        /// The output folder under `out/`. Defaults to the name of the program.
         pub output: String = String::new(),
-        /// Whether a line is passed over that has crashed two workers.
+        /// Whether to skip an input line after it has crashed two workers.
         pub skip_bad_lines: bool = false,
     }
 }
 
-/// What a completed operation returns.
+/// The result of a completed operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum JobRet {
-    /// The job is over; these are its counters.
+    /// The job finished with these counters.
     Over(VecMap<String, u64>),
     /// No job is left.
     Idle,
 }
 
-/// What a protocol does for a job: delivered by the host that does it.
+/// A progress event, delivered by the host on which it happens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum JobEvent {
-    /// A task begins here. Each time that one runs has a number of its own.
+    /// A task attempt starts. Each attempt has a unique number.
     Begins(Task, u64),
-    /// A task has ended here, and its result is kept.
+    /// A task attempt has finished and its result is stored.
     Ends(Task, u64),
-    /// The result of this run of a reduce task is part of the output from now on.
+    /// The result of this reduce attempt is now part of the output.
     Committed(Task, u64),
 }
 
@@ -96,17 +96,17 @@ pub struct Task {
     pub job: u32,
     /// Whether it maps or reduces.
     pub kind: TaskKind,
-    /// Its number among those of its kind, from 0.
+    /// The index among the job's tasks of this kind, from 0.
     pub number: u32,
 }
 
-/// What a task does.
+/// The phase that a task belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TaskKind {
     /// Reads input.
     Map,
-    /// Makes a part of the output.
+    /// Writes one part of the output.
     Reduce,
 }
 
@@ -127,7 +127,7 @@ impl fmt::Debug for Task {
 }
 
 impl JobSpec {
-    /// Where the output goes: names that begin like this.
+    /// The name prefix of the output files.
     pub fn folder(&self) -> String {
         let name = if self.output.is_empty() { &self.run } else { &self.output };
         format!("{}{name}/", super::files::OUTPUT)
@@ -161,7 +161,10 @@ impl fmt::Display for JobOp {
 impl fmt::Display for JobRet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            JobRet::Over(counters) => write!(f, "over: {counters:?}"),
+            JobRet::Over(counters) => {
+                f.write_str("finished")?;
+                counters.iter().try_for_each(|(name, count)| write!(f, ", {name} = {count}"))
+            }
             JobRet::Idle => f.write_str("no job is left"),
         }
     }
@@ -172,17 +175,17 @@ impl<P: Programs> Service for Jobs<P> {
     type Op = JobOp;
     type Ret = JobRet;
     type Item = JobEvent;
-    /// A job is known by the operation that has handed it in.
+    /// The operation id identifies the job, so retries are safe.
     const RETRY: Retry = Retry::SameOperation;
 }
 
 impl<P: Programs> Tested for Jobs<P> {
-    const ABOUT: &'static str = "programs that run over whole sets of files";
+    const ABOUT: &'static str = "batch jobs over sets of files";
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind {
             name: "job",
-            about: "a client hands in a job, and waits until it is over",
+            about: "a client submits a job and waits for it to finish",
             options: JobSpec::schema,
             build: |options| plan::<P>(parse_options(options)?),
         }]
@@ -195,15 +198,15 @@ impl<P: Programs> Tested for Jobs<P> {
     fn checks() -> Vec<CheckKind<Self>> {
         vec![CheckKind {
             name: "jobs-over",
-            about: "every client has been told that its job is over",
+            about: "every job is reported to its client as finished",
             judge: jobs_over::<P>,
         }]
     }
 
-    fn readings() -> Vec<Reading<Self>> {
-        vec![Reading {
+    fn readings() -> Vec<HistoryMeasure<Self>> {
+        vec![HistoryMeasure {
             name: "job_time_ns",
-            about: "how long clients have waited for the slowest job",
+            about: "the duration of the slowest job, as seen by its client",
             of: Box::new(|records: &[HistoryRecord<Self>]| slowest::<P>(records)),
         }]
     }
@@ -220,20 +223,19 @@ impl<P: Programs> Tested for Jobs<P> {
     }
 }
 
-/// A client gives a job up after an hour.
-const PATIENCE: Duration = Duration::from_secs(3_600);
+const JOB_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 fn plan<P: Programs>(spec: JobSpec) -> Result<WorkloadPlan<Jobs<P>>, OptionsError> {
     let spec = spec.check::<P>()?;
     let config = ClientConfig {
-        timeout: PATIENCE,
+        timeout: JOB_TIMEOUT,
         attempt_timeout: Duration::from_secs(5),
         ..ClientConfig::default()
     };
     Ok(WorkloadPlan::new(1, config, move |_| Box::new(Submitter(Some(Box::new(spec.clone()))))))
 }
 
-/// Hands in one job.
+/// Submits one job.
 struct Submitter(Option<Box<JobSpec>>);
 
 impl<P: Programs> Workload<Jobs<P>> for Submitter {
@@ -257,12 +259,12 @@ fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
         if let JobOp::Run(spec) = &operation.op {
             any = true;
             if !matches!(operation.outcome, Outcome::Ok(_)) {
-                let summary = format!("nobody has heard that `{}` is over", spec.run);
+                let summary = format!("job `{}` was never reported as finished", spec.run);
                 return Verdict::Fail(Explanation::new("jobs-over", summary, &history, [id]));
             }
         }
     }
-    if any { Verdict::Pass } else { Verdict::Unknown("jobs-over: there was no job".to_owned()) }
+    if any { Verdict::Pass } else { Verdict::unknown("jobs-over: no job was submitted".to_owned()) }
 }
 
 fn slowest<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Option<f64> {

@@ -1,22 +1,21 @@
-//! Checksummed records in a row: the form of every log that a protocol keeps on its disk.
+//! A write-ahead log of checksummed records, used by all protocols that keep a log on disk.
 //!
-//! | bytes | what |
+//! | bytes | content |
 //! |---|---|
 //! | 0..4 | the length of the payload, little-endian |
-//! | 4..12 | the checksum of the payload, which begins with a seed |
+//! | 4..12 | the seeded checksum of the payload |
 //! | 12.. | the payload, an encoded value |
 //!
-//! Raft *chains* its records: the checksum of each one is the seed of the next, so that a record is
-//! valid only behind the one that it was written behind ([`encode_into`], [`first`]). The other
-//! functions keep a file in which all records have the same seed. A crash may take the last records
-//! of such a file, but only those that were not synced.
+//! Raft *chains* its records with [`encode_into`] and [`first`]: each checksum is the seed of the
+//! next, so a record is valid only after its original predecessor. The file functions use the same
+//! seed for all records. A crash may lose records at the end of a file, but only unsynced ones.
 
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, DiskView, codec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Length and checksum before a payload.
+/// The size of the length and checksum that precede a payload.
 pub const HEADER_BYTES: usize = 12;
 /// The seed of records that are not chained.
 const SEED: u64 = 0x6a6f_7572_6e61_6c21;
@@ -33,7 +32,7 @@ pub fn encode_into<T: Serialize>(record: &T, seed: u64, bytes: &mut Vec<u8>) -> 
     checksum
 }
 
-/// The payload and the checksum of the record that `bytes` begin with, if it is valid.
+/// Returns the payload and checksum of the first record in `bytes`, if it is valid.
 pub fn first(bytes: &[u8], seed: u64) -> Option<(&[u8], u64)> {
     let (len, checksum) = read_header(bytes)?;
     // No value has an empty encoding: zeros are not a record.
@@ -41,14 +40,14 @@ pub fn first(bytes: &[u8], seed: u64) -> Option<(&[u8], u64)> {
     (checksum == checksum_of(payload, seed)).then_some((payload, checksum))
 }
 
-/// Length and checksum of the record that `bytes` begin with, valid or not.
+/// Returns the length and checksum of the first record in `bytes`, without validating it.
 pub fn read_header(bytes: &[u8]) -> Option<(usize, u64)> {
     let (len, checksum) = bytes.get(..HEADER_BYTES)?.split_at(4);
     let len = u32::from_le_bytes(len.try_into().ok()?) as usize;
     Some((len, u64::from_le_bytes(checksum.try_into().ok()?)))
 }
 
-/// The checksum of a payload whose chain begins with `seed`.
+/// Computes the seeded checksum of a payload.
 pub fn checksum_of(payload: &[u8], seed: u64) -> u64 {
     let mut digest = Digest::from_value(seed);
     digest.fold_bytes(payload);
@@ -59,23 +58,23 @@ pub fn checksum_of(payload: &[u8], seed: u64) -> u64 {
 pub fn append<T: Serialize>(disk: &mut DiskHandle<'_>, path: &str, record: &T) -> DiskResult {
     let before = disk.len(path);
     disk.append(path, &encoded(record)).inspect_err(|_| {
-        // A torn record would hide all that follow. A disk that cannot even remove it takes no
-        // other record, either.
+        // A torn record would hide all later ones. If the truncation fails too, the disk accepts no
+        // further records anyway.
         if let Some(before) = before {
             let _ = disk.truncate(path, before);
         }
     })
 }
 
-/// The bytes of a record in a file.
+/// Encodes an unchained record with its header.
 pub fn encoded<T: Serialize>(record: &T) -> Vec<u8> {
     let mut bytes = Vec::new();
     encode_into(record, SEED, &mut bytes);
     bytes
 }
 
-/// Reads all records of a file, and removes the bytes behind the last valid one. An absent file has
-/// no records.
+/// Reads all records of a file and truncates it after the last valid one. A missing file has no
+/// records.
 pub fn open<T: DeserializeOwned>(disk: &mut DiskHandle<'_>, path: &str) -> DiskResult<Vec<T>> {
     if !disk.exists(path) {
         return Ok(Vec::new());
@@ -89,11 +88,11 @@ pub fn open<T: DeserializeOwned>(disk: &mut DiskHandle<'_>, path: &str) -> DiskR
 }
 
 /// Reads all records of a file and changes nothing.
-pub fn look<T: DeserializeOwned>(disk: &DiskView<'_>, path: &str) -> Vec<T> {
+pub fn inspect<T: DeserializeOwned>(disk: &DiskView<'_>, path: &str) -> Vec<T> {
     disk.read(path).map(|bytes| read(&bytes).0).unwrap_or_default()
 }
 
-/// The valid records that `bytes` begin with, and how many bytes they take.
+/// Decodes records up to the first invalid one. Also returns the number of bytes consumed.
 pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> (Vec<T>, usize) {
     let (mut records, mut used) = (Vec::new(), 0);
     while let Some((payload, _)) = first(&bytes[used..], SEED)

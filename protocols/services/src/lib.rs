@@ -1,10 +1,10 @@
-//! Parts for protocols: the traits that describe one, the services that it may offer, and
-//! parts that several protocols share.
+//! Building blocks for protocols: traits, services and shared data structures.
 //!
-//! - [`Protocol`] is a node with its properties and promises. [`entry`] puts it into the registry.
-//! - A service ([`Tested`]) is what clients may ask, with its workloads and history checkers.
-//!   Every protocol that offers a service here has those without further code: [`Kv`], [`Log`],
-//!   [`Files`], [`Jobs`], [`Broadcast`], [`Membership`], [`Set`], [`Counter`].
+//! - [`Protocol`] describes a node type, its properties and its contract. [`entry`] creates its
+//!   registry entry.
+//! - A service ([`Tested`]) defines client operations, workloads and history checkers. A protocol
+//!   gets all three by offering one of [`Kv`], [`Log`], [`Files`], [`Jobs`], [`Broadcast`],
+//!   [`Membership`], [`Set`] or [`Counter`].
 //! - [`journal`] is the write-ahead log, [`mod@options`] declares options with defaults, and
 //!   [`planted`] lists bugs that can be planted.
 
@@ -41,18 +41,18 @@ pub use kv::{Kv, KvOp, KvRet};
 pub use log::{Command, Committed, Log, LogOp, LogOptions, LogRet, log_violations};
 pub use measure::{Flow, Measure, Totals};
 pub use membership::{
-    Membership, MembershipOp, MembershipRet, Opinion, Roll as MembershipRoll, Standing,
-    no_resurrection, roll_share,
+    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet, member_digest,
+    no_resurrection,
 };
 pub use protocol::{
-    Bug, CLIENTS_FINISHED, Delivered, FileRange, HostPlace, Protocol, Schema, Selector,
+    Bug, CLIENTS_FINISHED, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };
-pub use seedbed_terms::{AnyProtocol, Content, InputFile, Strain, Tolerance, units};
+pub use seedbed_terms::{AnyProtocol, Content, FaultClass, InputFile, Tolerance, units};
 pub use service::{
-    Amends, CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
+    CheckKind, CleanupOps, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
 };
 pub use set::Set;
 
-/// How long a client may need for the final read of one host, where three messages in ten are lost.
-pub const ASKED_IN: Duration = Duration::from_millis(750);
+/// The time allowed for a client's final read of one host, at 30% message loss.
+pub const FINAL_READ_TIME: Duration = Duration::from_millis(750);

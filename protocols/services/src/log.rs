@@ -1,16 +1,15 @@
 //! The `log` service: a sequence of commands that hosts agree on.
 //!
-//! Clients append commands and are told the index at which theirs was committed, from 1 on. The
-//! service does not deduplicate, so a client never repeats an operation whose fate it does not
-//! know: such an append ends `info` and may turn up in the log, or not.
+//! A client appends a command and receives its commit index, counted from 1. The service does not
+//! deduplicate, so clients never retry an append whose outcome is unknown. Such an append ends as
+//! `info` and may or may not appear in the log.
 //!
-//! An operator may also say which hosts take part and which one leads. A protocol whose members are
-//! fixed, or that has no leader, refuses.
+//! An operator can change the membership or transfer leadership. Protocols without these features
+//! reject the request.
 //!
-//! A read asks one host for its committed log. A host answers only if it knows that its log holds
-//! everything committed before the read began; one that cannot know refuses. So the final reads
-//! of a run, which every client repeats at every host until each is `ok`, show what the log was
-//! in the end, and the checker may hold them to all that was acknowledged.
+//! A read returns one host's committed log. The host must reject the read unless it is sure to have
+//! every entry committed before the read began. After heal, every client reads every host, retrying
+//! until it succeeds. These final reads must contain all acknowledged appends.
 
 mod operator;
 
@@ -35,18 +34,18 @@ use crate::service::{
 };
 use crate::units::{Chance, Nanos, Rate, Size};
 
-/// The service.
+/// The `log` service.
 #[derive(Debug)]
 pub enum Log {}
 
-/// What is appended. Copies share its text or bytes: reads return whole logs, and a long run has
-/// thousands of them in its history.
+/// A command in the log. Clones share their data, because each read returns the whole log and a
+/// history can hold thousands of reads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
     /// A number.
     Number(u64),
-    /// A text.
+    /// A string.
     Text(Arc<str>),
     /// The encoded operation of a protocol that keeps its state in a log.
     Bytes(#[serde(with = "seedbed_sim::codec::bytes")] Arc<[u8]>),
@@ -62,49 +61,49 @@ impl fmt::Display for Command {
     }
 }
 
-/// What clients may ask.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LogOp {
     /// Append this command.
     Append(Command),
-    /// Return the committed log of the host that is asked, once it is known to be complete.
+    /// Return the host's committed log, once it is known to be up to date.
     Read,
-    /// Answer when everything that was committed before is known here: what a protocol that keeps
-    /// its state in the log waits for before it reads that state.
+    /// Reply once this host has all previously committed entries. A replicated state machine waits
+    /// for this before it serves a read.
     Barrier,
-    /// Let these hosts take part and no others.
+    /// Change the membership to exactly these hosts.
     Members {
-        /// Those that decide.
+        /// The voting members.
         voters: Vec<NodeId>,
-        /// Those that only get the log.
+        /// The non-voting members, which only replicate the log.
         learners: Vec<NodeId>,
     },
-    /// Let this host lead.
+    /// Transfer leadership to this host.
     Lead(NodeId),
 }
 
-/// What a completed operation returns.
+/// The result of a completed operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LogRet {
     /// The command is committed at this index, from 1.
     Index(u64),
-    /// The committed log from index 1 on; `None` is an entry that no client asked for.
+    /// The committed log from index 1. `None` is an internal entry, such as a no-op.
     Log(Vec<Option<Command>>),
-    /// What an operator has asked for is done; what was committed before a barrier is known.
+    /// The operator request or barrier has completed.
     Done,
 }
 
-/// An entry of the log that is known to be committed: what a protocol delivers upward, in order of
-/// the index, and again from index 1 on after a restart.
+/// A committed log entry. Protocols deliver these in index order, starting again at index 1 after a
+/// restart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Committed {
-    /// Its place in the log, from 1.
+    /// The log index, from 1.
     pub index: u64,
     /// The term (or ballot) in which it was first appended.
     pub term: u64,
-    /// What it says; none for an entry that no client asked for, such as a new leader's no-op.
+    /// The command, or `None` for an internal entry such as a new leader's no-op.
     pub command: Option<Command>,
 }
 
@@ -117,7 +116,7 @@ impl Service for Log {
 }
 
 impl Tested for Log {
-    const ABOUT: &'static str = "a replicated log: append a command, learn its index";
+    const ABOUT: &'static str = "a replicated log: an append returns the index of its command";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -127,7 +126,7 @@ impl Tested for Log {
         vec![
             WorkloadKind {
                 name: "log",
-                about: "clients that append commands, each of them unique",
+                about: "clients append unique commands",
                 options: LogOptions::schema,
                 build: |options| parse_options::<LogOptions>(options)?.plan(),
             },
@@ -142,7 +141,7 @@ impl Tested for Log {
     fn checks() -> Vec<CheckKind<Self>> {
         vec![CheckKind {
             name: checkers::log::NAME,
-            about: "acknowledged appends stay where they were acknowledged, in real-time order",
+            about: "acknowledged appends keep their index and respect real-time order",
             judge: |records| log_consistent(&checked_history(records, Command::clone)),
         }]
     }
@@ -163,7 +162,8 @@ impl Tested for Log {
                 Err(OptionsError::new(
                     "",
                     format!(
-                        "`{value}` is no command: write a whole number or a text (`read` reads)"
+                        "invalid command `{value}`: use an integer of 0 or more, a string, or \
+                         \"read\""
                     ),
                 ))
             }
@@ -183,8 +183,8 @@ impl Tested for Log {
     }
 }
 
-/// A history of this service as the checker takes it. Every read is held to completeness. What
-/// operators do is not in it.
+/// Converts a history for the log checker. Every read must be complete, like a final read. Barriers
+/// and operator requests are dropped.
 fn checked_history<V>(
     records: &[HistoryRecord<Log>],
     value: impl Fn(&Command) -> V,
@@ -219,7 +219,7 @@ fn checked_history<V>(
     history
 }
 
-/// A command as a script writes it.
+/// Converts a command to script syntax.
 fn plain(command: &Command) -> Value {
     match command {
         Command::Number(number) => Value::from(*number),
@@ -227,31 +227,30 @@ fn plain(command: &Command) -> Value {
     }
 }
 
-/// Every clause that a history of this service breaks, with evidence.
+/// Returns every clause of the log check that the history violates, with evidence.
 pub fn log_violations(records: &[HistoryRecord<Log>]) -> Vec<Explanation> {
     checkers::log_violations(&checked_history(records, Command::clone))
 }
 
 options! {
-    /// The options of the workload `log`: clients that append commands, each of them unique, and
-    /// read.
+    /// The options of the workload `log`.
     pub struct LogOptions {
-        /// How many clients. Each has at most one operation outstanding.
+        /// The number of clients. Each has at most one operation in flight.
         #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 1,
-        /// How many appends all clients together begin in a time, at random moments; without it
-        /// each client begins its next append when its last one has ended.
+        /// The rate of operations, summed over all clients, with random arrivals. If omitted, each
+        /// client starts its next operation when the previous one completes.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
-        /// Which share of the operations are reads, each at a random host. An answer has the whole
-        /// log, so reads of a long log are slow.
+        /// The share of operations that read a random host. A read returns the whole log, so it is
+        /// slow if the log is long.
         #[range("0%..100%", usual = "0%..100%")]
         pub reads: Chance = Chance::default(),
         /// Pads every command to at least this size; without it commands are numbers.
         #[range("0B..1MiB", usual = "0B..64KiB")]
         pub payload: Option<Size> = None,
-        /// How long a client waits for an answer before the operation ends `info`. Shorter than an
-        /// election, and most operations that meet one end that way.
+        /// The client timeout, after which an operation ends as `info`. If it is shorter than an
+        /// election, most operations during an election time out.
         #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(1),
     }
@@ -261,8 +260,8 @@ impl LogOptions {
     /// The group of clients that these options describe.
     pub fn plan(&self) -> Result<WorkloadPlan<Log>, OptionsError> {
         let config = client_config(self.clients, self.rate, self.timeout);
-        // A final read is asked again until it is answered: on a lossy network what counts is how
-        // soon a lost answer is noticed. (Seed 26703 of the quickstart lost five.)
+        // Final reads are retried until they succeed, so a lossy network needs short attempts.
+        // (Seed 26703 of the quickstart lost five replies.)
         let config = eight_attempts(config);
         let payload = self.payload.map(|payload| payload.0 as usize);
         let mut mix = OperationMix::<Log>::new();
@@ -284,5 +283,5 @@ impl LogOptions {
     }
 }
 
-/// Commands of one client are this far from those of the next.
+/// The size of each client's range of command numbers.
 const COMMANDS_PER_CLIENT: u64 = 1_000_000_000;

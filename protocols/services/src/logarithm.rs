@@ -1,20 +1,18 @@
-//! Logarithms without floats: epidemics take a time that grows with the logarithm of the number of
-//! hosts, and protocols have to reckon with it.
+//! Fixed-point logarithms. Gossip protocols scale their timing with the logarithm of the cluster
+//! size, and may not use floats.
 
-/// One, in numbers with 32 binary places.
+/// The number 1 in fixed point, with 32 fractional bits.
 pub const ONE: u64 = 1 << 32;
-/// The natural logarithm of 2.
 #[cfg(test)]
 const LN_2: u64 = 2_977_044_472;
-/// The decimal logarithm of 2.
 const LOG10_2: u64 = 1_292_913_986;
 
-/// The binary logarithm of a number above 0, with 32 binary places.
+/// The binary logarithm, with 32 fractional bits. Treats 0 as 1.
 pub const fn log2(number: u64) -> u64 {
     let number = if number == 0 { 1 } else { number };
     let whole = number.ilog2();
-    // Between 1 and 2, with 63 binary places. Squaring doubles the logarithm: each time that it
-    // exceeds 1, the next place is a one.
+    // `rest` is in [1, 2), with 63 fractional bits. Squaring doubles its logarithm. If the square
+    // reaches 2, the next bit of the result is 1.
     let mut rest = (number as u128) << (63 - whole);
     let mut logarithm = (whole as u64) << 32;
     let mut place = 32;
@@ -29,24 +27,24 @@ pub const fn log2(number: u64) -> u64 {
     logarithm
 }
 
-/// The natural logarithm, with 32 binary places.
+/// The natural logarithm, with 32 fractional bits.
 #[cfg(test)]
 pub fn ln(number: u64) -> u64 {
     scaled(log2(number), LN_2)
 }
 
-/// The decimal logarithm, with 32 binary places.
+/// The decimal logarithm, with 32 fractional bits.
 pub fn log10(number: u64) -> u64 {
     scaled(log2(number), LOG10_2)
 }
 
-/// The natural logarithm of one more than `hosts`, rounded up: how many rounds an epidemic needs,
-/// by and large. Asked for with every message, so it is looked up.
+/// Returns `ceil(ln(hosts + 1))`, roughly the number of rounds that an epidemic needs. Uses a table
+/// because it is called for every message.
 pub fn rounds(hosts: usize) -> u64 {
     EXPONENTIALS.partition_point(|power| *power <= hosts as u64) as u64
 }
 
-/// The powers of e from the 0th on, rounded down.
+/// `floor(e^n)` for n = 0, 1, 2 and so on.
 const EXPONENTIALS: [u64; 23] = [
     1,
     2,
@@ -73,7 +71,7 @@ const EXPONENTIALS: [u64; 23] = [
     3_584_912_846,
 ];
 
-/// A number times another one with 32 binary places.
+/// Multiplies `number` by the fixed-point factor `by`.
 pub fn scaled(number: u64, by: u64) -> u64 {
     ((u128::from(number) * u128::from(by)) >> 32) as u64
 }
@@ -83,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn logarithms_are_those_of_the_tables() {
+    fn logarithms_match_floating_point() {
         let close = |got: u64, wanted: f64| (got as f64 / ONE as f64 - wanted).abs() < 1e-8;
         for number in [1_u64, 2, 3, 10, 128, 1000, 1_000_003, u64::from(u32::MAX)] {
             let float = number as f64;

@@ -1,37 +1,34 @@
-//! Numbers that a protocol measures of a run, beside those that every protocol has.
+//! Protocol-specific measures.
 
 use std::fmt;
 
 use seedbed_sim::{MessageCounts, Node, NodeId, Observation, SimTime, View, Watch};
 
-/// A number of a run that only the protocol can know: how long nobody led, how many entries were
-/// committed. It is shown what happens, as an invariant is, and only in runs of scenarios that name
-/// it (in `measures` or `checks`): in all others it costs nothing.
+/// A protocol-specific metric of a run, such as the time without a leader. A measure observes
+/// events like an invariant. It runs only if the scenario names it in `measures` or `checks`.
 pub trait Measure<N: Node> {
-    /// Its name, lower case with underscores, the unit last: `leaderless_time_ns`.
+    /// The name, in snake case and ending in the unit: `leaderless_time_ns`.
     fn name(&self) -> &'static str;
 
-    /// One line about it.
+    /// A one-line description.
     fn about(&self) -> &'static str;
 
-    /// Which observations it wants; the others cost it nothing.
+    /// The kinds of observation that the measure receives.
     fn watches(&self) -> Watch;
 
-    /// Sees one observation.
+    /// Processes one observation.
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>);
 
-    /// The number, now that the run is over and has left the world like this; none if there was
-    /// nothing to measure.
+    /// The result at the end of the run, or `None` if there was nothing to measure.
     fn value(&self, run: &Totals<'_>, world: &View<'_, N>) -> Option<f64>;
 }
 
-/// Bytes that hosts move for a purpose (to read input, say): over time they are a rate, and a curve
-/// of their own in pictures. Hosts count what they have moved in this life, and are asked between
-/// the bins of a series, never on the way.
+/// A byte counter for one activity, such as reading input, which is plotted as a rate over time.
+/// Each node keeps its own count. The runner samples it at the end of each bin of a time series.
 pub struct Flow<N> {
-    /// Its name, lower case with hyphens.
+    /// The name, in kebab case.
     pub name: &'static str,
-    /// What a host has moved since it began, in bytes.
+    /// Returns the bytes that a node has transferred since it booted.
     pub moved: fn(&N) -> u64,
 }
 
@@ -41,16 +38,15 @@ impl<N> fmt::Debug for Flow<N> {
     }
 }
 
-/// Hosts that something has happened to, each counted once.
+/// A set of hosts, stored as a bitmap.
 #[derive(Clone, Debug, Default)]
 pub struct Hosts {
-    /// By 64 hosts, in the order of their numbers.
     words: Vec<u64>,
     count: usize,
 }
 
 impl Hosts {
-    /// Counts a host. False if it was counted already.
+    /// Adds a host. Returns false if it was already in the set.
     pub fn add(&mut self, host: NodeId) -> bool {
         let (word, bit) = (host.index() / 64, 1 << (host.index() % 64));
         if self.words.len() <= word {
@@ -62,22 +58,22 @@ impl Hosts {
         is_new
     }
 
-    /// Whether a host is one of them.
+    /// Whether the set contains `host`.
     pub fn has(&self, host: NodeId) -> bool {
         let word = self.words.get(host.index() / 64).copied().unwrap_or_default();
         word & (1 << (host.index() % 64)) != 0
     }
 
-    /// How many they are.
+    /// The number of hosts in the set.
     pub fn count(&self) -> usize {
         self.count
     }
 }
 
-/// What is known of a run that is over.
+/// The totals of a finished run.
 #[derive(Clone, Copy, Debug)]
 pub struct Totals<'a> {
-    /// When it ended.
+    /// The time at which the run ended.
     pub end: SimTime,
     /// How many messages were sent.
     pub messages: &'a MessageCounts,

@@ -1,4 +1,4 @@
-//! Workloads as lists of operations, in place of a client program for each.
+//! Declares workloads as lists of operations, so that they need no client program of their own.
 
 use std::rc::Rc;
 
@@ -8,7 +8,7 @@ use crate::options::chance;
 use crate::service::WorkloadPlan;
 use crate::units::{Chance, Nanos, Rate};
 
-/// The operations that clients choose from: the first one that applies is asked for.
+/// The operations that clients choose from. A client invokes the first one that applies.
 ///
 /// ```text
 /// OperationMix::new()
@@ -30,7 +30,7 @@ pub(crate) struct ClientState<'a, S: Service, K = u64> {
     /// The client's number, from 0.
     pub(crate) number: u32,
     pub(crate) rng: &'a mut Rng,
-    /// Its last operation, and how that ended.
+    /// The previous operation and its outcome.
     pub(crate) last: Option<(&'a S::Op, &'a Outcome<S::Ret>)>,
     /// The values that [`OperationMix::keep`] has kept.
     pub(crate) kept: &'a mut Vec<K>,
@@ -55,7 +55,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         OperationMix { choices: Vec::new(), keep: |_, _| None }
     }
 
-    /// Adds an operation for a share of the cases that no earlier one has taken.
+    /// Adds an operation that is chosen with probability `share` if no earlier one applies.
     pub(crate) fn share(
         self,
         share: Chance,
@@ -66,7 +66,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         self.or(target, move |client| client.rng.chance(share).then(|| make(client)))
     }
 
-    /// The same for an operation on a random value that was kept, which it takes out.
+    /// Like [`Self::share`], but the operation consumes a random value from `kept`.
     pub(crate) fn share_of_kept(
         self,
         share: Chance,
@@ -83,7 +83,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         })
     }
 
-    /// Adds the operation for all other cases.
+    /// Adds the fallback operation.
     pub(crate) fn rest(
         self,
         target: Target,
@@ -101,7 +101,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         self
     }
 
-    /// Keeps a value of each answered operation for which `keep` returns one.
+    /// Calls `keep` on each successful operation and stores the returned value in `kept`.
     pub(crate) fn keep(self, keep: fn(&S::Op, &S::Ret) -> Option<K>) -> Self {
         OperationMix { keep, ..self }
     }
@@ -141,14 +141,13 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
     }
 }
 
-/// The settings of `clients` that share a rate. Without one, each begins its next operation when
-/// its last has ended.
+/// The settings for `clients` that share `rate`. Without a rate, they run in a closed loop.
 pub(crate) fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
     let interval = rate.map(|rate| rate.interval(clients));
     ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() }
 }
 
-/// The same settings, with eight attempts in the time of an operation.
+/// Sets the attempt timeout to one eighth of the operation timeout.
 pub(crate) fn eight_attempts(config: ClientConfig) -> ClientConfig {
     ClientConfig { attempt_timeout: config.timeout / 8, ..config }
 }

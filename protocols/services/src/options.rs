@@ -9,9 +9,9 @@ pub type Schema = serde_json::Value;
 
 /// Declares the options of a protocol or a workload: a struct, its `Default`, and its `schema()`.
 ///
-/// Give `schema` to [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) or to a
-/// [`WorkloadKind`](crate::WorkloadKind). Scenarios with a value outside its range are then
-/// refused, and `check` warns of a value outside `usual`. Both ends of a range are included.
+/// Pass `schema` to [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) or to a
+/// [`WorkloadKind`](crate::WorkloadKind). A value outside its range is then rejected, and `check`
+/// warns about a value outside `usual`. Ranges are inclusive.
 ///
 /// ```
 /// use seedbed_services::{options, units::Nanos};
@@ -27,8 +27,8 @@ pub type Schema = serde_json::Value;
 /// assert_eq!(Params::schema()["properties"]["heartbeat"]["default"], "50ms");
 /// ```
 ///
-/// - `#[nested(Gossip::schema)]` marks a field that holds options itself.
-/// - In both attributes, `in = "tree"` at the end names the variant of an enum that they describe.
+/// - `#[nested(Gossip::schema)]` marks a field that contains nested options.
+/// - A trailing `in = "tree"` applies either attribute to one variant of an enum.
 /// - A field with `#[serde(skip)]` is not an option.
 #[macro_export]
 macro_rules! options {
@@ -74,7 +74,7 @@ macro_rules! options {
 
 pub use crate::options;
 
-/// A field as the macro saw it.
+/// The metadata of one field, collected by the macro.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct OptionField {
@@ -108,7 +108,7 @@ pub fn schema_of(fields: &[OptionField], defaults: &Schema) -> Schema {
     whole
 }
 
-/// A chance as random streams take it.
+/// Converts a probability from a scenario to the simulator's representation.
 pub fn chance(chance: crate::units::Chance) -> seedbed_sim::Chance {
     seedbed_sim::Chance::from_ratio(chance.parts, 1 << 32)
 }

@@ -1,13 +1,13 @@
-//! How protocols list the published bugs that can be planted into them.
+//! The macro that declares a protocol's planted bugs.
 
-/// Makes the enumeration and the table of the same rows.
+/// Generates the enum `Bug` and the table `BUGS` from one list.
 #[macro_export]
 macro_rules! bugs {
     ($($bug:ident = $name:literal breaks $property:literal {
         about: $about:literal,
         source: $source:literal,
     })*) => {
-        /// A planted bug. Each is a branch beside the right code, marked by its name.
+        /// A planted bug. Search for a variant's name to find the faulty code.
         #[derive(
             Clone,
             Copy,
@@ -35,7 +35,7 @@ macro_rules! bugs {
             }
         }
 
-        /// What is known of each bug.
+        /// The name, description, violated property and source of each bug.
         pub const BUGS: &[$crate::Bug] = &[$(
             $crate::Bug { name: $name, about: $about, property: $property, source: $source },
         )*];

@@ -1,62 +1,69 @@
-//! What a protocol tells the laboratory about itself.
+//! The trait that describes a protocol to the scenario runner.
 
 use std::fmt;
 use std::time::Duration;
 
 use seedbed_sim::{Hosts, Invariant, Milestone, Node, NodeId, Rng, View};
-pub use seedbed_terms::{Bug, CLIENTS_FINISHED, Delivered, FileRange, HostPlace};
-use seedbed_terms::{InputFile, OptionsError, Strain, Tolerance};
+pub use seedbed_terms::{Bug, CLIENTS_FINISHED, FileRange, HostInfo, InitialFile};
+use seedbed_terms::{FaultClass, InputFile, OptionsError, Tolerance};
 use serde::de::DeserializeOwned;
 
 use crate::measure::{Flow, Measure};
 pub use crate::options::Schema;
 use crate::service::Tested;
 
-/// A protocol that scenarios can name: a [`Node`] with its properties and what it promises.
+/// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
 pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Tested> {
-    /// Its name in scenario files, lower case with hyphens.
+    /// The name in scenario files, in kebab case.
     const NAME: &'static str;
-    /// One line about it.
+    /// A one-line description.
     const ABOUT: &'static str;
 
-    /// The schema of its `params`, with their ranges: `Params::schema`, if
-    /// [`options!`](crate::options!) declares them. Without it, no range is checked.
+    /// The schema of `params`. Use `Params::schema` if [`options!`](crate::options!) declares them.
+    /// By default, no ranges are checked.
     const OPTIONS: fn() -> Schema = Schema::default;
-    /// Whether it keeps files, so that a scenario may give it some.
+    /// Whether a scenario may provide input files.
     const TAKES_INPUTS: bool = false;
 
-    /// What must hold at every moment, in the order in which violations of one event are named.
+    /// The properties that must hold at all times. If one event violates several, they are reported
+    /// in this order.
     fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>>;
 
-    /// What a run is expected to reach.
+    /// The states that a run is expected to reach.
     fn milestones() -> Vec<Milestone<Self>> {
         Vec::new()
     }
 
-    /// Numbers that are measured of runs whose scenario names them, beside those of its service.
+    /// The protocol's own measures, in addition to those of its service.
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         Vec::new()
     }
 
-    /// What hosts move, and for what: drawn over time (`sweep --series`).
+    /// The byte counters that are plotted over time (`sweep --series`).
     fn flows() -> Vec<Flow<Self>> {
         Vec::new()
     }
 
-    /// Names for hosts by their state: `leader`.
+    /// The selectors that pick hosts by their state, such as `leader`.
     fn selectors() -> Vec<Selector<Self>> {
         Vec::new()
     }
 
-    /// How far a node is: the few counters that tell rare states of its cluster from common ones,
-    /// of Raft its term, what it has committed, and the end of its log. Only how hosts compare in
-    /// them counts, for `sweep --strategy novelty`.
+    /// A few counters that summarize the node's progress. Raft returns its term, commit index and
+    /// last log index. `sweep --strategy novelty` compares them across hosts to find rare states;
+    /// their absolute values do not matter.
     fn standing(&self) -> Vec<u64> {
         Vec::new()
     }
 
-    /// The host roles that a scenario may or must give out, with a line about each; none if all
-    /// hosts are alike.
+    /// The node's term (also called view, ballot or epoch), if the protocol has one. The script
+    /// steps `expect_leader`, `expect_one_term` and `in_one_term` use it.
+    fn current_term(&self) -> Option<u64> {
+        None
+    }
+
+    /// The roles that a scenario can assign to hosts, each with a one-line description. Empty if
+    /// all hosts are alike.
     fn roles() -> &'static [(&'static str, &'static str)] {
         &[]
     }
@@ -72,83 +79,82 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         None
     }
 
-    /// Draws a *core*: hosts that suffice for the protocol to make progress whatever has become of
-    /// the others. Each host comes with its role. None if the protocol names no cores.
+    /// Picks a random *core*: a set of hosts that can make progress even if all others fail.
+    /// `hosts` lists each host with its role. Returns `None` if the protocol defines no cores.
     fn core(params: &Self::Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
         let _ = (params, hosts, rng);
         None
     }
 
-    /// Where the files that a scenario gives lie before the first boot: on which host's disk, under
-    /// which name, and in what form. Nobody has written them, they were there.
+    /// Places the scenario's input files on the hosts' disks before the first boot. No writes are
+    /// simulated.
     fn deliver(
         params: &Self::Params,
         inputs: &[InputFile],
-        hosts: &[HostPlace<'_>],
-    ) -> Vec<Delivered> {
+        hosts: &[HostInfo<'_>],
+    ) -> Vec<InitialFile> {
         let _ = (params, inputs, hosts);
         Vec::new()
     }
 
-    /// The files that a run has made for its user, by name, as they stand now.
+    /// The names and current contents of the run's output files.
     fn outputs(world: &View<'_, Self>) -> Vec<(String, Vec<u8>)> {
         let _ = world;
         Vec::new()
     }
 
-    /// Whether its options fit each other, where each alone is as it must be.
+    /// Checks constraints between options. Each option is already within its own range.
     fn check_params(params: &Self::Params) -> Result<(), OptionsError> {
         let _ = params;
         Ok(())
     }
 
-    /// What it promises to survive.
+    /// The faults that the protocol tolerates.
     fn tolerance(params: &Self::Params, hosts: usize) -> Tolerance;
 
-    /// Where the disk of `host` may rot within the contract: in each of these ranges one bit, which
-    /// the protocol is sure to notice. Anywhere, if none. A scenario that goes beyond the contract
-    /// does not ask.
+    /// The ranges on the disk of `host` in which the protocol is sure to detect one flipped bit.
+    /// Within the contract, bit rot is limited to one bit per range. `None` allows rot anywhere.
+    /// Scenarios that go beyond the contract ignore these ranges.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let _ = (world, host);
         None
     }
 
-    /// Whether a property holds even where a scenario goes beyond the tolerance in this way: an
-    /// invariant by its name, or [`CLIENTS_FINISHED`]. What is not promised is not judged there.
+    /// Whether `property` still holds beyond the tolerance for `fault_class`. If not,
+    /// the property is not checked. `property` is an invariant's name or [`CLIENTS_FINISHED`].
     ///
-    /// By default too many crashes cost progress and nothing else, and anything else may cost
-    /// everything.
-    fn promises_beyond(params: &Self::Params, strain: Strain, property: &str) -> bool {
+    /// By default, all properties survive too many crashes, which only stall progress. No property
+    /// survives any other excess.
+    fn promises_beyond(params: &Self::Params, fault_class: FaultClass, property: &str) -> bool {
         let _ = (params, property);
-        match strain {
-            Strain::Crashes => true,
-            Strain::Amnesia
-            | Strain::Disks
-            | Strain::Rot
-            | Strain::Clocks
-            | Strain::Corruption
-            | Strain::Misdirection => false,
+        match fault_class {
+            FaultClass::Crashes => true,
+            FaultClass::Amnesia
+            | FaultClass::Disks
+            | FaultClass::Rot
+            | FaultClass::Clocks
+            | FaultClass::Corruption
+            | FaultClass::Misdirection => false,
         }
     }
 
-    /// How long after heal hosts may need to come to the same state, where that is only a matter of
-    /// time: clients wait for so long before their final operations, which may then be held to
-    /// all that was acknowledged. Not at all, by default.
+    /// The time that hosts may need to converge after heal. Clients wait this long before their
+    /// final operations, which must then reflect all acknowledged updates. Zero by default.
     fn convergence_bound(params: &Self::Params, hosts: usize) -> Duration {
         let _ = (params, hosts);
         Duration::ZERO
     }
 
-    /// How long after heal, and after [`Protocol::convergence_bound`], every client must have got
-    /// its final operations through: most services have one for each of the `hosts`.
+    /// The time in which every client must complete its final operations, counted from the end of
+    /// [`Protocol::convergence_bound`]. Most services have one final operation per host.
     fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration;
 }
 
-/// A name for hosts by their state.
+/// A named rule that picks hosts by their state.
 pub struct Selector<N: Node> {
     /// Its name in scenario files: `leader`.
     pub name: &'static str,
-    /// One line about it.
+    /// A one-line description.
     pub about: &'static str,
     resolve: Resolve<N>,
 }
@@ -162,7 +168,7 @@ impl<N: Node> fmt::Debug for Selector<N> {
 }
 
 impl<N: Node> Selector<N> {
-    /// A selector that finds hosts, the preferred one first.
+    /// Creates a selector. `resolve` returns the matching hosts, best match first.
     pub fn new(
         name: &'static str,
         about: &'static str,
@@ -171,12 +177,12 @@ impl<N: Node> Selector<N> {
         Selector { name, about, resolve: Box::new(resolve) }
     }
 
-    /// The hosts that it means now, the preferred one first.
+    /// Returns the hosts that match now, best match first.
     pub fn resolve(&self, world: &View<'_, N>) -> Vec<NodeId> {
         (self.resolve)(world)
     }
 
-    /// Makes a selector of a hosted protocol one of its host; arguments as for
+    /// Adapts a hosted protocol's selector to the enclosing protocol. The arguments are those of
     /// [`seedbed_sim::lift`].
     pub fn lift<H: Hosts<N>>(self, directory: &'static str, project: fn(&H) -> &N) -> Selector<H> {
         let resolve = self.resolve;

@@ -1,5 +1,5 @@
-//! What belongs to a service rather than to a protocol: workloads, final operations, history
-//! checkers, and how a script speaks of its operations.
+//! The test interface of a service: workloads, final operations, history checkers and script
+//! syntax.
 
 use std::fmt;
 
@@ -13,74 +13,72 @@ use crate::history::checkable;
 use crate::measure::Measure;
 use crate::options::Schema;
 
-/// A service that the laboratory can load and judge.
+/// A service with the workloads and checks that scenarios need to test it.
 pub trait Tested: Service + Sized {
-    /// One line about it.
+    /// A one-line description.
     const ABOUT: &'static str;
 
-    /// The service as the registry sees it. A crate whose service several protocol crates use
-    /// implements this in the same words: then its checkers are compiled there, once.
+    /// The type-erased service, for the registry. If several crates use the service, override this
+    /// with the same body. Its checkers are then compiled only once, in the defining crate.
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
     }
 
-    /// The workloads by the name that scenario files use.
+    /// The workloads that scenario files can name.
     fn workloads() -> Vec<WorkloadKind<Self>> {
         Vec::new()
     }
 
-    /// The operations that every client repeats after heal until each is `ok`.
+    /// The final operations. After heal, every client retries each of them until it succeeds.
     fn finals(members: &[NodeId]) -> Vec<(Self::Op, Target)> {
         let _ = members;
         Vec::new()
     }
 
-    /// The history checkers by the name that `checks` uses.
+    /// The history checkers that `checks` can name.
     fn checks() -> Vec<CheckKind<Self>> {
         Vec::new()
     }
 
-    /// Numbers that can be measured of any protocol that offers the service, in runs whose scenario
-    /// names them.
+    /// The measures available to every protocol that offers the service.
     fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
         Vec::new()
     }
 
-    /// The history as JSON Lines, for `run --history`. A service whose history is judged by a
-    /// model of `seedbed judge` writes that model's operations, so that the file can be judged.
+    /// Formats the history as JSON Lines, for `run --history`. If `seedbed judge` has a model for
+    /// the service, override this to write that model's operations.
     ///
     /// # Errors
-    /// If an operation or an answer has no JSON form.
+    /// If an operation or a result cannot be encoded as JSON.
     fn history_text(records: &[HistoryRecord<Self>]) -> Result<String, HistoryError> {
         checkable::<Self>(records).to_json_lines()
     }
 
-    /// An operation as a script writes it (`"submit": {"op": 20}`).
+    /// Parses an operation from a script (`"submit": {"op": 20}`).
     fn parse_op(value: &Value) -> Result<Self::Op, OptionsError> {
         let _ = value;
         Err(OptionsError::new("", format!("the service `{}` takes no operations", Self::NAME)))
     }
 
-    /// The hosts that an operation names, for whoever has to know whether they exist.
+    /// The hosts that an operation refers to, so that validation can check that they exist.
     fn hosts_named(op: &Self::Op) -> Vec<NodeId> {
         let _ = op;
         Vec::new()
     }
 
-    /// Numbers that the history of its clients shows.
-    fn readings() -> Vec<Reading<Self>> {
+    /// The measures computed from the client history.
+    fn readings() -> Vec<HistoryMeasure<Self>> {
         Vec::new()
     }
 
-    /// For a service that agrees on a sequence: the index at which an item was committed, counted
-    /// from 1, and its operation as [`Tested::parse_op`] reads it.
+    /// For totally ordered services: the item's commit index (from 1) and its operation, in the
+    /// syntax of [`Tested::parse_op`].
     fn committed(item: &Self::Item) -> Option<(u64, Value)> {
         let _ = item;
         None
     }
 
-    /// For the same: up to which index a host has taken over everything at once, as from a
-    /// snapshot, if the item says so.
+    /// For totally ordered services: the last index covered, if the item stands for a snapshot.
     fn caught_up(item: &Self::Item) -> Option<u64> {
         let _ = item;
         None
@@ -95,38 +93,38 @@ impl Tested for () {
 pub struct WorkloadKind<S: Service> {
     /// Its name in scenario files.
     pub name: &'static str,
-    /// One line about it.
+    /// A one-line description.
     pub about: &'static str,
     /// The schema of its options; `Schema::default` if they have no ranges.
     pub options: fn() -> Schema,
-    /// Reads its options, which are within their valid ranges.
+    /// Builds the workload from its options. Their ranges have already been checked.
     pub build: fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>,
 }
 
 /// A group of clients that run the same program.
 pub struct WorkloadPlan<S: Service> {
-    /// How many clients.
+    /// The number of clients.
     pub clients: u32,
-    /// Their settings.
+    /// The client settings.
     pub config: ClientConfig,
-    /// Makes the program of the client of this number (counted over all workloads).
+    /// Creates a client's program from its number. Clients are numbered across all workloads.
     pub program: Box<dyn Fn(u32) -> Box<dyn Workload<S>>>,
-    /// What every client does after heal before the service's final operations, to put right what
-    /// this workload has done. Nothing, for most.
-    pub amends: Amends<S>,
+    /// Operations that undo the workload's side effects, such as membership changes. Every client
+    /// runs them after heal, before the final operations. Usually empty.
+    pub cleanup: CleanupOps<S>,
 }
 
-/// Operations for the hosts that are there, in order.
-pub type Amends<S> = fn(members: &[NodeId]) -> Vec<(<S as Service>::Op, Target)>;
+/// Returns the cleanup operations for the given members, in execution order.
+pub type CleanupOps<S> = fn(members: &[NodeId]) -> Vec<(<S as Service>::Op, Target)>;
 
 impl<S: Service> WorkloadPlan<S> {
-    /// A group of clients that leave nothing to be put right.
+    /// Creates a plan without cleanup operations.
     pub fn new(
         clients: u32,
         config: ClientConfig,
         program: impl Fn(u32) -> Box<dyn Workload<S>> + 'static,
     ) -> Self {
-        WorkloadPlan { clients, config, program: Box::new(program), amends: |_| Vec::new() }
+        WorkloadPlan { clients, config, program: Box::new(program), cleanup: |_| Vec::new() }
     }
 }
 
@@ -134,26 +132,26 @@ impl<S: Service> WorkloadPlan<S> {
 pub struct CheckKind<S: Service> {
     /// Its name in scenario files.
     pub name: &'static str,
-    /// One line about it.
+    /// A one-line description.
     pub about: &'static str,
     /// Judges a history.
     pub judge: fn(&[HistoryRecord<S>]) -> Verdict,
 }
 
-/// A number that a history shows. It is only asked for in runs of scenarios that name it.
-pub struct Reading<S: Service> {
-    /// Its name, lower case with underscores, the unit last.
+/// A measure computed from the client history, if the scenario names it.
+pub struct HistoryMeasure<S: Service> {
+    /// The name, in snake case and ending in the unit.
     pub name: &'static str,
-    /// One line about it.
+    /// A one-line description.
     pub about: &'static str,
-    /// Reads it off; none if the history says nothing about it.
-    pub of: ReadOff<S>,
+    /// Computes the value, or `None` if the history has no relevant operations.
+    pub of: HistoryMeasureFn<S>,
 }
 
-/// What reads a number off a history.
-pub type ReadOff<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Option<f64>>;
+/// A function that computes a measure from a history.
+pub type HistoryMeasureFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Option<f64>>;
 
-/// One line of a service's history.
+/// One event in a service's history.
 pub type HistoryRecord<S> = Record<<S as Service>::Op, <S as Service>::Ret>;
 
 impl<S: Service> fmt::Debug for WorkloadKind<S> {
@@ -174,7 +172,7 @@ impl<S: Service> fmt::Debug for CheckKind<S> {
     }
 }
 
-/// Reads the options of a workload, with the path of what is wrong.
+/// Parses the options of a workload. An error includes the path of the invalid field.
 pub fn parse_options<T: serde::de::DeserializeOwned>(value: &Value) -> Result<T, OptionsError> {
     seedbed_terms::decode(value).map_err(OptionsError::from)
 }

@@ -1,9 +1,9 @@
-//! The service **set**: add values, take them out, read them all.
+//! The `set` service: an eventually consistent set of numbers.
 //!
-//! Hosts may answer from what they know; but nothing that was acknowledged is lost. Once they had
-//! time to agree ([`crate::Protocol::convergence_bound`]) every one of them has what was added and
-//! not taken out, and does not have what was. A removal takes out what the host that was asked
-//! knows: the answer says whether there was anything.
+//! Hosts may reply from local state, but acknowledged updates are never lost. After
+//! [`crate::Protocol::convergence_bound`], every host has exactly the values that were added and
+//! not removed. A removal takes effect only if the contacted host has the value; the reply says
+//! whether it did.
 
 use seedbed_checkers::{SetOp, SetRet};
 use seedbed_sim::{NodeId, Service, Target};
@@ -14,12 +14,12 @@ use super::finals::{Finals, readings};
 use crate::mix::{OperationMix, client_config};
 use crate::options::options;
 use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind, WorkloadPlan,
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
 };
 use crate::units::{Chance, Nanos, Rate};
 
-/// The service: see the module.
+/// The `set` service.
 #[derive(Debug)]
 pub enum Set {}
 
@@ -27,12 +27,12 @@ impl Service for Set {
     const NAME: &'static str = "set";
     type Op = SetOp<u64>;
     type Ret = SetRet<u64>;
-    /// How many values a host has, when that has changed.
+    /// The new size of the host's set, after each change.
     type Item = u64;
 }
 
 impl Tested for Set {
-    const ABOUT: &'static str = "a set of numbers; in the end every host has the same ones";
+    const ABOUT: &'static str = "an eventually consistent set of numbers";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -41,7 +41,7 @@ impl Tested for Set {
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind {
             name: "elements",
-            about: "each client adds values of its own at random hosts, and takes some out again",
+            about: "each client adds unique values at random hosts and may remove some",
             options: Options::schema,
             build: |options| plan(&parse_options(options)?),
         }]
@@ -55,28 +55,28 @@ impl Tested for Set {
         vec![
             CheckKind {
                 name: "nothing-lost",
-                about: "in the end every host has what was added and never taken out",
+                about: "every host ends up with all values that were added and not removed",
                 judge: |records| finals(records).nothing_lost(),
             },
             CheckKind {
                 name: "nothing-revived",
-                about: "in the end no host has what was taken out",
+                about: "no host ends up with a removed value",
                 judge: |records| finals(records).nothing_revived(),
             },
             CheckKind {
                 name: "replicas-equal",
-                about: "in the end every host has the same values",
+                about: "all hosts end up with the same values",
                 judge: |records| finals(records).replicas_equal(),
             },
             CheckKind {
                 name: "reads-sound",
-                about: "no read shows a value that nobody added",
+                about: "reads return only values that were added",
                 judge: |records| finals(records).nothing_invented(),
             },
         ]
     }
 
-    fn readings() -> Vec<Reading<Self>> {
+    fn readings() -> Vec<HistoryMeasure<Self>> {
         readings(finals)
     }
 
@@ -95,17 +95,17 @@ fn finals(records: &[HistoryRecord<Set>]) -> Finals {
 options! {
     /// The options of the workload `elements`.
     struct Options {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 3,
-        /// How many operations there are in a time, over all clients.
+        /// The rate of operations, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// How many of them take out a value that the same client has added. A set that only grows
-        /// refuses them.
+        /// The share of operations that remove one of the client's own values. A grow-only set
+        /// rejects them.
         #[range("0%..100%", usual = "0%..100%")]
         removals: Chance = Chance::NEVER,
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(1),
     }

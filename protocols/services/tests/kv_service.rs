@@ -1,4 +1,4 @@
-//! What the checks of the `kv` service make of histories, and how scripts write its operations.
+//! Tests the checks and the script syntax of the `kv` service.
 
 use seedbed_checkers::Verdict;
 use seedbed_services::kv::Keys;
@@ -7,7 +7,7 @@ use seedbed_services::{Kv, KvOp, KvRet};
 use seedbed_sim::{HistoryEvent, NodeId, OpId, SimTime};
 use serde_json::json;
 
-/// A history from lines: who, from when to when, what was asked, and the answer; none for `info`.
+/// Builds a history from rows of (client, start, end, operation, result). `None` means `info`.
 fn history(lines: Vec<(u32, u64, u64, KvOp, Option<KvRet>)>) -> Vec<HistoryRecord<Kv>> {
     let mut records = Vec::new();
     for (number, (client, from, until, op, ret)) in lines.into_iter().enumerate() {
@@ -43,7 +43,7 @@ fn get(value: &str) -> (KvOp, Option<KvRet>) {
 fn all(pairs: &[(&str, &str)]) -> Option<KvRet> {
     let mut keys = Keys::default();
     for (key, value) in pairs {
-        keys.carry_out(&KvOp::Put((*key).into(), (*value).into()));
+        keys.apply(&KvOp::Put((*key).into(), (*value).into()));
     }
     Some(KvRet::All(keys))
 }
@@ -62,7 +62,7 @@ fn a_stale_read_is_not_linearizable() {
     assert!(matches!(judge("linearizable", &story("old")), Verdict::Fail(_)));
 }
 
-/// A read of all keys is a read of each, also of those that it does not show.
+/// This includes the keys that are missing from the result.
 #[test]
 fn a_read_of_all_keys_counts_for_each() {
     let story = |found| {
@@ -83,7 +83,7 @@ fn a_bank_keeps_its_total() {
 }
 
 #[test]
-fn two_holders_of_a_lock_are_told() {
+fn two_holders_of_a_lock_are_detected() {
     let swap = |old: &str, new: &str| KvOp::CompareAndSet("lock".into(), old.into(), new.into());
     let story = |second| {
         history(vec![
@@ -96,7 +96,7 @@ fn two_holders_of_a_lock_are_told() {
     assert!(matches!(judge("mutual-exclusion", &story(KvRet::Done)), Verdict::Fail(_)));
 }
 
-/// Of a lock that is missing there is no version to replace: nobody has taken it.
+/// A put that returns `NoKey` has not acquired the lock.
 #[test]
 fn a_missing_lock_is_not_held() {
     let put = |token: &str, version| KvOp::PutVersioned("lock".into(), token.into(), version);

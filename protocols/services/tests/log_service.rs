@@ -1,4 +1,4 @@
-//! The service `log`: how scenarios speak of its operations, its workload and its histories.
+//! Tests the script syntax, the workload and the check of the `log` service.
 
 use seedbed_checkers::Verdict;
 use seedbed_services::{Command, Committed, Log, LogOp, LogRet, log_violations};
@@ -29,7 +29,7 @@ fn scripts_write_numbers_and_texts() {
 }
 
 #[test]
-fn what_was_committed_reads_as_a_script_writes_it() {
+fn committed_commands_use_script_syntax() {
     let item = |command| Committed { index: 3, term: 2, command };
     for value in [json!(20), json!("x")] {
         let Ok(LogOp::Append(command)) = op(value.clone()) else {
@@ -37,7 +37,7 @@ fn what_was_committed_reads_as_a_script_writes_it() {
         };
         assert_eq!(Log::committed(&item(Some(command))), Some((3, value)));
     }
-    assert_eq!(Log::committed(&item(None)), None, "a no-op is nobody's command");
+    assert_eq!(Log::committed(&item(None)), None, "a no-op is not a client command");
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn every_read_must_be_complete() {
     assert_eq!(Log::checks()[0].name, "log-consistent");
     let kept = vec![Some(Command::Number(7))];
     assert!(judge(&history(true, kept)).is_pass());
-    assert!(!judge(&history(false, vec![])).is_pass(), "a read in between as well");
+    assert!(!judge(&history(false, vec![])).is_pass(), "also applies to non-final reads");
     let records = history(true, vec![]);
     let Verdict::Fail(found) = judge(&records) else {
         panic!("an acknowledged append is lost");

@@ -1,18 +1,17 @@
-//! A plain directory that all hosts share: the first host has it on its disk, and the others ask
-//! it.
+//! A shared directory that the first host serves from its disk.
 //!
-//! That is how the labs of MIT 6.5840 run MapReduce, with all processes on one machine. Nothing is
-//! copied, so nothing is read or written while the first host is away; what it has acknowledged it
-//! has synced, and finds again. Each operation takes effect at once, as a whole.
+//! This matches the MapReduce lab of MIT 6.5840, where all processes share one file system. There
+//! is no replication, so the directory is unavailable while the first host is down. Each operation
+//! is atomic and is synced before it is acknowledged.
 //!
-//! A host asks again until it is answered. So the directory remembers what it has done, across
-//! restarts too: a request that comes late a second time must not undo what was written since.
-//! (Servers of NFS have such a cache for the same reason; Juszczak, USENIX 1989.) That it was done
-//! is written down when it is durable, not before: a crash may keep either of two writes.
+//! Hosts retry until they get a reply, and a late duplicate must not undo newer writes. The server
+//! therefore keeps a persistent duplicate request cache, like an NFS server (Juszczak, USENIX
+//! 1989). It records a request only after the operation is durable, because a crash may keep either
+//! of two unsynced writes.
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! Folders, rights, and open files.
+//! Subdirectories, permissions and file handles.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -27,116 +26,115 @@ use crate::extents::{self, Extents};
 use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT, Listed};
 use seedbed_services::journal;
 use seedbed_services::options::options;
-use seedbed_services::protocol::{Delivered, HostPlace, Protocol, Schema};
+use seedbed_services::protocol::{HostInfo, InitialFile, Protocol, Schema};
 use seedbed_services::units::Nanos;
 use seedbed_services::{Content, InputFile, Tolerance};
 
-/// Where the files are on the disk of the first host.
+/// The path prefix of the files on the server's disk.
 const FILES: &str = "files/";
 
-/// What was done, and for whom.
+/// The journal of completed requests.
 const DONE: &str = "done";
 
-/// So many operations are remembered at least.
-const REMEMBERED: usize = 10_000;
+/// The duplicate request cache keeps at least this number of recent requests.
+const CACHED_REPLIES: usize = 10_000;
 
 options! {
     /// The options of the protocol.
     pub struct Params {
-        /// After how long a request that was not answered is sent again.
+        /// How long a host waits for a reply before it resends a request.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub retry: Nanos = Nanos::from_millis(200),
     }
 }
 
-/// What hosts say to the one that has the directory, and hear from it.
+/// Messages between hosts and the server.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-#[message(size = Message::wire_size)]
-pub enum Message {
-    /// Do this.
+#[message(size = DirectoryMessage::wire_size)]
+pub enum DirectoryMessage {
+    /// A request.
     Ask(OpId, FileOp),
-    /// This has come of it.
+    /// A reply.
     Told(OpId, FileRet),
-    /// To itself: what this host asked for is durable.
+    /// From the server to itself: this host's operation is now durable.
     Durable(NodeId, OpId, FileRet),
 }
 
-impl Message {
-    /// The encoding, and the blank content that it stands for.
+impl DirectoryMessage {
+    /// The encoded size, plus the size of any blank content.
     fn wire_size(&self) -> u64 {
         let blank = match self {
-            Message::Ask(_, op) => op.weight(),
-            Message::Told(_, ret) | Message::Durable(_, _, ret) => ret.weight(),
+            DirectoryMessage::Ask(_, op) => op.weight(),
+            DirectoryMessage::Told(_, ret) | DirectoryMessage::Durable(_, _, ret) => ret.weight(),
         };
         codec::size_of(self) + blank
     }
 }
 
-/// Ask for this again.
+/// The timer for resending a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Retry(OpId);
 
-/// A host.
+/// A node that forwards file operations to the server on the first host.
 #[derive(Debug, Serialize)]
 pub struct Directory {
     #[serde(skip)]
     params: Params,
-    /// What this host asks for, for others.
+    /// Forwarded requests that await a reply.
     asked: VecMap<OpId, FileOp>,
-    /// The directory, where it is.
-    shelf: Option<Shelf>,
+    /// The server's state. Only the first host has it.
+    shelf: Option<FileServer>,
 }
 
-/// The files, on the host that has them.
 #[derive(Debug, Default, Serialize)]
-struct Shelf {
+struct FileServer {
     files: VecMap<String, Extents>,
     /// Orders writes.
     serial: u64,
-    /// What was done and what came of it; none while that is not durable yet.
+    /// The duplicate request cache. A reply is `None` until its operation is durable.
     #[serde(skip)]
     done: VecMap<OpId, Option<FileRet>>,
-    /// The same in the order in which they were done.
+    /// The completed requests, oldest first, for eviction.
     #[serde(skip)]
     done_in_order: VecDeque<OpId>,
 }
 
 impl Node for Directory {
     type Service = Files;
-    type Message = Message;
+    type Message = DirectoryMessage;
     type Timer = Retry;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let has_it = ctx.me() == ctx.members()[0];
-        let shelf = has_it.then(|| match Shelf::open(ctx) {
+        let shelf = has_it.then(|| match FileServer::open(ctx) {
             Ok(shelf) => shelf,
             Err(error) => {
-                // Somebody will start it again, and then the disk may answer.
+                // The disk may work again after a restart.
                 ctx.note(|| format!("cannot open the directory: {error}"));
                 ctx.crash();
-                Shelf::default()
+                FileServer::default()
             }
         });
         Directory { params: params.clone(), asked: VecMap::new(), shelf }
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: DirectoryMessage) {
         match message {
-            Message::Ask(id, op) => {
+            DirectoryMessage::Ask(id, op) => {
                 let Some(shelf) = &mut self.shelf else { return };
-                // The disk may be full, or worse: the caller asks again.
+                // After a disk error, send no reply: the caller will retry.
                 if let Err(error) = shelf.answer(ctx, from, id, &op) {
-                    ctx.note(|| format!("{op} fails: {error}"));
+                    ctx.note(|| format!("{op} failed: {error}"));
                 }
             }
-            Message::Durable(caller, id, ret) => {
+            DirectoryMessage::Durable(caller, id, ret) => {
                 let Some(shelf) = &mut self.shelf else { return };
-                if let Err(error) = shelf.settle(ctx, caller, id, ret) {
-                    ctx.note(|| format!("cannot write down what was done: {error}"));
+                if let Err(error) = shelf.complete(ctx, caller, id, ret) {
+                    ctx.note(|| format!("cannot record the completed request: {error}"));
                 }
             }
-            Message::Told(id, ret) => {
+            DirectoryMessage::Told(id, ret) => {
                 if self.asked.remove(&id).is_some() {
                     ctx.cancel_timer(Retry(id));
                     ctx.reply(id, ret);
@@ -158,16 +156,15 @@ impl Node for Directory {
 impl Directory {
     fn ask(&self, ctx: &mut Context<'_, Self>, id: OpId) {
         if let Some(op) = self.asked.get(&id) {
-            ctx.send(ctx.members()[0], Message::Ask(id, op.clone()));
+            ctx.send(ctx.members()[0], DirectoryMessage::Ask(id, op.clone()));
             ctx.set_timer(Retry(id), self.params.retry.duration());
         }
     }
 }
 
-impl Shelf {
-    /// Finds what is on the disk.
-    fn open(ctx: &mut Context<'_, Directory>) -> DiskResult<Shelf> {
-        let mut shelf = Shelf::default();
+impl FileServer {
+    fn open(ctx: &mut Context<'_, Directory>) -> DiskResult<FileServer> {
+        let mut shelf = FileServer::default();
         let mut disk = ctx.disk();
         for path in disk.list(FILES) {
             let (extents, _) = Extents::open(&mut disk, &path)?;
@@ -191,26 +188,26 @@ impl Shelf {
             Some(Some(ret)) => {
                 let ret = ret.clone();
                 ctx.sync();
-                ctx.send(caller, Message::Told(id, ret));
+                ctx.send(caller, DirectoryMessage::Told(id, ret));
             }
-            // It is under way.
+            // Still syncing.
             Some(None) => {}
             None => {
-                let ret = self.carry_out(ctx, op)?;
+                let ret = self.apply(ctx, op)?;
                 ctx.sync();
                 if let FileOp::Read(..) | FileOp::List(_) | FileOp::Length(_) = op {
-                    ctx.send(caller, Message::Told(id, ret));
+                    ctx.send(caller, DirectoryMessage::Told(id, ret));
                 } else {
                     self.done.insert(id, None);
-                    ctx.send(ctx.me(), Message::Durable(caller, id, ret));
+                    ctx.send(ctx.me(), DirectoryMessage::Durable(caller, id, ret));
                 }
             }
         }
         Ok(())
     }
 
-    /// What was asked for is durable: writes down that it was done, and answers.
-    fn settle(
+    /// Records a durable operation in the duplicate request cache and replies.
+    fn complete(
         &mut self,
         ctx: &mut Context<'_, Directory>,
         caller: NodeId,
@@ -220,21 +217,21 @@ impl Shelf {
         self.remember(id, ret.clone());
         journal::append(&mut ctx.disk(), DONE, &(id, &ret))?;
         ctx.sync();
-        ctx.send(caller, Message::Told(id, ret));
+        ctx.send(caller, DirectoryMessage::Told(id, ret));
         Ok(())
     }
 
     fn remember(&mut self, id: OpId, ret: FileRet) {
         self.done.insert(id, Some(ret));
         self.done_in_order.push_back(id);
-        if self.done_in_order.len() > 2 * REMEMBERED {
-            for old in self.done_in_order.drain(..REMEMBERED) {
+        if self.done_in_order.len() > 2 * CACHED_REPLIES {
+            for old in self.done_in_order.drain(..CACHED_REPLIES) {
                 self.done.remove(&old);
             }
         }
     }
 
-    fn carry_out(&mut self, ctx: &mut Context<'_, Directory>, op: &FileOp) -> DiskResult<FileRet> {
+    fn apply(&mut self, ctx: &mut Context<'_, Directory>, op: &FileOp) -> DiskResult<FileRet> {
         let mut disk = ctx.disk();
         Ok(match op {
             FileOp::Create(name) => {
@@ -250,7 +247,7 @@ impl Shelf {
                     let range = *offset..offset.saturating_add(*len);
                     match file.read(&mut disk, &path_of(name), range)? {
                         Ok(content) => FileRet::Content(content),
-                        Err(extents::Rotten) => return Err(rotten(name)),
+                        Err(extents::ChecksumError) => return Err(corruption_error(name)),
                     }
                 }
             },
@@ -288,7 +285,7 @@ impl Shelf {
                 let Some(file) = self.files.get(from) else { return Ok(FileRet::NoFile) };
                 let content = match file.read(&mut disk, &path_of(from), 0..u64::MAX)? {
                     Ok(content) => content,
-                    Err(extents::Rotten) => return Err(rotten(from)),
+                    Err(extents::ChecksumError) => return Err(corruption_error(from)),
                 };
                 if self.files.remove(to).is_some() {
                     disk.remove(&path_of(to))?;
@@ -299,7 +296,7 @@ impl Shelf {
         })
     }
 
-    /// Writes at an offset, or at the end; returns where.
+    /// Writes at `offset`, or appends if it is `None`. Returns the offset used.
     fn write(
         &mut self,
         ctx: &mut Context<'_, Directory>,
@@ -314,7 +311,7 @@ impl Shelf {
             disk.append(&path, &[])?;
             self.files.insert(name.to_owned(), Extents::default());
         }
-        let file = self.files.get_mut(name).expect("it has just been made");
+        let file = self.files.get_mut(name).expect("inserted above");
         let offset = offset.unwrap_or(file.len());
         file.write(&mut disk, &path, offset, content, self.serial)?;
         Ok(offset)
@@ -325,7 +322,7 @@ fn path_of(name: &str) -> String {
     [FILES, name].concat()
 }
 
-fn rotten(name: &str) -> DiskError {
+fn corruption_error(name: &str) -> DiskError {
     DiskError {
         operation: DiskOperation::Read,
         path: path_of(name).into(),
@@ -335,7 +332,7 @@ fn rotten(name: &str) -> DiskError {
 
 impl Protocol for Directory {
     const NAME: &'static str = "directory";
-    const ABOUT: &'static str = "a plain directory on the first host, which all others ask";
+    const ABOUT: &'static str = "a shared directory served by the first host";
     const OPTIONS: fn() -> Schema = Params::schema;
     const TAKES_INPUTS: bool = true;
 
@@ -343,7 +340,7 @@ impl Protocol for Directory {
         Vec::new()
     }
 
-    fn deliver(_: &Params, inputs: &[InputFile], hosts: &[HostPlace<'_>]) -> Vec<Delivered> {
+    fn deliver(_: &Params, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
         let image = |file: &InputFile| {
             let path = path_of(&[INPUT, &file.name].concat());
             (hosts[0].host, path, extents::image(&file.content, 0).into())
@@ -355,7 +352,7 @@ impl Protocol for Directory {
         files::outputs(world)
     }
 
-    /// Whatever is down comes back with its disk.
+    /// Any host may crash, as long as its disk survives.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, ..Tolerance::default() }
     }
@@ -372,8 +369,8 @@ impl FileSystem for Directory {
     fn see(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
         let disk = world.disk(world.members()[0]);
         let read = |path: &str| {
-            let (extents, _) = Extents::look(&disk, path)?;
-            Some((path[FILES.len()..].to_owned(), extents.see(&disk, path, 0..u64::MAX).ok()?))
+            let (extents, _) = Extents::inspect(&disk, path)?;
+            Some((path[FILES.len()..].to_owned(), extents.peek(&disk, path, 0..u64::MAX).ok()?))
         };
         disk.list(&path_of(prefix)).map(read).collect()
     }

@@ -1,31 +1,29 @@
-//! A file that can be written anywhere and still survives a crash: a log of its extents.
+//! A crash-safe file with random writes, stored as a log of extents.
 //!
-//! # The idea
+//! # Design
 //!
-//! To write over old bytes in place is to risk them: a crash may leave half of the new ones. So
-//! each write is appended to the file on disk as a *record*, with where it belongs and a checksum,
-//! and what the file holds is what its records come to. A crash can only take records from the end,
-//! and those only if nobody has synced them.
+//! A crash can tear an in-place overwrite. Each write is therefore appended as a *record* with its
+//! offset and a checksum, and reads reassemble the content. A crash can only lose unsynced records
+//! at the end of the log.
 //!
-//! Where records overlap, the one with the higher *serial number* counts, not the later one. Copies
-//! of a file on several hosts that got the same records are equal, then, whatever the order in
-//! which the records came.
+//! Where records overlap, the higher *serial number* wins. Replicas that received the same records
+//! therefore have the same content, regardless of arrival order.
 //!
-//! # The layout
+//! # Record header
 //!
-//! | bytes | what |
+//! | bytes | content |
 //! |---|---|
-//! | 0..8 | the kind (1 bytes, 2 blank, 3 mark) and, from the second byte on, the length |
-//! | 8..16 | the offset in the file; of a mark, its value |
+//! | 0..8 | one byte for the kind (1 = bytes, 2 = blank, 3 = mark), then the length |
+//! | 8..16 | the offset in the file, or the value of a mark |
 //! | 16..24 | the serial number |
-//! | 24..32 | the checksum of what follows |
-//! | 32..40 | the checksum of the 32 bytes before |
+//! | 24..32 | the checksum of the payload |
+//! | 32..40 | the checksum of bytes 0..32 |
 //!
-//! All are little-endian. A long write becomes several records of up to 64 KiB, so that a read
-//! checks no more than it must (GFS has checksums of blocks of that size: section 5.2). A *mark* is
-//! a number that is kept with the file, such as its version.
+//! All fields are little-endian. A long write is split into records of up to 64 KiB, so a read
+//! verifies only the blocks that it needs (as in GFS, section 5.2). A *mark* is a number stored
+//! with the file, such as its version.
 //!
-//! What has been written over stays on the disk until somebody copies the file.
+//! Overwritten data stays on disk until the file is copied.
 
 use std::ops::Range;
 
@@ -36,70 +34,68 @@ use serde::Serialize;
 
 use seedbed_services::Content;
 
-/// A checksum is of no more than this.
+/// The largest payload that one checksum covers.
 const BLOCK_BYTES: u64 = 64 * 1024;
 
 const HEADER_BYTES: usize = 40;
 
-/// Where a file's bytes are. The file itself is on the disk.
+/// The in-memory index of a file. The content stays on disk.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Extents {
-    /// How many bytes it has.
+    /// The file's logical length in bytes.
     len: u64,
     /// The latest mark.
     mark: u64,
     #[serde(skip)]
-    records: Vec<Record>,
-    /// By the first byte: up to where it is of which record.
+    records: Vec<LogRecord>,
+    /// Maps the start of each byte range to the record that holds its current content.
     #[serde(skip)]
-    pieces: VecMap<u64, Piece>,
-    /// How long the log is.
+    pieces: VecMap<u64, Extent>,
+    /// The log's length on disk in bytes.
     #[serde(skip)]
     log_len: u64,
 }
 
 /// One write.
 #[derive(Clone, Copy, Debug)]
-struct Record {
-    /// Where it belongs.
+struct LogRecord {
+    /// The offset in the file.
     start: u64,
     end: u64,
     serial: u64,
-    /// Where its bytes are in the log; none if they are blank.
+    /// The payload's offset in the log, or `None` for blank content.
     payload: Option<u64>,
     sum: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Piece {
+struct Extent {
     end: u64,
     record: usize,
 }
 
-/// In which state a file was found.
+/// The result of verifying a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Health {
-    /// All of it is good.
-    Whole,
-    /// The last record is not: a crash has cut it off, or it has rotted.
+pub(crate) enum Integrity {
+    Intact,
+    /// The last record is truncated or corrupt.
     Torn,
-    /// Something before the last record is not what was written.
-    Rotten,
+    /// The log is corrupt in a way that a torn write cannot explain.
+    Corrupt,
 }
 
-/// Bytes that are not what was written.
+/// A checksum mismatch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rotten;
+pub(crate) struct ChecksumError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum RecordKind {
     Bytes = 1,
     Blank = 2,
     Mark = 3,
 }
 
 impl Extents {
-    /// How many bytes the file has.
     pub(crate) fn len(&self) -> u64 {
         self.len
     }
@@ -114,24 +110,24 @@ impl Extents {
         self.records.iter().map(|record| record.serial).max().unwrap_or(0)
     }
 
-    /// Reads what is on a disk, and cuts off a torn end. An absent file is empty.
-    pub(crate) fn open(disk: &mut DiskHandle<'_>, path: &str) -> DiskResult<(Extents, Health)> {
+    /// Loads the index and truncates a torn tail. A missing file is treated as empty.
+    pub(crate) fn open(disk: &mut DiskHandle<'_>, path: &str) -> DiskResult<(Extents, Integrity)> {
         if !disk.exists(path) {
-            return Ok((Extents::default(), Health::Whole));
+            return Ok((Extents::default(), Integrity::Intact));
         }
         let (extents, health) = Extents::scan(&disk.read(path)?);
-        if health == Health::Torn {
+        if health == Integrity::Torn {
             disk.truncate(path, extents.log_len)?;
         }
         Ok((extents, health))
     }
 
-    /// The same for who only looks.
-    pub(crate) fn look(disk: &DiskView<'_>, path: &str) -> Option<(Extents, Health)> {
+    /// Loads the index through a read-only view, for invariants.
+    pub(crate) fn inspect(disk: &DiskView<'_>, path: &str) -> Option<(Extents, Integrity)> {
         Some(Extents::scan(&disk.read(path).ok()?))
     }
 
-    fn scan(log: &[u8]) -> (Extents, Health) {
+    fn scan(log: &[u8]) -> (Extents, Integrity) {
         let mut extents = Extents::default();
         loop {
             let rest = &log[extents.log_len as usize..];
@@ -140,26 +136,26 @@ impl Extents {
                     let used = record.log_len(kind);
                     let whole = rest.len() as u64 >= used;
                     let payload = rest.get(HEADER_BYTES..used as usize).unwrap_or_default();
-                    if whole && (kind != Kind::Bytes || sum_of(payload) == record.sum) {
-                        extents.enter(kind, record);
+                    if whole && (kind != RecordKind::Bytes || checksum(payload) == record.sum) {
+                        extents.index(kind, record);
                         continue;
                     }
                     let is_last = rest.len() as u64 <= used;
-                    return (extents, if is_last { Health::Torn } else { Health::Rotten });
+                    return (extents, if is_last { Integrity::Torn } else { Integrity::Corrupt });
                 }
-                None if rest.is_empty() => return (extents, Health::Whole),
-                // Nothing of what was to stand here has reached the disk, or not all.
+                None if rest.is_empty() => return (extents, Integrity::Intact),
+                // The header did not fully reach the disk.
                 None if rest.len() < HEADER_BYTES
                     || rest[..HEADER_BYTES].iter().all(|it| *it == 0) =>
                 {
-                    return (extents, Health::Torn);
+                    return (extents, Integrity::Torn);
                 }
-                None => return (extents, Health::Rotten),
+                None => return (extents, Integrity::Corrupt),
             }
         }
     }
 
-    /// Writes at an offset. Where something with a higher serial number is, that stays.
+    /// Writes at `offset`. Existing data with a higher serial number is kept.
     pub(crate) fn write(
         &mut self,
         disk: &mut DiskHandle<'_>,
@@ -168,31 +164,30 @@ impl Extents {
         content: &Content,
         serial: u64,
     ) -> DiskResult {
-        let log = log_of(offset, content, serial);
-        // A write that fails half-way leaves a torn end, and a later one must not stand behind it.
+        let log = encode_write(offset, content, serial);
+        // A failed write can leave a torn tail, which would make later records unreadable.
         if let Err(error) = disk.append(path, &log) {
             if disk.exists(path) {
                 disk.truncate(path, self.log_len)?;
             }
             return Err(error);
         }
-        disk.strain(content.weight());
+        disk.charge_io(content.weight());
         let mut rest = &log[..];
         while let Some((kind, record)) = read_header(rest) {
             rest = &rest[record.log_len(kind) as usize..];
-            self.enter(kind, record);
+            self.index(kind, record);
         }
         Ok(())
     }
 
-    /// Keeps a number with the file.
     pub(crate) fn set_mark(
         &mut self,
         disk: &mut DiskHandle<'_>,
         path: &str,
         mark: u64,
     ) -> DiskResult {
-        let header = header(Kind::Mark, 0, mark, 0, 0);
+        let header = header(RecordKind::Mark, 0, mark, 0, 0);
         disk.append(path, &header)?;
         self.mark = mark;
         self.log_len += HEADER_BYTES as u64;
@@ -205,7 +200,7 @@ impl Extents {
         disk: &mut DiskHandle<'_>,
         path: &str,
         range: Range<u64>,
-    ) -> DiskResult<Result<Content, Rotten>> {
+    ) -> DiskResult<Result<Content, ChecksumError>> {
         let mut failed = None;
         let content = self.assemble(range, |place, len| match disk.read_at(path, place, len) {
             Ok(bytes) => bytes.into_owned(),
@@ -215,13 +210,13 @@ impl Extents {
             }
         });
         if let Ok(Content::Blank(len)) = content {
-            disk.strain(len);
+            disk.charge_io(len);
         }
         failed.map_or(Ok(content), Err)
     }
 
-    /// The same for who does not care whether the bytes are what was written.
-    pub(crate) fn read_blindly(
+    /// Reads without verifying checksums, for the planted bug `checksums-ignored`.
+    pub(crate) fn read_unverified(
         &self,
         disk: &mut DiskHandle<'_>,
         path: &str,
@@ -231,31 +226,31 @@ impl Extents {
         let log = disk.read(path)?.into_owned();
         for record in &mut blind.records {
             if let Some(at) = record.payload {
-                record.sum = sum_of(&log[at as usize..(at + record.end - record.start) as usize]);
+                record.sum = checksum(&log[at as usize..(at + record.end - record.start) as usize]);
             }
         }
         Ok(blind.read(disk, path, range)?.unwrap_or(Content::empty()))
     }
 
-    /// The same for who only looks.
-    pub(crate) fn see(
+    /// Reads through a read-only view, for invariants.
+    pub(crate) fn peek(
         &self,
         disk: &DiskView<'_>,
         path: &str,
         range: Range<u64>,
-    ) -> Result<Content, Rotten> {
+    ) -> Result<Content, ChecksumError> {
         let log = disk.read(path).unwrap_or_default();
         self.assemble(range, |place, len| {
             log.get(place as usize..(place + len) as usize).unwrap_or_default().to_vec()
         })
     }
 
-    /// Puts a range together; `read` gets bytes of the log.
+    /// Assembles a range of the file. `read` takes an offset and a length in the log.
     fn assemble(
         &self,
         range: Range<u64>,
         mut read: impl FnMut(u64, u64) -> Vec<u8>,
-    ) -> Result<Content, Rotten> {
+    ) -> Result<Content, ChecksumError> {
         let (start, end) = (range.start.min(self.len), range.end.min(self.len));
         let first = self.pieces.range(..=start).next_back().map_or(start, |(first, _)| *first);
         let pieces = || self.pieces.range(first..end).filter(|(_, piece)| piece.end > start);
@@ -266,8 +261,9 @@ impl Extents {
         for (from, piece) in pieces() {
             let record = self.records[piece.record];
             let payload = read(record.payload.unwrap_or_default(), record.end - record.start);
-            if payload.len() as u64 != record.end - record.start || sum_of(&payload) != record.sum {
-                return Err(Rotten);
+            if payload.len() as u64 != record.end - record.start || checksum(&payload) != record.sum
+            {
+                return Err(ChecksumError);
             }
             let (from, to) = ((*from).max(start), piece.end.min(end));
             content[(from - start) as usize..(to - start) as usize].copy_from_slice(
@@ -277,13 +273,13 @@ impl Extents {
         Ok(content.into())
     }
 
-    /// Takes in a record that stands at the end of the log.
-    fn enter(&mut self, kind: Kind, mut record: Record) {
+    /// Adds the log's next record to the index.
+    fn index(&mut self, kind: RecordKind, mut record: LogRecord) {
         if let Some(payload) = &mut record.payload {
             *payload = self.log_len + HEADER_BYTES as u64;
         }
         self.log_len += record.log_len(kind);
-        if kind == Kind::Mark {
+        if kind == RecordKind::Mark {
             self.mark = record.start;
             return;
         }
@@ -292,24 +288,24 @@ impl Extents {
         self.len = self.len.max(record.end);
         self.split(record.start);
         self.split(record.end);
-        let inside: Vec<(u64, Piece)> =
+        let inside: Vec<(u64, Extent)> =
             self.pieces.range(record.start..record.end).map(|(from, it)| (*from, *it)).collect();
         let mut free_from = record.start;
         for (from, piece) in inside {
             if free_from < from {
-                self.pieces.insert(free_from, Piece { end: from, record: number });
+                self.pieces.insert(free_from, Extent { end: from, record: number });
             }
             if self.records[piece.record].serial <= record.serial {
-                self.pieces.insert(from, Piece { record: number, ..piece });
+                self.pieces.insert(from, Extent { record: number, ..piece });
             }
             free_from = piece.end;
         }
         if free_from < record.end {
-            self.pieces.insert(free_from, Piece { end: record.end, record: number });
+            self.pieces.insert(free_from, Extent { end: record.end, record: number });
         }
     }
 
-    /// Makes sure that no piece goes on over this place.
+    /// Splits the extent that spans `at`, if any.
     fn split(&mut self, at: u64) {
         if let Some((_, piece)) = self.pieces.range_mut(..at).next_back()
             && piece.end > at
@@ -321,65 +317,64 @@ impl Extents {
     }
 }
 
-/// The log of a file that holds this and nothing else.
+/// Encodes a complete file.
 pub(crate) fn image(content: &Content, mark: u64) -> Vec<u8> {
-    let mut log = header(Kind::Mark, 0, mark, 0, 0).to_vec();
-    log.extend(log_of(0, content, 0));
+    let mut log = header(RecordKind::Mark, 0, mark, 0, 0).to_vec();
+    log.extend(encode_write(0, content, 0));
     log
 }
 
-impl Record {
-    /// How many bytes it takes in the log.
-    fn log_len(&self, kind: Kind) -> u64 {
-        let payload = if kind == Kind::Bytes { self.end - self.start } else { 0 };
+impl LogRecord {
+    fn log_len(&self, kind: RecordKind) -> u64 {
+        let payload = if kind == RecordKind::Bytes { self.end - self.start } else { 0 };
         HEADER_BYTES as u64 + payload
     }
 }
 
-/// The records of a write.
-fn log_of(offset: u64, content: &Content, serial: u64) -> Vec<u8> {
+/// Encodes the records of one write.
+fn encode_write(offset: u64, content: &Content, serial: u64) -> Vec<u8> {
     let Some(bytes) = content.bytes() else {
-        return header(Kind::Blank, content.len(), offset, serial, 0).to_vec();
+        return header(RecordKind::Blank, content.len(), offset, serial, 0).to_vec();
     };
     let mut log = Vec::with_capacity(bytes.len() + HEADER_BYTES);
     let mut offset = offset;
     for block in bytes.chunks(BLOCK_BYTES as usize) {
-        log.extend(header(Kind::Bytes, block.len() as u64, offset, serial, sum_of(block)));
+        log.extend(header(RecordKind::Bytes, block.len() as u64, offset, serial, checksum(block)));
         log.extend(block);
         offset += block.len() as u64;
     }
     log
 }
 
-fn header(kind: Kind, len: u64, offset: u64, serial: u64, sum: u64) -> [u8; HEADER_BYTES] {
+fn header(kind: RecordKind, len: u64, offset: u64, serial: u64, sum: u64) -> [u8; HEADER_BYTES] {
     let mut header = [0; HEADER_BYTES];
     for (place, word) in [kind as u64 | len << 8, offset, serial, sum].into_iter().enumerate() {
         header[place * 8..place * 8 + 8].copy_from_slice(&word.to_le_bytes());
     }
-    let sum = sum_of(&header[..32]);
+    let sum = checksum(&header[..32]);
     header[32..].copy_from_slice(&sum.to_le_bytes());
     header
 }
 
-/// The record that begins here; none if no header does.
-fn read_header(log: &[u8]) -> Option<(Kind, Record)> {
+/// Decodes the header at the start of `log`, if it is valid.
+fn read_header(log: &[u8]) -> Option<(RecordKind, LogRecord)> {
     let (words, _) = log.get(..HEADER_BYTES)?.as_chunks::<8>();
     let [first, start, serial, sum, own] = [0, 1, 2, 3, 4].map(|at| u64::from_le_bytes(words[at]));
-    if own != sum_of(&log[..32]) {
+    if own != checksum(&log[..32]) {
         return None;
     }
     let (kind, payload) = match first & 0xff {
-        1 => (Kind::Bytes, Some(0)),
-        2 => (Kind::Blank, None),
-        3 => (Kind::Mark, None),
+        1 => (RecordKind::Bytes, Some(0)),
+        2 => (RecordKind::Blank, None),
+        3 => (RecordKind::Mark, None),
         _ => return None,
     };
     let end = start.saturating_add(first >> 8);
-    Some((kind, Record { start, end, serial, payload, sum }))
+    Some((kind, LogRecord { start, end, serial, payload, sum }))
 }
 
-/// Never zero: an empty disk is no header.
-fn sum_of(bytes: &[u8]) -> u64 {
+/// The checksum is never 0, so zeroed bytes are not a valid header.
+fn checksum(bytes: &[u8]) -> u64 {
     let mut digest = Digest::new();
     digest.fold_bytes(bytes);
     digest.value() | 1
@@ -391,8 +386,7 @@ mod tests {
 
     use super::*;
 
-    /// What a log says, without a disk.
-    fn read(log: &[u8], range: Range<u64>) -> Result<Content, Rotten> {
+    fn read(log: &[u8], range: Range<u64>) -> Result<Content, ChecksumError> {
         let (extents, _) = Extents::scan(log);
         extents.assemble(range, |place, len| log[place as usize..(place + len) as usize].to_vec())
     }
@@ -401,14 +395,14 @@ mod tests {
     fn a_file_is_what_was_written_to_it() {
         let mut log = image(&b"hello, world".to_vec().into(), 7);
         assert_eq!(read(&log, 0..99), Ok(b"hello, world".to_vec().into()));
-        log.extend(log_of(7, &b"there".to_vec().into(), 2));
-        log.extend(log_of(5, &b"!!!".to_vec().into(), 1));
-        log.extend(log_of(14, &b"...".to_vec().into(), 1));
+        log.extend(encode_write(7, &b"there".to_vec().into(), 2));
+        log.extend(encode_write(5, &b"!!!".to_vec().into(), 1));
+        log.extend(encode_write(14, &b"...".to_vec().into(), 1));
         assert_eq!(read(&log, 0..99), Ok(b"hello!!there\0\0...".to_vec().into()));
         assert_eq!(read(&log, 3..8), Ok(b"lo!!t".to_vec().into()));
-        log.extend(log_of(20, &Content::Blank(1 << 40), 3));
+        log.extend(encode_write(20, &Content::Blank(1 << 40), 3));
         let (extents, health) = Extents::scan(&log);
-        assert_eq!((extents.len(), extents.mark(), health), (20 + (1 << 40), 7, Health::Whole));
+        assert_eq!((extents.len(), extents.mark(), health), (20 + (1 << 40), 7, Integrity::Intact));
         assert_eq!(read(&log, 10..50), Ok(Content::Blank(40)));
         assert_eq!(read(&log, 0..5), Ok(b"hello".to_vec().into()));
     }
@@ -417,17 +411,16 @@ mod tests {
     fn a_cut_takes_the_last_records_only() {
         let mut log = image(&b"first".to_vec().into(), 1);
         let whole = log.len();
-        log.extend(log_of(5, &b" second".to_vec().into(), 1));
+        log.extend(encode_write(5, &b" second".to_vec().into(), 1));
         for len in whole + 1..log.len() {
             let (extents, health) = Extents::scan(&log[..len]);
-            assert_eq!((extents.log_len, health), (whole as u64, Health::Torn), "cut to {len}");
+            assert_eq!((extents.log_len, health), (whole as u64, Integrity::Torn), "cut to {len}");
         }
         let behind = [&log[..whole], &[0; 40], &log[whole..]].concat();
-        assert_eq!(Extents::scan(&behind).1, Health::Torn, "a hole that a crash has left");
+        assert_eq!(Extents::scan(&behind).1, Integrity::Torn, "a hole that a crash has left");
     }
 
     proptest! {
-        /// Copies that got the same writes in another order hold the same.
         #[test]
         fn the_order_of_records_does_not_matter(
             writes in proptest::collection::vec((0..40_u64, 1..20_usize), 1..12),
@@ -441,7 +434,7 @@ mod tests {
                     expected.resize(to, 0);
                 }
                 expected[from..to].fill(serial as u8);
-                logs.push(log_of(*offset, &vec![serial as u8; *len].into(), serial));
+                logs.push(encode_write(*offset, &vec![serial as u8; *len].into(), serial));
             }
             for (one, other) in swaps {
                 let count = logs.len();
@@ -450,13 +443,12 @@ mod tests {
             prop_assert_eq!(read(&logs.concat(), 0..99), Ok(expected.into()));
         }
 
-        /// A bit that flips is found, where it matters.
         #[test]
         fn a_wrong_bit_is_noticed(bit in 0..(3 * 40 + 30) * 8_usize) {
             let mut log = image(&b"aaaaaaaaaaaaaaa".to_vec().into(), 1);
-            log.extend(log_of(15, &b"bbbbbbbbbbbbbbb".to_vec().into(), 1));
+            log.extend(encode_write(15, &b"bbbbbbbbbbbbbbb".to_vec().into(), 1));
             log[bit / 8] ^= 1 << (bit % 8);
-            prop_assert_ne!(Extents::scan(&log).1, Health::Whole);
+            prop_assert_ne!(Extents::scan(&log).1, Integrity::Intact);
         }
     }
 }

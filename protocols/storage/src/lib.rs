@@ -1,4 +1,4 @@
-//! Files and jobs: GFS, MapReduce, and the directory that hosts share without either.
+//! Storage and batch processing: GFS, MapReduce and a simple shared directory.
 
 pub mod directory;
 mod extents;

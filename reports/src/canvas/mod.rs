@@ -1,10 +1,4 @@
-//! What pictures are drawn on: a plane of 96ths of an inch, x to the right and y down.
-//!
-//! ```text
-//! text.rs   how wide a text is, from the embedded font
-//! svg.rs    an SVG file: text stays text, curves are groups with a title
-//! png.rs    a PNG file: plotters' bitmap, drawn larger and averaged down
-//! ```
+//! Drawing surfaces. Coordinates are in pixels of 1/96 inch, with x to the right and y down.
 
 mod text;
 
@@ -17,8 +11,8 @@ pub use png::PngCanvas;
 pub use svg::{SvgCanvas, escape_xml};
 pub use text::{shortened, text_width, wrapped};
 
-/// A place, in pixels at the picture's nominal size.
-pub type Spot = (f64, f64);
+/// A position in pixels, at the plot's nominal size.
+pub type Position = (f64, f64);
 
 /// A colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,10 +25,10 @@ impl Colour {
     pub const FAINT: Colour = Colour(0x59, 0x59, 0x59);
     /// Grid lines.
     pub const GRID: Colour = Colour(0xdd, 0xdd, 0xdd);
-    /// The page.
+    /// The background.
     pub const PAPER: Colour = Colour(0xff, 0xff, 0xff);
 
-    /// The same, as if two thirds of it were paper.
+    /// Mixes the colour with two parts of white.
     #[must_use]
     pub fn pale(self) -> Colour {
         let pale = |part: u8| 255 - (255 - part) / 3;
@@ -49,75 +43,75 @@ pub struct Stroke {
     pub colour: Colour,
     /// Its width, in pixels.
     pub width: f64,
-    /// Lengths of dashes and gaps in turn, in pixels; empty for a line without gaps.
+    /// Alternating dash and gap lengths, in pixels. Empty for a solid line.
     pub dash: &'static [f64],
 }
 
 impl Stroke {
-    /// A line without gaps.
+    /// A solid line.
     #[must_use]
     pub fn solid(colour: Colour, width: f64) -> Stroke {
         Stroke { colour, width, dash: &[] }
     }
 }
 
-/// Which end of a text its spot is.
+/// The alignment of a text relative to its position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Anchor {
-    /// The text begins at the spot.
+    /// The text starts at the position.
     Start,
-    /// The text has its middle there.
+    /// The text is centred on the position.
     Middle,
-    /// The text ends there.
+    /// The text ends at the position.
     End,
 }
 
-/// How a text is set. Its spot is on the baseline.
+/// The style of a text. A text's position is on its baseline.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Lettering {
-    /// Pixels from line to line would be about 1.2 times this.
+pub struct TextStyle {
+    /// The font size, in pixels.
     pub size: f64,
     /// Whether it is bold.
     pub bold: bool,
     /// Its colour.
     pub colour: Colour,
-    /// Which end the spot is.
+    /// The alignment.
     pub anchor: Anchor,
     /// Whether it reads from bottom to top.
     pub upwards: bool,
 }
 
-impl Lettering {
-    /// Upright text in the colour of axes, beginning at its spot.
+impl TextStyle {
+    /// Horizontal, left-aligned text in the default colour.
     #[must_use]
-    pub fn plain(size: f64) -> Lettering {
+    pub fn plain(size: f64) -> TextStyle {
         let (colour, anchor) = (Colour::INK, Anchor::Start);
-        Lettering { size, bold: false, colour, anchor, upwards: false }
+        TextStyle { size, bold: false, colour, anchor, upwards: false }
     }
 
-    /// The same text with another end at its spot.
+    /// Returns this style with another alignment.
     #[must_use]
-    pub fn anchored(self, anchor: Anchor) -> Lettering {
-        Lettering { anchor, ..self }
+    pub fn anchored(self, anchor: Anchor) -> TextStyle {
+        TextStyle { anchor, ..self }
     }
 
-    /// The same text in another colour.
+    /// Returns this style with another colour.
     #[must_use]
-    pub fn coloured(self, colour: Colour) -> Lettering {
-        Lettering { colour, ..self }
+    pub fn coloured(self, colour: Colour) -> TextStyle {
+        TextStyle { colour, ..self }
     }
 }
 
-/// What a picture is drawn on.
+/// A drawing surface.
 pub trait Canvas {
-    /// A line through spots.
-    fn line(&mut self, spots: &[Spot], stroke: &Stroke);
-    /// A filled shape; `opacity` is from 0 to 1.
-    fn fill(&mut self, spots: &[Spot], colour: Colour, opacity: f64);
-    /// A text.
-    fn text(&mut self, spot: Spot, text: &str, lettering: &Lettering);
-    /// What follows, until [`Canvas::end_group`], belongs together under a name.
+    /// Draws a polyline.
+    fn line(&mut self, positions: &[Position], stroke: &Stroke);
+    /// Fills a polygon. `opacity` is from 0 to 1.
+    fn fill(&mut self, positions: &[Position], colour: Colour, opacity: f64);
+    /// Draws a text.
+    fn text(&mut self, position: Position, text: &str, text_style: &TextStyle);
+    /// Starts a named group of shapes, which lasts until [`Canvas::end_group`].
     fn begin_group(&mut self, title: &str);
-    /// Ends what [`Canvas::begin_group`] began.
+    /// Ends the current group.
     fn end_group(&mut self);
 }

@@ -1,8 +1,7 @@
-//! A PNG file: plotters' bitmap for shapes, the embedded font for text.
+//! PNG output. Shapes use plotters' bitmap backend, and text uses the embedded font.
 //!
-//! The picture is drawn at four times its nominal size. Then each 2 by 2 pixels are averaged, so
-//! that lines of any width are smooth. The file has twice the nominal size, for dense screens and
-//! print.
+//! For anti-aliasing, the plot is rendered at four times its nominal size and then downsampled by
+//! two. The file therefore has twice the nominal size, which suits high-density screens and print.
 
 use ab_glyph_rasterizer::{Point, Rasterizer, point};
 use miniz_oxide::deflate::compress_to_vec_zlib;
@@ -10,19 +9,19 @@ use plotters::backend::{BitMapBackend, DrawingBackend};
 use plotters::style::RGBAColor;
 use ttf_parser::{Face, GlyphId, OutlineBuilder};
 
-use super::{Anchor, Canvas, Colour, Lettering, Spot, Stroke};
+use super::{Anchor, Canvas, Colour, Position, Stroke, TextStyle};
 
 pub(super) const PLAIN: &[u8] = include_bytes!("../../font/DejaVuSans.subset.ttf");
 pub(super) const BOLD: &[u8] = include_bytes!("../../font/DejaVuSans-Bold.subset.ttf");
 
-/// Pixels drawn for each pixel of the nominal size, across and down.
-const DRAWN: u32 = 4;
-/// Pixels drawn for each pixel of the file, across and down.
-const AVERAGED: u32 = 2;
-/// Bytes of a pixel.
+/// The scale factor for rendering.
+const RENDER_SCALE: u32 = 4;
+/// The downsampling factor.
+const DOWNSAMPLING: u32 = 2;
+/// Bytes per pixel.
 const CHANNELS: u32 = 3;
 
-/// A bitmap that is drawn on.
+/// A canvas that renders to a bitmap.
 #[derive(Debug)]
 pub struct PngCanvas {
     pixels: Vec<u8>,
@@ -31,23 +30,23 @@ pub struct PngCanvas {
 }
 
 impl PngCanvas {
-    /// An empty picture.
+    /// Creates a blank canvas.
     #[must_use]
     pub fn new(width: f64, height: f64) -> PngCanvas {
-        let drawn = |length: f64| (length.ceil() as u32) * DRAWN;
+        let drawn = |length: f64| (length.ceil() as u32) * RENDER_SCALE;
         let (width, height) = (drawn(width), drawn(height));
         let count = width as usize * height as usize * CHANNELS as usize;
         PngCanvas { pixels: vec![0xff; count], width, height }
     }
 
-    /// The whole file.
+    /// Returns the encoded PNG file.
     #[must_use]
     pub fn finish(self) -> Vec<u8> {
-        encode(self.width / AVERAGED, self.height / AVERAGED, &self.averaged())
+        encode(self.width / DOWNSAMPLING, self.height / DOWNSAMPLING, &self.downsample())
     }
 
-    fn averaged(&self) -> Vec<u8> {
-        let (width, height) = (self.width / AVERAGED, self.height / AVERAGED);
+    fn downsample(&self) -> Vec<u8> {
+        let (width, height) = (self.width / DOWNSAMPLING, self.height / DOWNSAMPLING);
         let row = (self.width * CHANNELS) as usize;
         let mut small = Vec::with_capacity((width * height * CHANNELS) as usize);
         for y in 0..height as usize {
@@ -66,13 +65,12 @@ impl PngCanvas {
         small
     }
 
-    /// Draws with plotters. Drawing in memory cannot fail; plotters cuts what lies outside.
+    /// Draws with plotters. In-memory drawing cannot fail, and plotters clips to the bitmap.
     fn draw(&mut self, paint: impl FnOnce(&mut BitMapBackend<'_>)) {
         let size = (self.width, self.height);
         paint(&mut BitMapBackend::with_buffer(&mut self.pixels, size));
     }
 
-    /// Mixes a colour into one drawn pixel.
     fn blend(&mut self, x: i64, y: i64, colour: Colour, coverage: f32) {
         if x < 0 || y < 0 || x >= i64::from(self.width) || y >= i64::from(self.height) {
             return;
@@ -89,9 +87,9 @@ impl PngCanvas {
     }
 }
 
-fn drawn(spot: Spot) -> (i32, i32) {
-    let scale = f64::from(DRAWN);
-    ((spot.0 * scale).round() as i32, (spot.1 * scale).round() as i32)
+fn drawn(position: Position) -> (i32, i32) {
+    let scale = f64::from(RENDER_SCALE);
+    ((position.0 * scale).round() as i32, (position.1 * scale).round() as i32)
 }
 
 fn rgba(colour: Colour, opacity: f64) -> RGBAColor {
@@ -99,16 +97,16 @@ fn rgba(colour: Colour, opacity: f64) -> RGBAColor {
 }
 
 impl Canvas for PngCanvas {
-    fn line(&mut self, spots: &[Spot], stroke: &Stroke) {
+    fn line(&mut self, positions: &[Position], stroke: &Stroke) {
         let colour = rgba(stroke.colour, 1.0);
-        let width = ((stroke.width * f64::from(DRAWN)).round() as u32).max(1);
+        let width = ((stroke.width * f64::from(RENDER_SCALE)).round() as u32).max(1);
         let style =
             plotters::style::ShapeStyle { color: colour, filled: true, stroke_width: width };
-        for piece in dashes(spots, stroke.dash) {
+        for piece in dashes(positions, stroke.dash) {
             let mut places: Vec<(i32, i32)> = piece.into_iter().map(drawn).collect();
             places.dedup();
             self.draw(|bitmap| {
-                // Joints one by one: a polygon around the whole line would have spikes at turns.
+                // Draw segments and joints separately: a single polygon would have spikes at turns.
                 for pair in places.windows(2) {
                     let _ = bitmap.draw_path(pair.iter().copied(), &style);
                 }
@@ -120,9 +118,9 @@ impl Canvas for PngCanvas {
         }
     }
 
-    fn fill(&mut self, spots: &[Spot], colour: Colour, opacity: f64) {
-        if let Some((from, until)) = upright_rectangle(spots) {
-            // Neighbours must not share a row of pixels: it would be seen twice as dark.
+    fn fill(&mut self, positions: &[Position], colour: Colour, opacity: f64) {
+        if let Some((from, until)) = upright_rectangle(positions) {
+            // Exclusive ranges: pixels shared by adjacent rectangles would be blended twice.
             for y in from.1..until.1 {
                 for x in from.0..until.0 {
                     self.blend(i64::from(x), i64::from(y), colour, opacity as f32);
@@ -130,7 +128,7 @@ impl Canvas for PngCanvas {
             }
             return;
         }
-        let mut places: Vec<(i32, i32)> = spots.iter().copied().map(drawn).collect();
+        let mut places: Vec<(i32, i32)> = positions.iter().copied().map(drawn).collect();
         places.dedup();
         let colour = rgba(colour, opacity);
         self.draw(|bitmap| {
@@ -138,17 +136,18 @@ impl Canvas for PngCanvas {
         });
     }
 
-    fn text(&mut self, spot: Spot, text: &str, lettering: &Lettering) {
-        let bytes = if lettering.bold { BOLD } else { PLAIN };
+    fn text(&mut self, position: Position, text: &str, text_style: &TextStyle) {
+        let bytes = if text_style.bold { BOLD } else { PLAIN };
         let Ok(face) = Face::parse(bytes, 0) else { return };
-        let scale = (lettering.size * f64::from(DRAWN)) as f32 / f32::from(face.units_per_em());
+        let scale =
+            (text_style.size * f64::from(RENDER_SCALE)) as f32 / f32::from(face.units_per_em());
         let glyph = |letter: char| {
             let id = face.glyph_index(letter).unwrap_or(GlyphId(0));
             (id, f32::from(face.glyph_hor_advance(id).unwrap_or(0)) * scale)
         };
         let glyphs: Vec<(GlyphId, f32)> = text.chars().map(glyph).collect();
         let width: f32 = glyphs.iter().map(|(_, advance)| advance).sum();
-        // Letters may reach beyond their advance widths, but not beyond the box of all letters.
+        // A glyph may exceed its advance width, but not the font's bounding box.
         let bounds = face.global_bounding_box();
         let margin = (f32::from(bounds.width()) * scale).ceil();
         let above = (f32::from(bounds.y_max) * scale).ceil();
@@ -164,18 +163,18 @@ impl Canvas for PngCanvas {
             face.outline_glyph(id, &mut pen);
             pen.origin.x += advance;
         }
-        let shift = match lettering.anchor {
+        let shift = match text_style.anchor {
             Anchor::Start => 0.0,
             Anchor::Middle => -width / 2.0,
             Anchor::End => -width,
         };
-        let (left, base) = drawn(spot);
+        let (left, base) = drawn(position);
         let (first, top) = ((shift - margin).round() as i64, -above as i64);
         pen.raster.for_each_pixel_2d(|x, y, coverage| {
             let (along, down) = (i64::from(x) + first, i64::from(y) + top);
-            let (x, y) = if lettering.upwards { (down, -along) } else { (along, down) };
+            let (x, y) = if text_style.upwards { (down, -along) } else { (along, down) };
             if coverage > 0.0 {
-                self.blend(i64::from(left) + x, i64::from(base) + y, lettering.colour, coverage);
+                self.blend(i64::from(left) + x, i64::from(base) + y, text_style.colour, coverage);
             }
         });
     }
@@ -185,19 +184,19 @@ impl Canvas for PngCanvas {
     fn end_group(&mut self) {}
 }
 
-/// The corners of a rectangle, the upper left one first, if that is what spots are.
-fn upright_rectangle(spots: &[Spot]) -> Option<((i32, i32), (i32, i32))> {
-    let [one, two, three, four] = spots else { return None };
+/// The top-left and bottom-right corners, if the polygon is an axis-aligned rectangle.
+fn upright_rectangle(positions: &[Position]) -> Option<((i32, i32), (i32, i32))> {
+    let [one, two, three, four] = positions else { return None };
     let upright = one.1 == two.1 && two.0 == three.0 && three.1 == four.1 && four.0 == one.0;
     let (from, until) = (drawn(*one), drawn(*three));
     let corner = |pick: fn(i32, i32) -> i32| (pick(from.0, until.0), pick(from.1, until.1));
     upright.then(|| (corner(i32::min), corner(i32::max)))
 }
 
-/// Draws the outlines of glyphs, which have y upwards, into a raster, which has it downwards.
+/// Rasterizes glyph outlines. It flips y, which points up in fonts and down in the raster.
 struct Pen {
     raster: Rasterizer,
-    /// Pixels of a font unit.
+    /// Pixels per font unit.
     scale: f32,
     /// Where the baseline of the glyph begins.
     origin: Point,
@@ -206,7 +205,7 @@ struct Pen {
 }
 
 impl Pen {
-    /// Moves to a point of the outline, and returns the pixels of the former and the new point.
+    /// Moves to a point of the outline. Returns the old and new positions in pixels.
     fn advance(&mut self, x: f32, y: f32) -> (Point, Point) {
         let next = self.pixel(x, y);
         (std::mem::replace(&mut self.last, next), next)
@@ -242,10 +241,10 @@ impl OutlineBuilder for Pen {
     }
 }
 
-/// A PNG file of RGB pixels with 8 bits a channel, as <https://www.w3.org/TR/png-3/> defines it.
+/// Encodes 8-bit RGB pixels as PNG (<https://www.w3.org/TR/png-3/>).
 fn encode(width: u32, height: u32, pixels: &[u8]) -> Vec<u8> {
-    // The filter `up`: each byte is stored as its difference from the byte above. Pictures of lines
-    // and areas compress well that way.
+    // The `up` filter stores each byte as its difference from the byte above. Plots compress well
+    // that way.
     const UP: u8 = 2;
     let row = (width * CHANNELS) as usize;
     let mut filtered = Vec::with_capacity(pixels.len() + height as usize);
@@ -257,7 +256,7 @@ fn encode(width: u32, height: u32, pixels: &[u8]) -> Vec<u8> {
     }
     let mut header = [width.to_be_bytes(), height.to_be_bytes()].concat();
     header.extend([8, 2, 0, 0, 0]);
-    // 5669 pixels a metre are 144 an inch: twice the nominal 72 of print.
+    // 5669 pixels per metre is 144 dpi, twice the nominal 72 dpi of print.
     let mut density = [5669_u32.to_be_bytes(); 2].concat();
     density.push(1);
     let mut file = b"\x89PNG\r\n\x1a\n".to_vec();
@@ -277,7 +276,7 @@ fn push_chunk(file: &mut Vec<u8>, kind: &[u8; 4], data: &[u8]) {
     file.extend(checksum.to_be_bytes());
 }
 
-/// The CRC of ISO 3309, bit by bit: files are small.
+/// CRC-32 (ISO 3309). The files are small, so it needs no lookup table.
 fn crc32(bytes: &[u8]) -> u32 {
     let mut crc = u32::MAX;
     for byte in bytes {
@@ -290,14 +289,14 @@ fn crc32(bytes: &[u8]) -> u32 {
 }
 
 /// Cuts a line into its dashes.
-fn dashes(spots: &[Spot], pattern: &[f64]) -> Vec<Vec<Spot>> {
-    if pattern.is_empty() || spots.is_empty() {
-        return vec![spots.to_vec()];
+fn dashes(positions: &[Position], pattern: &[f64]) -> Vec<Vec<Position>> {
+    if pattern.is_empty() || positions.is_empty() {
+        return vec![positions.to_vec()];
     }
     let mut pieces = Vec::new();
-    let mut piece = vec![spots[0]];
+    let mut piece = vec![positions[0]];
     let (mut index, mut left) = (0, pattern[0]);
-    for pair in spots.windows(2) {
+    for pair in positions.windows(2) {
         let (mut from, until) = (pair[0], pair[1]);
         loop {
             let (across, down) = (until.0 - from.0, until.1 - from.1);
@@ -309,7 +308,7 @@ fn dashes(spots: &[Spot], pattern: &[f64]) -> Vec<Vec<Spot>> {
             }
             from = (from.0 + across * left / length, from.1 + down * left / length);
             piece.push(from);
-            // Dashes have even places in the pattern, gaps odd ones.
+            // Even indices of the pattern are dashes, and odd ones are gaps.
             if index % 2 == 0 {
                 pieces.push(std::mem::take(&mut piece));
             }
@@ -339,15 +338,15 @@ mod tests {
     #[test]
     fn shapes_and_text_leave_ink() {
         let mut canvas = PngCanvas::new(40.0, 20.0);
-        let blank = canvas.averaged();
+        let blank = canvas.downsample();
         canvas.line(&[(1.0, 1.0), (30.0, 1.0)], &Stroke::solid(Colour::INK, 1.0));
-        let lined = canvas.averaged();
+        let lined = canvas.downsample();
         assert_ne!(blank, lined);
-        canvas.text((2.0, 16.0), "\u{3bc}\u{2264}", &Lettering::plain(12.0));
-        assert_ne!(lined, canvas.averaged());
+        canvas.text((2.0, 16.0), "\u{3bc}\u{2264}", &TextStyle::plain(12.0));
+        assert_ne!(lined, canvas.downsample());
         let file = canvas.finish();
         assert_eq!(&file[1..4], b"PNG");
-        // The same in every PNG file.
+        // The CRC of the `IEND` chunk.
         assert_eq!(file[file.len() - 4..], [0xae, 0x42, 0x60, 0x82]);
     }
 }

@@ -1,11 +1,11 @@
-//! An SVG file, written by hand: coordinates to a tenth of a pixel, dashes as dashes, text as text,
-//! and a `<title>` for every curve, which browsers show when the mouse rests on it.
+//! SVG output. Coordinates are rounded to a tenth of a pixel, and text stays selectable. Each curve
+//! has a `<title>`, which browsers show as a tooltip.
 
 use std::fmt::Write as _;
 
-use super::{Anchor, Canvas, Colour, Lettering, Spot, Stroke};
+use super::{Anchor, Canvas, Colour, Position, Stroke, TextStyle};
 
-/// An SVG file that grows.
+/// A canvas that writes SVG.
 #[derive(Debug)]
 pub struct SvgCanvas {
     text: String,
@@ -13,7 +13,7 @@ pub struct SvgCanvas {
 }
 
 impl SvgCanvas {
-    /// An empty picture with a title and a description, for those who cannot see it.
+    /// Creates a blank canvas. The title and description are for screen readers.
     #[must_use]
     pub fn new(width: f64, height: f64, title: &str, description: &str) -> SvgCanvas {
         let mut text = String::new();
@@ -31,7 +31,7 @@ impl SvgCanvas {
         SvgCanvas { text, groups: 0 }
     }
 
-    /// The whole file.
+    /// Returns the SVG document.
     #[must_use]
     pub fn finish(mut self) -> String {
         for _ in 0..self.groups {
@@ -43,7 +43,7 @@ impl SvgCanvas {
 }
 
 impl Canvas for SvgCanvas {
-    fn line(&mut self, spots: &[Spot], stroke: &Stroke) {
+    fn line(&mut self, positions: &[Position], stroke: &Stroke) {
         let width = short(stroke.width);
         let colour = hex(stroke.colour);
         let _ =
@@ -52,38 +52,38 @@ impl Canvas for SvgCanvas {
             let lengths: Vec<String> = stroke.dash.iter().map(|length| short(*length)).collect();
             let _ = write!(self.text, "stroke-dasharray=\"{}\" ", lengths.join(" "));
         }
-        if spots.len() > 2 {
+        if positions.len() > 2 {
             self.text.push_str("stroke-linejoin=\"round\" ");
         }
-        let _ = writeln!(self.text, "d=\"{}\"/>", path(spots));
+        let _ = writeln!(self.text, "d=\"{}\"/>", path(positions));
     }
 
-    fn fill(&mut self, spots: &[Spot], colour: Colour, opacity: f64) {
+    fn fill(&mut self, positions: &[Position], colour: Colour, opacity: f64) {
         let _ = write!(self.text, "<path fill=\"{}\" ", hex(colour));
         if opacity < 1.0 {
             let _ = write!(self.text, "fill-opacity=\"{}\" ", hundredths(opacity));
         }
-        let _ = writeln!(self.text, "d=\"{}z\"/>", path(spots));
+        let _ = writeln!(self.text, "d=\"{}z\"/>", path(positions));
     }
 
-    fn text(&mut self, spot: Spot, text: &str, lettering: &Lettering) {
-        let (x, y) = (short(spot.0), short(spot.1));
-        let _ = if lettering.upwards {
+    fn text(&mut self, position: Position, text: &str, text_style: &TextStyle) {
+        let (x, y) = (short(position.0), short(position.1));
+        let _ = if text_style.upwards {
             write!(self.text, "<text transform=\"translate({x} {y}) rotate(-90)\"")
         } else {
             write!(self.text, "<text x=\"{x}\" y=\"{y}\"")
         };
-        let _ = write!(self.text, " font-size=\"{}\"", short(lettering.size));
-        if lettering.bold {
+        let _ = write!(self.text, " font-size=\"{}\"", short(text_style.size));
+        if text_style.bold {
             self.text.push_str(" font-weight=\"bold\"");
         }
-        match lettering.anchor {
+        match text_style.anchor {
             Anchor::Start => {}
             Anchor::Middle => self.text.push_str(" text-anchor=\"middle\""),
             Anchor::End => self.text.push_str(" text-anchor=\"end\""),
         }
         let _ =
-            writeln!(self.text, " fill=\"{}\">{}</text>", hex(lettering.colour), escape_xml(text));
+            writeln!(self.text, " fill=\"{}\">{}</text>", hex(text_style.colour), escape_xml(text));
     }
 
     fn begin_group(&mut self, title: &str) {
@@ -99,14 +99,14 @@ impl Canvas for SvgCanvas {
     }
 }
 
-/// Path data with relative steps, which are short where points are dense. Each step is taken
-/// between rounded places, so that roundings do not add up.
-fn path(spots: &[Spot]) -> String {
+/// Formats path data with relative steps, which are shorter for dense points. Positions are rounded
+/// before they are subtracted, so rounding errors do not accumulate.
+fn path(positions: &[Position]) -> String {
     let tenths = |number: f64| (number * 10.0).round() as i64;
     let mut data = String::new();
     let mut last: Option<(i64, i64)> = None;
-    for spot in spots {
-        let place = (tenths(spot.0), tenths(spot.1));
+    for position in positions {
+        let place = (tenths(position.0), tenths(position.1));
         match last {
             None => {
                 let _ = write!(data, "M{} {}", decimal(place.0), decimal(place.1));
@@ -168,14 +168,14 @@ mod tests {
 
     #[test]
     fn paths_are_relative_and_exact() {
-        let spots = [(1.0, 2.0), (1.04, 2.0), (3.25, 2.0), (3.25, 1.5), (0.0, 0.0)];
-        assert_eq!(path(&spots), "M1 2h2.3v-0.5l-3.3 -1.5");
+        let positions = [(1.0, 2.0), (1.04, 2.0), (3.25, 2.0), (3.25, 1.5), (0.0, 0.0)];
+        assert_eq!(path(&positions), "M1 2h2.3v-0.5l-3.3 -1.5");
     }
 
     #[test]
     fn text_cannot_break_out() {
         let mut canvas = SvgCanvas::new(10.0, 10.0, "a<b", "");
-        canvas.text((0.0, 0.0), "</text>\u{0}&", &Lettering::plain(10.0));
+        canvas.text((0.0, 0.0), "</text>\u{0}&", &TextStyle::plain(10.0));
         let file = canvas.finish();
         assert!(file.contains("<title>a&lt;b</title>"), "{file}");
         assert!(file.contains(">&lt;/text&gt;?&amp;</text>"), "{file}");

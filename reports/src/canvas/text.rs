@@ -1,6 +1,7 @@
-//! How wide a text is: from the advance widths of the embedded font, in thousandths of its size.
+//! Text metrics, based on the embedded font's advance widths (in thousandths of the font size).
 //!
-//! SVG viewers may take another font; DejaVu Sans is among the widest, so theirs will fit.
+//! SVG viewers may substitute another font. DejaVu Sans is among the widest, so the text still
+//! fits.
 
 /// Widths of the letters from space to `~` in the plain font.
 #[rustfmt::skip]
@@ -24,7 +25,7 @@ const BOLD: [u16; 95] = [
     716, 716, 493, 595, 478, 712, 652, 924, 645, 652, 582, 712, 365, 712, 838,
 ];
 
-/// Letters that are not in the tables: about the widest of Greek and of accented Latin.
+/// The width of all other characters: about that of the widest Greek or accented letter.
 const OTHER: u16 = 840;
 
 /// The width of a text, in pixels.
@@ -38,7 +39,7 @@ pub fn text_width(text: &str, size: f64, bold: bool) -> f64 {
     text.chars().map(width).sum::<f64>() * size / 1000.0
 }
 
-/// A text that is cut, with an ellipsis in the middle, if it is wider than `width_max`.
+/// Replaces the middle of a text with an ellipsis if the text is wider than `width_max`.
 #[must_use]
 pub fn shortened(text: &str, size: f64, width_max: f64) -> String {
     if text_width(text, size, false) <= width_max {
@@ -57,7 +58,7 @@ pub fn shortened(text: &str, size: f64, width_max: f64) -> String {
     "\u{2026}".to_owned()
 }
 
-/// A text in lines none of which is wider than `width_max`, if its words allow that.
+/// Wraps a text to `width_max` without splitting words.
 #[must_use]
 pub fn wrapped(text: &str, size: f64, bold: bool, width_max: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
@@ -88,7 +89,6 @@ mod tests {
         assert!(lines.len() > 2 && lines.iter().all(|line| text_width(line, 12.0, false) <= 60.0));
     }
 
-    /// The tables are those of the font that is embedded.
     #[cfg(feature = "png")]
     #[test]
     fn widths_are_those_of_the_font() {

@@ -1,65 +1,63 @@
-//! Confidence intervals by resampling: how much a ratio would differ if other seeds had been drawn.
+//! Bootstrap confidence intervals for the ratio of two statistics.
 //!
-//! Efron's percentile bootstrap (1979): draw as many runs as there are, with replacement, compute
-//! the ratio again, and take the middle 95 % of a thousand such ratios. It assumes nothing about
-//! how times or counts are distributed. Of more than ten thousand runs only so many are drawn, and
-//! the deviations are shrunk by the root of what was left out (Bickel, Goetze and van Zwet, 1997).
-//! The draws come from a fixed seed, so that two people who compare the same results read the same
-//! numbers.
+//! This is Efron's percentile bootstrap (1979), which assumes no particular distribution. It
+//! resamples the runs with replacement up to 1,000 times and takes the middle 95% of the resulting
+//! ratios.
+//!
+//! For n > 10,000 runs, each resample has only m = 10,000, and deviations are scaled by `sqrt(m /
+//! n)` (Bickel, Goetze and van Zwet, 1997). The random seed is fixed, so the same results always
+//! give the same intervals.
 
 use serde::Serialize;
 
-/// How many times runs are drawn anew; fewer where there are so many runs that it would take long.
+/// The number of resamples. Large samples use fewer, to limit the running time.
 const RESAMPLES_MAX: usize = 1000;
 const RESAMPLES_MIN: usize = 200;
-/// With fewer runs there is no telling how far apart others would lie.
+/// Smaller samples give no meaningful interval.
 const RUNS_MIN: usize = 10;
-/// How many runs are drawn at most, each time.
+/// The maximum size of a resample.
 const RUNS_DRAWN_MAX: usize = 10_000;
-/// About how many draws are made for one ratio.
+/// The approximate budget of random picks for one ratio.
 const DRAWS: usize = 2_000_000;
 
 /// A ratio of two statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Ratio {
-    /// The second over the first.
+    /// The second statistic divided by the first.
     pub ratio: f64,
-    /// Where the ratio lies, with a confidence of 95 %: at least.
+    /// The lower bound of the 95% confidence interval.
     pub low: f64,
-    /// At most; infinite (`null` in JSON) where the second may well have no value at all.
+    /// The upper bound. It is infinite (`null` in JSON) if the second result often has no value.
     pub high: f64,
 }
 
 impl Ratio {
-    /// Whether the two differ by more than chance explains.
+    /// Whether the confidence interval excludes 1.
     #[must_use]
-    pub fn is_clear(&self) -> bool {
+    pub fn is_significant(&self) -> bool {
         self.low > 1.0 || self.high < 1.0
     }
 }
 
-/// The numbers of two results. Runs without a value are infinite where that means "never".
+/// The values of one quantity in two results. A milestone that was never reached is infinite.
 #[derive(Clone, Debug)]
 pub(super) enum Samples {
-    /// Of the same seeds: what a seed makes hard in one it makes hard in the other, so the two are
-    /// drawn together.
+    /// Values from the same seeds. They are correlated, so they are resampled in pairs.
     Paired(Vec<[f64; 2]>),
-    /// Of different seeds.
-    Apart([Vec<f64>; 2]),
+    /// Values from different seeds.
+    Unpaired([Vec<f64>; 2]),
 }
 
-/// The mean of at least one number.
 pub(super) fn mean(numbers: &[f64]) -> f64 {
     numbers.iter().sum::<f64>() / numbers.len() as f64
 }
 
-/// The least of at least one number that at least half of them do not exceed; their order changes.
+/// The lower median. Reorders `numbers`, which must not be empty.
 pub(super) fn median(numbers: &mut [f64]) -> f64 {
     let middle = numbers.len().div_ceil(2) - 1;
     *numbers.select_nth_unstable_by(middle, f64::total_cmp).1
 }
 
-/// Two ratios, of the medians and of the means.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Ratios {
     pub(super) median: Option<Ratio>,
@@ -70,7 +68,7 @@ impl Samples {
     fn counts(&self) -> [usize; 2] {
         match self {
             Samples::Paired(pairs) => [pairs.len(); 2],
-            Samples::Apart(sides) => [sides[0].len(), sides[1].len()],
+            Samples::Unpaired(sides) => [sides[0].len(), sides[1].len()],
         }
     }
 
@@ -79,7 +77,7 @@ impl Samples {
             Samples::Paired(pairs) => {
                 [0, 1].map(|side| pairs.iter().map(|pair| pair[side]).collect())
             }
-            Samples::Apart(sides) => sides.clone(),
+            Samples::Unpaired(sides) => sides.clone(),
         }
     }
 
@@ -91,7 +89,7 @@ impl Samples {
                     [*one, *other] = pairs[random.below(pairs.len())];
                 }
             }
-            Samples::Apart([first, second]) => {
+            Samples::Unpaired([first, second]) => {
                 one.fill_with(|| first[random.below(first.len())]);
                 other.fill_with(|| second[random.below(second.len())]);
             }
@@ -99,8 +97,8 @@ impl Samples {
     }
 }
 
-/// The ratios of the second's statistics to the first's; none if one has fewer than ten numbers,
-/// or where the first's is zero or either is infinite.
+/// Divides the second sample's median and mean by the first's. A ratio is `None` if a sample has
+/// fewer than `RUNS_MIN` values, the divisor is zero, or either statistic is infinite.
 pub(super) fn ratios_of(samples: &Samples, seed: u64) -> Ratios {
     let counts = samples.counts();
     if counts.into_iter().any(|count| count < RUNS_MIN) {
@@ -116,7 +114,7 @@ pub(super) fn ratios_of(samples: &Samples, seed: u64) -> Ratios {
     let (mut of_means, mut of_medians) = (Vec::new(), Vec::new());
     for _ in 0..resamples {
         samples.draw(&mut random, &mut drawn);
-        // A draw of nothing but zeros says nothing, nor does one in which neither got anywhere.
+        // Skip resamples with an undefined ratio: a zero divisor, or two infinite statistics.
         of_means.extend(quotient(mean(&drawn[1]), mean(&drawn[0])));
         of_medians.extend(quotient(median(&mut drawn[1]), median(&mut drawn[0])));
     }
@@ -135,12 +133,12 @@ fn interval(ratio: f64, mut drawn: Vec<f64>, shrink: f64) -> Option<Ratio> {
     Some(Ratio { ratio, low: at(25)?, high: at(975)? })
 }
 
-/// A ratio that can be told.
+/// The ratio, if it and both operands are finite.
 fn divide(over: f64, under: f64) -> Option<f64> {
     quotient(over, under).filter(|ratio| ratio.is_finite() && under.is_finite())
 }
 
-/// A ratio that may be zero or infinite, where one of the two is infinite.
+/// The ratio, if it is defined. One operand may be infinite.
 fn quotient(over: f64, under: f64) -> Option<f64> {
     let ratio = over / under;
     (under != 0.0 && !ratio.is_nan()).then_some(ratio)
@@ -158,7 +156,7 @@ impl SplitMix {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `count`, as good as evenly.
+    /// A nearly uniform random number below `count`.
     fn below(&mut self, count: usize) -> usize {
         ((u128::from(self.next()) * count as u128) >> 64) as usize
     }
@@ -168,88 +166,88 @@ impl SplitMix {
 mod tests {
     use super::*;
 
-    /// Numbers spread evenly around a middle, by another order for each salt.
+    /// Uniform random numbers within 50% of `middle`.
     fn spread(middle: f64, count: usize, salt: u64) -> Vec<f64> {
         let mut random = SplitMix(salt);
         (0..count).map(|_| middle * (0.5 + random.below(1001) as f64 / 1000.0)).collect()
     }
 
-    fn apart(one: &[f64], other: &[f64]) -> Ratios {
-        ratios_of(&Samples::Apart([one.to_vec(), other.to_vec()]), 7)
+    fn unpaired(one: &[f64], other: &[f64]) -> Ratios {
+        ratios_of(&Samples::Unpaired([one.to_vec(), other.to_vec()]), 7)
     }
 
     #[test]
-    fn a_clear_difference_is_clear_and_none_is_not() {
+    fn only_a_real_difference_is_significant() {
         let (one, other, twice) =
             (spread(100.0, 400, 1), spread(100.0, 400, 2), spread(200.0, 400, 3));
-        let (same, double) = (apart(&one, &other), apart(&one, &twice));
+        let (same, double) = (unpaired(&one, &other), unpaired(&one, &twice));
         for same in [same.mean.unwrap(), same.median.unwrap()] {
-            assert!(!same.is_clear() && same.low < same.ratio && same.ratio < same.high);
+            assert!(!same.is_significant() && same.low < same.ratio && same.ratio < same.high);
         }
         for double in [double.mean.unwrap(), double.median.unwrap()] {
-            assert!(double.is_clear() && (1.8..2.2).contains(&double.ratio), "{double:?}");
+            assert!(double.is_significant() && (1.8..2.2).contains(&double.ratio), "{double:?}");
         }
     }
 
-    /// The interval of a mean of evenly spread numbers is known: the mean of 400 numbers between
-    /// 50 and 150 has a standard error of 28.9 / 20, so the ratio of two has one of 2 %.
+    /// The mean of 400 uniform numbers from 50 to 150 has a standard error of 28.9 / 20. The ratio
+    /// of two such means has a standard error of 2%.
     #[test]
     fn intervals_are_as_wide_as_theory_says() {
-        let ratio = apart(&spread(100.0, 400, 1), &spread(100.0, 400, 2)).mean.unwrap();
+        let ratio = unpaired(&spread(100.0, 400, 1), &spread(100.0, 400, 2)).mean.unwrap();
         let width = ratio.high - ratio.low;
         assert!((0.065..0.1).contains(&width), "{width}");
     }
 
-    /// With a hundred times as many runs the interval is a tenth as wide, though only a part of
-    /// them is drawn: 4 standard errors of 0.2 %.
+    /// 100 times more runs give a tenth of the width, despite subsampling: 4 standard errors of
+    /// 0.2%.
     #[test]
     fn intervals_of_many_runs_are_as_narrow_as_theory_says() {
-        let ratio = apart(&spread(100.0, 40_000, 1), &spread(100.0, 40_000, 2)).mean.unwrap();
+        let ratio = unpaired(&spread(100.0, 40_000, 1), &spread(100.0, 40_000, 2)).mean.unwrap();
         let width = ratio.high - ratio.low;
         assert!((0.0065..0.01).contains(&width), "{width}");
     }
 
-    /// How often an interval holds the true ratio: about 95 times in a hundred.
+    /// About 95% of the intervals must contain the true ratio.
     #[test]
-    fn intervals_hold_the_truth() {
+    fn intervals_contain_the_true_ratio() {
         let held = (0..200).filter(|salt| {
             let (one, other) = (spread(10.0, 60, salt * 2 + 1), spread(10.0, 60, salt * 2 + 2));
-            !apart(&one, &other).mean.unwrap().is_clear()
+            !unpaired(&one, &other).mean.unwrap().is_significant()
         });
         let held = held.count();
         assert!((180..=199).contains(&held), "{held} of 200");
     }
 
-    /// A seed that is slow in both tells the two apart no less.
+    /// Pairing cancels the variation between seeds.
     #[test]
-    fn pairs_see_what_lies_under_the_spread() {
+    fn pairing_detects_a_small_difference() {
         let one = spread(100.0, 100, 1);
         let pairs: Vec<[f64; 2]> = one.iter().map(|number| [*number, *number * 1.02]).collect();
         let other: Vec<f64> = pairs.iter().map(|pair| pair[1]).collect();
         let paired = ratios_of(&Samples::Paired(pairs), 7).mean.unwrap();
-        assert!(paired.is_clear() && !apart(&one, &other).mean.unwrap().is_clear());
+        assert!(paired.is_significant() && !unpaired(&one, &other).mean.unwrap().is_significant());
         assert!((paired.high - paired.low) < 1e-9);
     }
 
     #[test]
-    fn what_cannot_be_said_is_not() {
-        assert_eq!(apart(&[], &[1.0; 20]), Ratios::default());
-        assert_eq!(apart(&[1.0; 20], &[2.0; 9]), Ratios::default());
-        assert_eq!(apart(&[0.0; 20], &[1.0; 20]), Ratios::default());
-        let half = apart(&[4.0; 10], &[2.0; 10]).median.unwrap();
+    fn small_or_zero_samples_have_no_ratio() {
+        assert_eq!(unpaired(&[], &[1.0; 20]), Ratios::default());
+        assert_eq!(unpaired(&[1.0; 20], &[2.0; 9]), Ratios::default());
+        assert_eq!(unpaired(&[0.0; 20], &[1.0; 20]), Ratios::default());
+        let half = unpaired(&[4.0; 10], &[2.0; 10]).median.unwrap();
         assert_eq!((half.ratio, half.low, half.high), (0.5, 0.5, 0.5));
     }
 
-    /// Eleven of twenty runs that get there have a median, and might well have none.
+    /// With 11 of 20 finite values the median exists, but in many resamples it does not.
     #[test]
-    fn where_half_may_never_get_there_the_ratio_has_no_end() {
+    fn many_infinite_values_make_the_interval_unbounded() {
         let (mut one, mut other) = ([1.0; 20], [2.0; 20]);
         other[11..].fill(f64::INFINITY);
-        let ratios = apart(&one, &other);
+        let ratios = unpaired(&one, &other);
         let median = ratios.median.unwrap();
         assert_eq!((median.ratio, median.low, median.high), (2.0, 2.0, f64::INFINITY));
         assert_eq!(ratios.mean, None);
         one[3..].fill(f64::INFINITY);
-        assert_eq!(apart(&one, &other), Ratios::default());
+        assert_eq!(unpaired(&one, &other), Ratios::default());
     }
 }

@@ -1,7 +1,7 @@
-//! Two results side by side: what a change did.
+//! Compares the results of two sweeps.
 //!
-//! Runs are compared scenario by scenario, protocol by protocol and point by point. What was only
-//! `--set` does not tell points apart: it is often what the two differ in.
+//! Runs are matched by scenario, protocol and point. Values given with `--set` are ignored for
+//! matching, because they are often the change under test.
 
 mod bootstrap;
 mod text;
@@ -20,62 +20,62 @@ use self::bootstrap::{Samples, mean, median, ratios_of};
 pub use self::bootstrap::Ratio;
 pub use self::text::verdict_name;
 
-/// Two results, side by side.
+/// The comparison of two results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
-    /// What both have, in the order of results.
-    pub groups: Vec<Group>,
-    /// What only the first has.
+    /// The groups in both results, in the order of the first.
+    pub groups: Vec<GroupComparison>,
+    /// The groups that only the first result has.
     pub only_first: Vec<Key>,
-    /// What only the second has.
+    /// The groups that only the second result has.
     pub only_second: Vec<Key>,
 }
 
-/// What runs have in common that are compared.
+/// Identifies a group of runs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Key {
     /// The scenario's name.
     pub scenario: String,
     /// The protocol.
     pub protocol: String,
-    /// The values of what was varied.
+    /// The values of the varied parameters.
     pub point: Point,
 }
 
 /// The runs of one scenario, protocol and point in both results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Group {
-    /// Which.
+pub struct GroupComparison {
+    /// The scenario, protocol and point.
     #[serde(rename = "of")]
     pub key: Key,
-    /// How many runs each has.
+    /// The number of runs in each result.
     pub runs: [u64; 2],
-    /// How many seeds both have.
+    /// The number of seeds that both results have.
     pub common_seeds: u64,
-    /// How many runs of each ended with which verdict.
+    /// The number of runs per verdict in each result.
     pub verdicts: [BTreeMap<Verdict, u64>; 2],
-    /// Seeds that both have and that end with another verdict or another property.
+    /// The common seeds whose verdict or violated property changed.
     pub changes: Vec<Change>,
-    /// The numbers that either has.
-    pub quantities: Vec<Compared>,
+    /// Every quantity that occurs in either result.
+    pub quantities: Vec<QuantityComparison>,
 }
 
 /// Seeds whose verdict changed in the same way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Change {
-    /// What the first says.
-    pub from: Said,
-    /// What the second says.
-    pub to: Said,
-    /// How many seeds.
+    /// The verdict in the first result.
+    pub from: RunOutcome,
+    /// The verdict in the second result.
+    pub to: RunOutcome,
+    /// The number of seeds.
     pub seeds: u64,
-    /// The lowest.
+    /// The lowest of these seeds.
     pub first_seed: u64,
 }
 
 /// A verdict, and the property that it is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Said {
+pub struct RunOutcome {
     /// The verdict.
     pub verdict: Verdict,
     /// The property, if the verdict is about one.
@@ -84,54 +84,53 @@ pub struct Said {
 
 /// One quantity, in both results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Compared {
+pub struct QuantityComparison {
     /// A measure, or `milestones.NAME`, `milestones_after_heal.NAME`, `events`.
     pub name: String,
-    /// How many runs of each have it.
+    /// The number of runs with a value in each result.
     pub runs: [u64; 2],
-    /// Whether nearly the same seeds have it, and were compared seed by seed.
+    /// Whether the comparison is paired by seed, which requires nearly the same seeds.
     pub paired: bool,
-    /// The median of each. Where it is a time until a milestone, runs that never got there count
-    /// as longer than all others; none if that is so for half of them.
+    /// The median of each result. Runs that never reached a milestone count as infinitely slow; the
+    /// median is `None` if they are the majority.
     pub median: [Option<f64>; 2],
-    /// The second's median over the first's; none if there is no median, if the first's is zero,
-    /// or if one has fewer than ten runs.
+    /// The second median divided by the first. `None` if a median is missing, the first is zero, or
+    /// a result has fewer than ten runs.
     pub median_ratio: Option<Ratio>,
-    /// The mean of each; none for a milestone that some run never reached.
+    /// The mean of each result, or `None` for a milestone that some run never reached.
     pub mean: [Option<f64>; 2],
-    /// The second's mean over the first's, as with medians.
+    /// The second mean divided by the first, with the same conditions as `median_ratio`.
     pub mean_ratio: Option<Ratio>,
 }
 
-/// The runs of one result that belong together.
+/// One result's runs for one key.
 #[derive(Debug, Default)]
 struct Side {
-    said: BTreeMap<u64, Said>,
+    outcomes: BTreeMap<u64, RunOutcome>,
     /// By quantity, then by seed.
     numbers: BTreeMap<String, BTreeMap<u64, f64>>,
 }
 
-/// One result.
 #[derive(Debug)]
-struct Results {
-    /// In the order of results.
+struct SweepResults {
+    /// In file order.
     keys: Vec<Key>,
     sides: BTreeMap<String, Side>,
 }
 
-/// Compares the results of two sweeps: folders, or files `results.jsonl`.
+/// Compares the results of two sweeps. Each path is a folder or a `results.jsonl` file.
 ///
 /// # Errors
-/// Why one of them is no result.
+/// If a result is unreadable or malformed.
 pub fn compare(first: &Path, second: &Path) -> Result<Comparison, StoreError> {
-    let (first, second) = (Results::read(first)?, Results::read(second)?);
+    let (first, second) = (SweepResults::read(first)?, SweepResults::read(second)?);
     let mut groups = Vec::new();
     for key in &first.keys {
         if let (Some(one), Some(other)) = (first.side(key), second.side(key)) {
-            groups.push(Group::of(key.clone(), one, other));
+            groups.push(GroupComparison::of(key.clone(), one, other));
         }
     }
-    let missing = |from: &Results, other: &Results| -> Vec<Key> {
+    let missing = |from: &SweepResults, other: &SweepResults| -> Vec<Key> {
         from.keys.iter().filter(|key| other.side(key).is_none()).cloned().collect()
     };
     let (only_first, only_second) = (missing(&first, &second), missing(&second, &first));
@@ -139,21 +138,21 @@ pub fn compare(first: &Path, second: &Path) -> Result<Comparison, StoreError> {
 }
 
 impl Comparison {
-    /// How many ratios are clear, and how many there are.
-    fn clear_ratios(&self) -> (usize, usize) {
+    /// The number of significant ratios, and the number of all ratios.
+    fn significant_ratios(&self) -> (usize, usize) {
         let quantities = self.groups.iter().flat_map(|group| &group.quantities);
         let ratios = quantities.flat_map(|compared| [compared.median_ratio, compared.mean_ratio]);
         let ratios: Vec<Ratio> = ratios.flatten().collect();
-        (ratios.iter().filter(|ratio| ratio.is_clear()).count(), ratios.len())
+        (ratios.iter().filter(|ratio| ratio.is_significant()).count(), ratios.len())
     }
 }
 
-impl Results {
-    fn read(path: &Path) -> Result<Results, StoreError> {
+impl SweepResults {
+    fn read(path: &Path) -> Result<SweepResults, StoreError> {
         let path = if path.is_dir() { path.join("results.jsonl") } else { path.to_owned() };
-        // Without a header there are no rows either, and reading them says why.
+        // Ignore a bad header here: `read_rows` reports it.
         let varied = peek_header(&path).map(|header| varied_paths(&header)).unwrap_or_default();
-        let mut results = Results { keys: Vec::new(), sides: BTreeMap::new() };
+        let mut results = SweepResults { keys: Vec::new(), sides: BTreeMap::new() };
         read_rows(&path, |row| {
             results.take(row, &varied);
             Ok(())
@@ -178,7 +177,6 @@ impl Results {
     }
 }
 
-/// The fields that tell the points of a result apart.
 fn varied_paths(header: &Header) -> BTreeSet<String> {
     let vary = header.0.pointer("/grid/vary").and_then(Value::as_array);
     let paths = vary.into_iter().flatten().filter_map(|pair| pair.get(0)?.as_str());
@@ -207,12 +205,12 @@ impl Side {
         for (name, time) in record.milestones_after_heal {
             number(format!("milestones_after_heal.{name}"), time as f64);
         }
-        let said = Said { verdict: record.verdict, property: record.property };
-        self.said.insert(seed, said);
+        let outcome = RunOutcome { verdict: record.verdict, property: record.property };
+        self.outcomes.insert(seed, outcome);
     }
 
-    /// A quantity by seed. A milestone that a run never reached would have taken longer than any;
-    /// of anything else, runs that have no number say nothing.
+    /// The values of a quantity by seed. An unreached milestone counts as infinite. Other missing
+    /// values are omitted.
     fn numbers_of(&self, name: &str) -> BTreeMap<u64, f64> {
         let known = self.numbers.get(name);
         if !name.starts_with("milestones") {
@@ -220,29 +218,29 @@ impl Side {
         }
         let number = |seed: &u64| known.and_then(|by_seed| by_seed.get(seed)).copied();
         let or_never = |seed: &u64| (*seed, number(seed).unwrap_or(f64::INFINITY));
-        self.said.keys().map(or_never).collect()
+        self.outcomes.keys().map(or_never).collect()
     }
 
     fn verdicts(&self) -> BTreeMap<Verdict, u64> {
         let mut counts = BTreeMap::new();
-        for said in self.said.values() {
-            *counts.entry(said.verdict).or_default() += 1;
+        for outcome in self.outcomes.values() {
+            *counts.entry(outcome.verdict).or_default() += 1;
         }
         counts
     }
 }
 
-impl Group {
-    fn of(key: Key, one: &Side, other: &Side) -> Group {
-        let common = one.said.keys().filter(|seed| other.said.contains_key(seed)).count();
+impl GroupComparison {
+    fn of(key: Key, one: &Side, other: &Side) -> GroupComparison {
+        let common = one.outcomes.keys().filter(|seed| other.outcomes.contains_key(seed)).count();
         let text = key.text();
         let names: BTreeSet<&String> = one.numbers.keys().chain(other.numbers.keys()).collect();
         let quantities = names.into_iter().map(|name| {
             let seed = canonical::hash_value(&json!([text, name]));
-            Compared::of(name, one, other, seed)
+            QuantityComparison::of(name, one, other, seed)
         });
-        Group {
-            runs: [one.said.len() as u64, other.said.len() as u64],
+        GroupComparison {
+            runs: [one.outcomes.len() as u64, other.outcomes.len() as u64],
             common_seeds: common as u64,
             verdicts: [one.verdicts(), other.verdicts()],
             changes: changes(one, other),
@@ -252,11 +250,11 @@ impl Group {
     }
 }
 
-/// The verdicts that changed, by how they did.
+/// Groups the seeds whose verdict changed by their old and new verdict.
 fn changes(one: &Side, other: &Side) -> Vec<Change> {
-    let mut found: BTreeMap<(&Said, &Said), Change> = BTreeMap::new();
-    for (seed, from) in &one.said {
-        let Some(to) = other.said.get(seed).filter(|to| *to != from) else { continue };
+    let mut found: BTreeMap<(&RunOutcome, &RunOutcome), Change> = BTreeMap::new();
+    for (seed, from) in &one.outcomes {
+        let Some(to) = other.outcomes.get(seed).filter(|to| *to != from) else { continue };
         // Seeds come in order: the first is the lowest.
         let change = found.entry((from, to)).or_insert_with(|| Change {
             from: from.clone(),
@@ -269,11 +267,11 @@ fn changes(one: &Side, other: &Side) -> Vec<Change> {
     found.into_values().collect()
 }
 
-/// Seeds are compared one by one if so many percent of them are in both.
+/// The overlap of seeds that a paired comparison requires.
 const PAIRED_PERCENT_MIN: usize = 90;
 
-impl Compared {
-    fn of(name: &str, one: &Side, other: &Side, seed: u64) -> Compared {
+impl QuantityComparison {
+    fn of(name: &str, one: &Side, other: &Side, seed: u64) -> QuantityComparison {
         let sides = [one, other];
         let runs =
             sides.map(|side| side.numbers.get(name).map_or(0, |by_seed| by_seed.len() as u64));
@@ -282,7 +280,7 @@ impl Compared {
         let ratios = ratios_of(&samples, seed);
         let numbers = numbers.map(|by_seed| by_seed.into_values().collect::<Vec<f64>>());
         let told = |number: f64| number.is_finite().then_some(number);
-        Compared {
+        QuantityComparison {
             name: name.to_owned(),
             runs,
             paired: matches!(samples, Samples::Paired(_)),
@@ -304,6 +302,6 @@ fn samples_of([one, other]: &[BTreeMap<u64, f64>; 2]) -> Samples {
     if pairs.len() * 100 >= one.len().max(other.len()) * PAIRED_PERCENT_MIN {
         Samples::Paired(pairs)
     } else {
-        Samples::Apart([one, other].map(|numbers| numbers.values().copied().collect()))
+        Samples::Unpaired([one, other].map(|numbers| numbers.values().copied().collect()))
     }
 }

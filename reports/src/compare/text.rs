@@ -1,4 +1,4 @@
-//! A comparison as people read it.
+//! Formats a comparison as text.
 
 use std::fmt::{self, Write as _};
 
@@ -7,7 +7,7 @@ use seedbed_scenarios::run::Verdict;
 
 use crate::align_columns;
 
-use super::{Change, Comparison, Group, Key, Ratio, Said};
+use super::{Change, Comparison, GroupComparison, Key, Ratio, RunOutcome};
 
 impl fmt::Display for Comparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -20,17 +20,19 @@ impl fmt::Display for Comparison {
             }
         }
         if !self.groups.is_empty() {
-            let line = "ratio: the second over the first, with its 95 % confidence interval; \
-                        * where that is not 1,\n       - where there is none: fewer than 10 \
-                        runs, a first of zero, or a milestone that too many runs never reached\n\
-                        runs: how many have the number, where that is not all of them";
+            let line = concat!(
+                "ratio: second / first, with its 95 % confidence interval\n",
+                "  * significant: the interval excludes 1\n",
+                "  - no ratio: under 10 runs, a first value of 0, or a milestone often missed\n",
+                "runs: the number of runs with a value, shown only if some have none",
+            );
             writeln!(f, "{line}")?;
-            let (clear, all) = self.clear_ratios();
+            let (clear, all) = self.significant_ratios();
             if clear > 0 {
                 let by_chance = all as f64 * 0.05;
                 writeln!(
                     f,
-                    "{clear} of {all} ratios have a *; without any difference it would be about \
+                    "significant ratios: {clear} of {all}; chance alone would give about \
                      {by_chance:.1}"
                 )?;
             }
@@ -47,12 +49,13 @@ fn name_of(key: &Key) -> String {
     name
 }
 
-fn describe(group: &Group) -> String {
+fn describe(group: &GroupComparison) -> String {
     let [first, second] = group.runs;
     let seeds = match group.common_seeds {
-        common if common == first && common == second => format!("{first} seeds, the same"),
+        1 if first == 1 && second == 1 => "the same seed".to_owned(),
+        common if common == first && common == second => format!("the same {first} seeds"),
         0 => format!("{first} and {second} seeds"),
-        common => format!("{first} and {second} seeds, {common} of them the same"),
+        common => format!("{first} and {second} seeds, {common} in common"),
     };
     let mut text = format!("{}: {seeds}\n", name_of(&group.key));
     let counts = [&group.verdicts[0], &group.verdicts[1]].map(|counts| {
@@ -71,17 +74,17 @@ fn describe(group: &Group) -> String {
 }
 
 fn describe_change(change: &Change) -> String {
-    let said = |said: &Said| match &said.property {
+    let said = |said: &RunOutcome| match &said.property {
         Some(property) => format!("{} {property}", verdict_name(said.verdict)),
         None => verdict_name(said.verdict).to_owned(),
     };
     let seeds = if change.seeds == 1 { "seed" } else { "seeds" };
     let (from, to) = (said(&change.from), said(&change.to));
     let (count, first) = (change.seeds, change.first_seed);
-    format!("  {from} -> {to}: {count} {seeds}, the first is {first}\n")
+    format!("  {from} -> {to}: {count} {seeds} (lowest: {first})\n")
 }
 
-/// A verdict as results name it.
+/// The name of a verdict in result files.
 #[must_use]
 pub fn verdict_name(verdict: Verdict) -> &'static str {
     match verdict {
@@ -92,7 +95,7 @@ pub fn verdict_name(verdict: Verdict) -> &'static str {
     }
 }
 
-fn table(group: &Group) -> String {
+fn table(group: &GroupComparison) -> String {
     let head = ["", "runs", "", "median", "", "ratio", "", "mean", "", "ratio", ""];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for compared in &group.quantities {
@@ -113,10 +116,10 @@ fn table(group: &Group) -> String {
     lines.map(|line| format!("  {}\n", line.trim_end())).collect()
 }
 
-/// A ratio with its confidence interval; `*` marks a clear difference.
+/// A ratio with its confidence interval; `*` marks a significant difference.
 fn show_ratio(ratio: Option<Ratio>) -> [String; 2] {
     let Some(ratio) = ratio else { return ["-".to_owned(), String::new()] };
-    let star = if ratio.is_clear() { "*" } else { " " };
+    let star = if ratio.is_significant() { "*" } else { " " };
     let high = match ratio.high.is_finite() {
         true => format!("{:.3}", ratio.high),
         false => "never".to_owned(),

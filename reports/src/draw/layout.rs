@@ -1,22 +1,20 @@
-//! How much room everything takes, so that nothing overlaps. Pixels at the nominal size.
+//! Computes a layout without overlaps. All sizes are in pixels at the nominal size.
 
 use crate::canvas::{shortened, text_width, wrapped};
 use crate::figure::{Axis, Figure, Projection};
 
 use super::legend::{self, Entry};
 
-/// Every picture is so wide.
 const WIDTH: f64 = 800.0;
-/// Free space around everything.
 pub(super) const MARGIN: f64 = 14.0;
-/// The room for curves is so high, if y is a number.
+/// The height of the plot area if the y axis is numeric.
 const PLOT_HEIGHT: f64 = 330.0;
-/// A row of an axis of names is at least so high, and so much for each curve.
+/// The minimum row height on a categorical axis. Rows grow by `CURVE_ROW` per curve.
 const NAME_ROW: f64 = 24.0;
 const CURVE_ROW: f64 = 9.0;
-/// Names of an axis are cut above this width.
+/// Wider category names are shortened.
 const NAME_WIDTH_MAX: f64 = 310.0;
-/// A lane of faults is so high.
+/// The height of a fault lane.
 pub(super) const LANE: f64 = 15.0;
 
 pub(super) const TITLE_SIZE: f64 = 17.0;
@@ -30,7 +28,7 @@ pub(super) const NOTE_LINE: f64 = 16.0;
 const TICK_ROOM: f64 = 20.0;
 const AXIS_LABEL_ROOM: f64 = 20.0;
 
-/// Where things are.
+/// The positions of all parts of a plot.
 #[derive(Debug)]
 pub(super) struct Layout {
     pub width: f64,
@@ -40,17 +38,17 @@ pub(super) struct Layout {
     pub top: f64,
     pub bottom: f64,
     pub title: Vec<String>,
-    /// Baselines.
+    /// Fields that end in `_base` are text baselines.
     pub title_base: f64,
     pub lanes_top: f64,
     pub x_label_base: f64,
-    pub legend: legend::Grid,
+    pub legend: legend::Legend,
     pub legend_top: f64,
     pub notes: Vec<String>,
     pub notes_base: f64,
     pub x: Projection,
     pub y: Projection,
-    /// Whether names along x are set upwards, because side by side they would overlap.
+    /// Whether the x categories are rotated to avoid overlaps.
     pub upward_names: bool,
 }
 
@@ -73,7 +71,7 @@ impl Layout {
         let tick_room = if upward_names { widest.min(NAME_WIDTH_MAX) + 14.0 } else { TICK_ROOM };
         let x_label_base = bottom + tick_room + LABEL_SIZE + 2.0;
         let entries = legend::entries(figure);
-        let legend = legend::Grid::new(entries, inner);
+        let legend = legend::Legend::new(entries, inner);
         let legend_top =
             if figure.is_empty() { bottom } else { x_label_base + AXIS_LABEL_ROOM - LABEL_SIZE };
         let notes_base = legend_top + legend.height() + NOTE_LINE + 2.0;
@@ -108,7 +106,7 @@ impl Layout {
     }
 }
 
-/// The pixels between which an axis goes upwards; names go down, as lists do.
+/// The pixel range of the y axis. Numbers increase upwards, while categories are listed downwards.
 fn upright(axis: &Axis, (bottom, top): (f64, f64)) -> (f64, f64) {
     if axis.has_names() { (top, bottom) } else { (bottom, top) }
 }
@@ -126,11 +124,11 @@ fn plot_height(figure: &Figure) -> f64 {
 
 fn right_room(figure: &Figure) -> f64 {
     let guides = figure.guides.iter().map(|guide| guide.label.as_str());
-    // Half of the last label along x may stand beyond the end of the axis.
+    // Half of the last x label may extend past the axis.
     (widest_of(guides, TICK_SIZE) + 8.0).max(24.0)
 }
 
-/// Room for the labels of y and the names of lanes.
+/// The width of the y labels and lane names.
 fn left_room(figure: &Figure, span: (f64, f64)) -> f64 {
     let y = Projection::new(&figure.y, y_values(figure), upright(&figure.y, span));
     let labels = y.ticks().iter().filter_map(|tick| tick.label.as_deref());
@@ -141,7 +139,7 @@ fn left_room(figure: &Figure, span: (f64, f64)) -> f64 {
     MARGIN + (label + ticks + 9.0).max(lanes.min(NAME_WIDTH_MAX) + 9.0).max(24.0)
 }
 
-/// A name as an axis or a lane shows it.
+/// Shortens a category or lane name to fit.
 pub(super) fn shown(name: &str) -> String {
     shortened(name, TICK_SIZE, NAME_WIDTH_MAX)
 }
@@ -172,7 +170,7 @@ fn y_values(figure: &Figure) -> impl Iterator<Item = f64> {
         .flatten()
 }
 
-/// Whether a curve has a place in the legend.
+/// Whether a curve appears in the legend.
 pub(super) fn is_listed(entry: &Entry, entries: usize) -> bool {
     entries > 1 || !entry.name.is_empty()
 }

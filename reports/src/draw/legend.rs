@@ -1,6 +1,6 @@
-//! Which look means what: below the picture, in columns, where it covers nothing.
+//! The legend. It is placed below the plot, so that it hides no data.
 
-use crate::canvas::{Canvas, Lettering, shortened, text_width};
+use crate::canvas::{Canvas, TextStyle, shortened, text_width};
 use crate::figure::{Curve, Figure, Role, Shape, Style};
 
 use super::layout::{MARGIN, TICK_SIZE, is_listed};
@@ -8,7 +8,6 @@ use super::marks;
 use super::painter::stroke;
 
 const ROW: f64 = 19.0;
-/// The width of a look, and the space after it.
 const SWATCH: f64 = 34.0;
 const SWATCH_GAP: f64 = 7.0;
 const COLUMN_GAP: f64 = 18.0;
@@ -22,8 +21,8 @@ pub(super) struct Entry {
     pub role: Role,
 }
 
-/// The entries of a figure's legend: every curve once. What was published in the look of a measured
-/// curve is not listed: a note says what hollow marks and pale lines are.
+/// One entry per curve. Published data in the style of a measured curve is omitted, because a note
+/// explains it.
 pub(super) fn entries(figure: &Figure) -> Vec<Entry> {
     let drawn = figure.curves.iter().filter(|curve| !curve.points.is_empty());
     let has_twin = |curve: &&Curve| {
@@ -48,21 +47,20 @@ pub(super) fn entries(figure: &Figure) -> Vec<Entry> {
     entries
 }
 
-/// The entries in columns.
 #[derive(Debug)]
-pub(super) struct Grid {
+pub(super) struct Legend {
     entries: Vec<Entry>,
     columns: usize,
     column_width: f64,
 }
 
-impl Grid {
-    pub(super) fn new(entries: Vec<Entry>, width: f64) -> Grid {
+impl Legend {
+    pub(super) fn new(entries: Vec<Entry>, width: f64) -> Legend {
         let widths = entries.iter().map(|entry| text_width(&entry.name, TICK_SIZE, false));
         let widest = widths.fold(0.0, f64::max);
         let column_width = (SWATCH + SWATCH_GAP + widest + COLUMN_GAP).min(width);
         let columns = ((width / column_width) as usize).clamp(1, entries.len().max(1));
-        Grid { entries, columns, column_width }
+        Legend { entries, columns, column_width }
     }
 
     fn rows(&self) -> usize {
@@ -74,7 +72,7 @@ impl Grid {
         if rows > 0.0 { rows * ROW + 4.0 } else { 0.0 }
     }
 
-    /// Draws it. Entries are read down the columns.
+    /// Draws the legend, column by column.
     pub(super) fn paint(&self, top: f64, canvas: &mut dyn Canvas) {
         let rows = self.rows().max(1);
         for (index, entry) in self.entries.iter().enumerate() {
@@ -83,8 +81,8 @@ impl Grid {
             paint_swatch(entry, (left, middle), canvas);
             let room = self.column_width - SWATCH - SWATCH_GAP;
             let name = shortened(&entry.name, TICK_SIZE, room);
-            let spot = (left + SWATCH + SWATCH_GAP, middle + TICK_SIZE * 0.36);
-            canvas.text(spot, &name, &Lettering::plain(TICK_SIZE));
+            let position = (left + SWATCH + SWATCH_GAP, middle + TICK_SIZE * 0.36);
+            canvas.text(position, &name, &TextStyle::plain(TICK_SIZE));
         }
     }
 }

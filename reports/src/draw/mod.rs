@@ -1,11 +1,4 @@
-//! From a figure to a picture: one painter for every kind of canvas.
-//!
-//! ```text
-//! layout.rs   how much room everything takes, so that nothing overlaps
-//! painter.rs  axes, curves, lanes
-//! marks.rs    the shapes at points
-//! legend.rs   which look means what
-//! ```
+//! Renders a figure on any canvas.
 
 mod layout;
 mod legend;
@@ -17,7 +10,7 @@ use crate::figure::Figure;
 
 use layout::Layout;
 
-/// The picture as an SVG file.
+/// Renders a figure as SVG.
 #[must_use]
 pub fn to_svg(figure: &Figure) -> String {
     let layout = Layout::new(figure);
@@ -26,7 +19,7 @@ pub fn to_svg(figure: &Figure) -> String {
     canvas.finish()
 }
 
-/// The picture as a PNG file.
+/// Renders a figure as PNG.
 #[cfg(feature = "png")]
 #[must_use]
 pub fn to_png(figure: &Figure) -> Vec<u8> {
@@ -36,7 +29,7 @@ pub fn to_png(figure: &Figure) -> Vec<u8> {
     canvas.finish()
 }
 
-/// What a picture shows, for those who cannot see it.
+/// A description of the plot for screen readers.
 fn described(figure: &Figure) -> String {
     if figure.is_empty() {
         return figure.if_empty.clone();

@@ -1,6 +1,6 @@
-//! Axes, curves, lanes: what stands between title and legend.
+//! Draws the axes, curves and fault lanes.
 
-use crate::canvas::{Anchor, Canvas, Colour, Lettering, Spot, Stroke, text_width, wrapped};
+use crate::canvas::{Anchor, Canvas, Colour, Position, Stroke, TextStyle, text_width, wrapped};
 use crate::figure::{Curve, Figure, Point, Role, Shape, Span, Style};
 
 use super::layout::{
@@ -9,24 +9,22 @@ use super::layout::{
 use super::marks;
 
 const CURVE_WIDTH: f64 = 2.0;
-/// The width of whole curves that were published.
 const PUBLISHED_WIDTH: f64 = 7.0;
 const BAND_OPACITY: f64 = 0.15;
-/// Marks along a line are about so far apart.
+/// The approximate spacing of markers along a line.
 const MARK_DISTANCE: f64 = 110.0;
-/// The colour of faults, which is no curve's.
+/// The colour of faults. No curve uses it.
 const FAULT: Colour = Colour(0x6b, 0x4c, 0x3b);
-/// How dark a time is behind the curves in which every run had a fault.
+/// The opacity of the background shading when a fault is active in all runs.
 const SHADE_OPACITY: f64 = 0.14;
 
-/// Draws a figure.
 pub(super) fn paint(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
     for (index, line) in layout.title.iter().enumerate() {
-        let lettering = Lettering { bold: true, ..Lettering::plain(TITLE_SIZE) };
-        canvas.text((MARGIN, layout.title_line(index)), line, &lettering);
+        let text_style = TextStyle { bold: true, ..TextStyle::plain(TITLE_SIZE) };
+        canvas.text((MARGIN, layout.title_line(index)), line, &text_style);
     }
     if figure.is_empty() {
-        paint_sentence(figure, layout, canvas);
+        paint_empty_message(figure, layout, canvas);
     } else {
         paint_shade(figure, layout, canvas);
         paint_grid(layout, canvas);
@@ -39,26 +37,26 @@ pub(super) fn paint(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
     }
     for (index, note) in layout.notes.iter().enumerate() {
         let base = layout.notes_base + NOTE_LINE * index as f64;
-        let lettering = Lettering::plain(NOTE_SIZE).coloured(Colour::FAINT);
-        canvas.text((MARGIN, base), note, &lettering);
+        let text_style = TextStyle::plain(NOTE_SIZE).coloured(Colour::FAINT);
+        canvas.text((MARGIN, base), note, &text_style);
     }
 }
 
-fn paint_sentence(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
+fn paint_empty_message(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
     let width = layout.width - 6.0 * MARGIN;
     let lines = wrapped(&figure.if_empty, LABEL_SIZE, false, width);
     let middle = (layout.top + layout.bottom) / 2.0 - 9.0 * (lines.len().max(1) - 1) as f64;
     for (index, line) in lines.iter().enumerate() {
-        let spot = (layout.width / 2.0, middle + 18.0 * index as f64);
-        canvas.text(spot, line, &Lettering::plain(LABEL_SIZE).anchored(Anchor::Middle));
+        let position = (layout.width / 2.0, middle + 18.0 * index as f64);
+        canvas.text(position, line, &TextStyle::plain(LABEL_SIZE).anchored(Anchor::Middle));
     }
 }
 
-fn rectangle(from: Spot, until: Spot) -> [Spot; 4] {
+fn rectangle(from: Position, until: Position) -> [Position; 4] {
     [from, (until.0, from.1), until, (from.0, until.1)]
 }
 
-/// Darkens times at which faults held: the more runs, the darker.
+/// Shades the periods with active faults, in proportion to the share of runs affected.
 fn paint_shade(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
     let mut edges: Vec<f64> = Vec::new();
     for span in figure.lanes.iter().flat_map(|lane| &lane.spans) {
@@ -89,14 +87,14 @@ fn paint_lanes(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
         let top = layout.lanes_top + LANE * index as f64;
         let (upper, lower) = (top + 2.0, top + LANE - 2.0);
         canvas.begin_group(&format!("fault: {}", lane.name));
-        let lettering = Lettering::plain(TICK_SIZE).anchored(Anchor::End);
+        let text_style = TextStyle::plain(TICK_SIZE).anchored(Anchor::End);
         let base = top + LANE / 2.0 + TICK_SIZE * 0.36;
-        canvas.text((layout.left - 9.0, base), &shown(&lane.name), &lettering);
+        canvas.text((layout.left - 9.0, base), &shown(&lane.name), &text_style);
         let floor = [(layout.left, lower), (layout.right, lower)];
         canvas.line(&floor, &Stroke::solid(Colour::GRID, 1.0));
         for span in &lane.spans {
             let from = layout.x.pixel(span.from);
-            // What happens at once is seen, too.
+            // A minimum width keeps instantaneous events visible.
             let until = layout.x.pixel(span.until).max(from + 1.5);
             let opacity = 0.2 + 0.75 * span.share;
             canvas.fill(&rectangle((from, upper), (until, lower)), FAULT, opacity);
@@ -120,12 +118,12 @@ fn paint_guides(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
         let y = layout.y.pixel(guide.y);
         let stroke = Stroke { colour: Colour::FAINT, width: 1.0, dash: &[1.5, 3.0] };
         canvas.line(&[(layout.left, y), (layout.right, y)], &stroke);
-        let spot = (layout.right + 5.0, y + TICK_SIZE * 0.36);
-        canvas.text(spot, &guide.label, &Lettering::plain(TICK_SIZE));
+        let position = (layout.right + 5.0, y + TICK_SIZE * 0.36);
+        canvas.text(position, &guide.label, &TextStyle::plain(TICK_SIZE));
     }
 }
 
-/// Lines upwards, each with its label to the right, or to the left where there is no room.
+/// Draws vertical lines. Each label goes to the right if it fits, and otherwise to the left.
 fn paint_moments(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
     for moment in &figure.moments {
         let x = layout.x.pixel(moment.x);
@@ -133,8 +131,8 @@ fn paint_moments(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
         canvas.line(&[(x, layout.top), (x, layout.bottom)], &stroke);
         let fits = x + 6.0 + text_width(&moment.label, TICK_SIZE, false) < layout.right;
         let (aside, anchor) = if fits { (5.0, Anchor::Start) } else { (-5.0, Anchor::End) };
-        let spot = (x + aside, layout.top + TICK_SIZE + 1.0);
-        canvas.text(spot, &moment.label, &Lettering::plain(TICK_SIZE).anchored(anchor));
+        let position = (x + aside, layout.top + TICK_SIZE + 1.0);
+        canvas.text(position, &moment.label, &TextStyle::plain(TICK_SIZE).anchored(anchor));
     }
 }
 
@@ -146,9 +144,9 @@ fn paint_axes(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
         let length = if tick.label.is_some() { 5.0 } else { 3.0 };
         canvas.line(&[(layout.left - length, tick.pixel), (layout.left, tick.pixel)], &stroke);
         if let Some(label) = &tick.label {
-            let spot = (layout.left - 8.0, tick.pixel + TICK_SIZE * 0.36);
-            let lettering = Lettering::plain(TICK_SIZE).anchored(Anchor::End);
-            canvas.text(spot, &shown(label), &lettering);
+            let position = (layout.left - 8.0, tick.pixel + TICK_SIZE * 0.36);
+            let text_style = TextStyle::plain(TICK_SIZE).anchored(Anchor::End);
+            canvas.text(position, &shown(label), &text_style);
         }
     }
     for tick in layout.x.ticks() {
@@ -156,24 +154,24 @@ fn paint_axes(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
         canvas.line(&[(tick.pixel, layout.bottom), (tick.pixel, layout.bottom + length)], &stroke);
         let Some(label) = &tick.label else { continue };
         if layout.upward_names {
-            let spot = (tick.pixel + TICK_SIZE * 0.36, layout.bottom + 9.0);
-            let lettering = Lettering::plain(TICK_SIZE).anchored(Anchor::End);
-            canvas.text(spot, &shown(label), &Lettering { upwards: true, ..lettering });
+            let position = (tick.pixel + TICK_SIZE * 0.36, layout.bottom + 9.0);
+            let text_style = TextStyle::plain(TICK_SIZE).anchored(Anchor::End);
+            canvas.text(position, &shown(label), &TextStyle { upwards: true, ..text_style });
         } else {
-            let spot = (tick.pixel, layout.bottom + 8.0 + TICK_SIZE);
-            let lettering = Lettering::plain(TICK_SIZE).anchored(Anchor::Middle);
-            canvas.text(spot, label, &lettering);
+            let position = (tick.pixel, layout.bottom + 8.0 + TICK_SIZE);
+            let text_style = TextStyle::plain(TICK_SIZE).anchored(Anchor::Middle);
+            canvas.text(position, label, &text_style);
         }
     }
     paint_gaps(layout, canvas);
     let middle = (layout.left + layout.right) / 2.0;
-    let lettering = Lettering::plain(LABEL_SIZE).anchored(Anchor::Middle);
-    canvas.text((middle, layout.x_label_base), &figure.x.label, &lettering);
-    let spot = (MARGIN + LABEL_SIZE - 2.0, (layout.top + layout.bottom) / 2.0);
-    canvas.text(spot, &figure.y.label, &Lettering { upwards: true, ..lettering });
+    let text_style = TextStyle::plain(LABEL_SIZE).anchored(Anchor::Middle);
+    canvas.text((middle, layout.x_label_base), &figure.x.label, &text_style);
+    let position = (MARGIN + LABEL_SIZE - 2.0, (layout.top + layout.bottom) / 2.0);
+    canvas.text(position, &figure.y.label, &TextStyle { upwards: true, ..text_style });
 }
 
-/// Breaks an axis between zero and the powers of ten.
+/// Draws the break between zero and the logarithmic part of an axis.
 fn paint_gaps(layout: &Layout, canvas: &mut dyn Canvas) {
     let stroke = Stroke::solid(Colour::INK, 1.0);
     if let Some((zero, powers)) = layout.y.gap() {
@@ -197,43 +195,43 @@ fn paint_gaps(layout: &Layout, canvas: &mut dyn Canvas) {
 }
 
 fn paint_curves(figure: &Figure, layout: &Layout, canvas: &mut dyn Canvas) {
-    let placed: Vec<(&Curve, Placing<'_>)> = (0..)
+    let placed: Vec<(&Curve, CurveMapper<'_>)> = (0..)
         .zip(&figure.curves)
-        .map(|(index, curve)| (curve, Placing::new(figure, layout, index)))
+        .map(|(index, curve)| (curve, CurveMapper::new(figure, layout, index)))
         .collect();
-    for (curve, placing) in &placed {
-        if !placing.has_whiskers(curve) {
-            paint_band(curve, placing, canvas);
+    for (curve, mapper) in &placed {
+        if !mapper.has_whiskers(curve) {
+            paint_band(curve, mapper, canvas);
         }
     }
-    for (curve, placing) in &placed {
+    for (curve, mapper) in &placed {
         let title = match curve.name.as_str() {
             "" => figure.title.as_str(),
             name => name,
         };
         canvas.begin_group(title);
-        if placing.has_whiskers(curve) {
-            paint_whiskers(curve, placing, canvas);
+        if mapper.has_whiskers(curve) {
+            paint_whiskers(curve, mapper, canvas);
         }
-        paint_line(curve, placing, canvas);
-        for spot in placing.marks(curve) {
-            marks::paint(spot, curve.style, curve.role, canvas);
+        paint_line(curve, mapper, canvas);
+        for position in mapper.marks(curve) {
+            marks::paint(position, curve.style, curve.role, canvas);
         }
         canvas.end_group();
     }
 }
 
-/// Where the points of one curve are.
-struct Placing<'a> {
+/// Maps the points of one curve to pixels.
+struct CurveMapper<'a> {
     figure: &'a Figure,
     layout: &'a Layout,
     index: usize,
-    /// How far beside its name a point stands, so that curves do not cover each other.
-    aside: Spot,
+    /// The offset within a category, so that curves do not cover each other.
+    aside: Position,
 }
 
-impl<'a> Placing<'a> {
-    fn new(figure: &'a Figure, layout: &'a Layout, index: usize) -> Placing<'a> {
+impl<'a> CurveMapper<'a> {
+    fn new(figure: &'a Figure, layout: &'a Layout, index: usize) -> CurveMapper<'a> {
         let count = figure.curves.len();
         let from_middle = index as f64 - (count as f64 - 1.0) / 2.0;
         let room = |ticks: usize, length: f64| {
@@ -250,63 +248,64 @@ impl<'a> Placing<'a> {
         } else {
             0.0
         };
-        Placing { figure, layout, index, aside: (across, down) }
+        CurveMapper { figure, layout, index, aside: (across, down) }
     }
 
-    fn spot(&self, x: f64, y: f64) -> Spot {
+    fn position(&self, x: f64, y: f64) -> Position {
         (self.layout.x.pixel(x) + self.aside.0, self.layout.y.pixel(y) + self.aside.1)
     }
 
-    /// Whether bands are lines at points rather than areas.
+    /// Whether bands are drawn as error bars rather than areas.
     fn has_whiskers(&self, curve: &Curve) -> bool {
         curve.shape == Shape::Marks || self.figure.x.has_names() || self.figure.y.has_names()
     }
 
-    /// The spots through which a line goes, at some height of each point.
-    fn path(&self, curve: &Curve, height: impl Fn(&Point) -> f64) -> Vec<Spot> {
-        let mut spots: Vec<Spot> = Vec::new();
+    /// The vertices of a line through the curve's points. `height` gives each point's y value.
+    fn path(&self, curve: &Curve, height: impl Fn(&Point) -> f64) -> Vec<Position> {
+        let mut positions: Vec<Position> = Vec::new();
         for point in &curve.points {
-            let spot = self.spot(point.x, height(point));
+            let position = self.position(point.x, height(point));
             if curve.shape == Shape::Steps
-                && let Some(last) = spots.last().copied()
+                && let Some(last) = positions.last().copied()
             {
-                spots.push((spot.0, last.1));
+                positions.push((position.0, last.1));
             }
-            spots.push(spot);
+            positions.push(position);
         }
-        spots
+        positions
     }
 
-    fn marks(&self, curve: &Curve) -> Vec<Spot> {
-        let spots = curve.points.iter().map(|point| self.spot(point.x, point.y));
+    fn marks(&self, curve: &Curve) -> Vec<Position> {
+        let positions = curve.points.iter().map(|point| self.position(point.x, point.y));
         match curve.shape {
-            Shape::Marks | Shape::MarkedLine => spots.collect(),
+            Shape::Marks | Shape::MarkedLine => positions.collect(),
             Shape::Line if curve.role == Role::Published => Vec::new(),
             Shape::Steps if !self.figure.guides.is_empty() => Vec::new(),
             Shape::Steps => {
-                let climbed = spots.zip(&curve.points).filter(|(_, point)| point.y > 0.0);
-                let mut chosen: Vec<Spot> = Vec::new();
-                for (spot, _) in climbed {
-                    let is_apart = |last: &Spot| {
-                        (spot.0 - last.0).abs().max((spot.1 - last.1).abs()) >= MARK_DISTANCE
+                let climbed = positions.zip(&curve.points).filter(|(_, point)| point.y > 0.0);
+                let mut chosen: Vec<Position> = Vec::new();
+                for (position, _) in climbed {
+                    let is_apart = |last: &Position| {
+                        (position.0 - last.0).abs().max((position.1 - last.1).abs())
+                            >= MARK_DISTANCE
                     };
                     if chosen.last().is_none_or(is_apart) {
-                        chosen.push(spot);
+                        chosen.push(position);
                     }
                 }
                 chosen
             }
             Shape::Line => {
-                // Curves have their marks at different places, so that marks do not collide.
+                // Stagger the markers of different curves so that they do not collide.
                 let curves = self.figure.curves.len().max(1) as f64;
                 let first = MARK_DISTANCE * (0.3 + self.index as f64 / curves);
                 let mut next = self.layout.left + first % MARK_DISTANCE;
                 let mut chosen = Vec::new();
-                for (spot, point) in spots.zip(&curve.points) {
-                    // Where curves are zero they lie on each other, and so would their marks.
-                    if spot.0 >= next && point.y != 0.0 {
-                        chosen.push(spot);
-                        next = spot.0 + MARK_DISTANCE;
+                for (position, point) in positions.zip(&curve.points) {
+                    // Curves often coincide at zero, so draw no markers there.
+                    if position.0 >= next && point.y != 0.0 {
+                        chosen.push(position);
+                        next = position.0 + MARK_DISTANCE;
                     }
                 }
                 chosen
@@ -315,30 +314,30 @@ impl<'a> Placing<'a> {
     }
 }
 
-fn paint_band(curve: &Curve, placing: &Placing<'_>, canvas: &mut dyn Canvas) {
+fn paint_band(curve: &Curve, mapper: &CurveMapper<'_>, canvas: &mut dyn Canvas) {
     if curve.points.iter().all(|point| point.band.is_none()) {
         return;
     }
     let band = |point: &Point| point.band.unwrap_or((point.y, point.y));
-    let mut outline = placing.path(curve, |point| band(point).0);
-    let upper = placing.path(curve, |point| band(point).1);
+    let mut outline = mapper.path(curve, |point| band(point).0);
+    let upper = mapper.path(curve, |point| band(point).1);
     outline.extend(upper.into_iter().rev());
     canvas.fill(&outline, curve.style.colour(), BAND_OPACITY);
 }
 
-fn paint_whiskers(curve: &Curve, placing: &Placing<'_>, canvas: &mut dyn Canvas) {
+fn paint_whiskers(curve: &Curve, mapper: &CurveMapper<'_>, canvas: &mut dyn Canvas) {
     let stroke = Stroke::solid(curve.style.colour(), 1.4);
-    let is_closed = |(_, value): &(Spot, f64)| value.is_finite();
+    let is_closed = |(_, value): &(Position, f64)| value.is_finite();
     for point in &curve.points {
         let Some((low, high)) = point.band else { continue };
-        if placing.figure.y.has_names() {
-            let (from, until) = (placing.spot(low, point.y), placing.spot(high, point.y));
+        if mapper.figure.y.has_names() {
+            let (from, until) = (mapper.position(low, point.y), mapper.position(high, point.y));
             canvas.line(&[from, until], &stroke);
             for (end, _) in [(from, low), (until, high)].into_iter().filter(is_closed) {
                 canvas.line(&[(end.0, end.1 - 3.0), (end.0, end.1 + 3.0)], &stroke);
             }
         } else {
-            let (from, until) = (placing.spot(point.x, low), placing.spot(point.x, high));
+            let (from, until) = (mapper.position(point.x, low), mapper.position(point.x, high));
             canvas.line(&[from, until], &stroke);
             for (end, _) in [(from, low), (until, high)].into_iter().filter(is_closed) {
                 canvas.line(&[(end.0 - 3.0, end.1), (end.0 + 3.0, end.1)], &stroke);
@@ -347,20 +346,20 @@ fn paint_whiskers(curve: &Curve, placing: &Placing<'_>, canvas: &mut dyn Canvas)
     }
 }
 
-fn paint_line(curve: &Curve, placing: &Placing<'_>, canvas: &mut dyn Canvas) {
+fn paint_line(curve: &Curve, mapper: &CurveMapper<'_>, canvas: &mut dyn Canvas) {
     if curve.shape == Shape::Marks || curve.points.is_empty() {
         return;
     }
-    let mut spots = placing.path(curve, |point| point.y);
+    let mut positions = mapper.path(curve, |point| point.y);
     if curve.shape == Shape::Steps {
-        // A distribution rises from nothing.
-        spots.insert(0, (spots[0].0, placing.layout.bottom));
+        // A cumulative distribution starts at zero.
+        positions.insert(0, (positions[0].0, mapper.layout.bottom));
     }
-    canvas.line(&spots, &stroke(curve.style, curve.shape, curve.role));
+    canvas.line(&positions, &stroke(curve.style, curve.shape, curve.role));
 }
 
-/// How a curve's line is drawn. A published one is broad and pale, so that what was measured is
-/// seen upon it; one that joins published numbers is thin.
+/// The stroke of a curve. A published curve is broad and pale, so that the measured curve shows on
+/// top of it. A line between published points is thin.
 pub(super) fn stroke(style: Style, shape: Shape, role: Role) -> Stroke {
     let (colour, dash) = (style.colour(), style.dash());
     match (role, shape) {

@@ -1,49 +1,48 @@
-//! Axes: scales, ticks at 1, 2 and 5 times powers of ten, and where a value lies.
+//! Axes: scales, ticks and the mapping from values to pixels.
 
 use crate::canvas::text_width;
 
 /// An axis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Axis {
-    /// What it measures, with the unit: `time (s)`.
+    /// The label, including the unit: `time (s)`.
     pub label: String,
-    /// How values become places.
+    /// The scale.
     pub scale: Scale,
 }
 
-/// How values become places.
+/// The mapping from values to positions.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Scale {
-    /// Evenly, from zero.
+    /// Linear, from zero.
     Linear,
-    /// Evenly from zero, or by powers of ten if the values span two of them. Zero then has a place
-    /// of its own, below the powers.
+    /// Linear from zero, or logarithmic if the values span two decades. A logarithmic axis shows
+    /// zero below an axis break.
     Auto,
-    /// Evenly between the lowest and the highest value, or by powers of ten as `Auto`: for what was
-    /// varied, whose zero means nothing.
+    /// Like `Auto`, but a linear axis starts at the lowest value. Used for varied parameters.
     Span,
-    /// By powers of ten.
+    /// Logarithmic.
     Logarithmic,
-    /// Evenly, from 0 to 1.
+    /// Linear, from 0 to 1.
     Share,
-    /// Names, side by side: value 0 is the first.
+    /// Categorical. A value is an index into the names.
     Names(Vec<String>),
 }
 
 impl Axis {
-    /// An axis that measures something.
+    /// Creates an axis.
     #[must_use]
     pub fn new(label: impl Into<String>, scale: Scale) -> Axis {
         Axis { label: label.into(), scale }
     }
 
-    /// Whether this is an axis of names.
+    /// Whether the axis is categorical.
     #[must_use]
     pub fn has_names(&self) -> bool {
         matches!(self.scale, Scale::Names(_))
     }
 
-    /// The names of an axis of names.
+    /// The category names. Empty for a numeric axis.
     #[must_use]
     pub fn names(&self) -> &[String] {
         match &self.scale {
@@ -53,52 +52,51 @@ impl Axis {
     }
 }
 
-/// Where values of one axis lie in a picture.
+/// Maps the values of one axis to pixels.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Projection {
     /// The pixel of the lowest value.
     start: f64,
     /// The pixel of the highest value.
     end: f64,
-    law: Law,
+    mapping: Mapping,
     ticks: Vec<Tick>,
 }
 
 /// A tick of an axis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tick {
-    /// At which pixel.
+    /// The position along the axis.
     pub pixel: f64,
-    /// What stands there; nothing at small ticks.
+    /// The label, or `None` for a minor tick.
     pub label: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Law {
-    Even {
+enum Mapping {
+    Linear {
         from: f64,
         until: f64,
     },
-    /// Decimal logarithms; `zero` is the share of the axis, at its start, that is for zero.
-    Powers {
+    /// `from` and `until` are decimal logarithms. `zero` is the share of the axis reserved for 0.
+    Log {
         from: f64,
         until: f64,
         zero: f64,
     },
 }
 
-/// What part of a logarithmic axis is for the value zero, if it occurs.
+/// The share of a logarithmic axis reserved for the value 0, if it occurs.
 const ZERO_SHARE: f64 = 0.07;
-/// About how far apart labelled ticks are, in pixels.
+/// The approximate spacing of labelled ticks, in pixels.
 const TICK_DISTANCE: f64 = 60.0;
-/// The room for half a mark, in pixels.
+/// Padding for half a marker, in pixels.
 const MARK_ROOM: f64 = 7.0;
-/// The size of labels, and how far apart they are at least, in pixels.
 const LABEL_SIZE: f64 = 12.0;
 const LABEL_GAP: f64 = 12.0;
 
 impl Projection {
-    /// Lays `axis` out between two pixels, for `values`.
+    /// Fits `axis` to `values` and to a pixel range.
     #[must_use]
     pub fn new(
         axis: &Axis,
@@ -106,22 +104,22 @@ impl Projection {
         (start, end): (f64, f64),
     ) -> Projection {
         let extent = Extent::of(values);
-        // What was varied lies on both ends: its marks must not lie on the frame.
+        // A `Span` axis has points at both ends. Keep their markers off the frame.
         let pad = if axis.scale == Scale::Span { MARK_ROOM } else { 0.0 };
         let (start, end) =
             (start + pad * (end - start).signum(), end - pad * (end - start).signum());
-        let room = Room { length: (end - start).abs(), is_across: end > start };
-        let (law, ticks) = match &axis.scale {
-            Scale::Names(names) => names_along(names),
-            Scale::Share => even(0.0, 1.0, room),
-            Scale::Linear => even(extent.lowest.min(0.0), extent.highest, room),
-            Scale::Auto | Scale::Span if extent.spans_powers() => powers(&extent, room),
-            Scale::Span => between(&extent, room),
-            Scale::Auto => even(extent.lowest.min(0.0), extent.highest, room),
-            Scale::Logarithmic if extent.lowest_positive.is_finite() => powers(&extent, room),
-            Scale::Logarithmic => even(0.0, extent.highest, room),
+        let room = AxisSpace { length: (end - start).abs(), is_horizontal: end > start };
+        let (mapping, ticks) = match &axis.scale {
+            Scale::Names(names) => category_layout(names),
+            Scale::Share => linear_layout(0.0, 1.0, room),
+            Scale::Linear => linear_layout(extent.lowest.min(0.0), extent.highest, room),
+            Scale::Auto | Scale::Span if extent.spans_powers() => log_layout(&extent, room),
+            Scale::Span => span_layout(&extent, room),
+            Scale::Auto => linear_layout(extent.lowest.min(0.0), extent.highest, room),
+            Scale::Logarithmic if extent.lowest_positive.is_finite() => log_layout(&extent, room),
+            Scale::Logarithmic => linear_layout(0.0, extent.highest, room),
         };
-        let mut projection = Projection { start, end, law, ticks: Vec::new() };
+        let mut projection = Projection { start, end, mapping, ticks: Vec::new() };
         let placed = |(value, label)| Tick { pixel: projection.pixel(value), label };
         projection.ticks = ticks.into_iter().map(placed).collect();
         projection
@@ -130,12 +128,12 @@ impl Projection {
     /// The pixel of a value.
     #[must_use]
     pub fn pixel(&self, value: f64) -> f64 {
-        let share = match self.law {
-            Law::Even { from, until } => (value - from) / (until - from),
-            Law::Powers { from, until, zero } if value > 0.0 => {
+        let share = match self.mapping {
+            Mapping::Linear { from, until } => (value - from) / (until - from),
+            Mapping::Log { from, until, zero } if value > 0.0 => {
                 zero + (1.0 - zero) * (libm::log10(value) - from) / (until - from)
             }
-            Law::Powers { .. } => 0.0,
+            Mapping::Log { .. } => 0.0,
         };
         self.start + (self.end - self.start) * share.clamp(0.0, 1.0)
     }
@@ -146,26 +144,26 @@ impl Projection {
         &self.ticks
     }
 
-    /// The pixels between which the axis breaks, to make room for zero.
+    /// The pixel range of the axis break after zero, if there is one.
     #[must_use]
     pub fn gap(&self) -> Option<(f64, f64)> {
-        match self.law {
-            Law::Powers { zero, .. } if zero > 0.0 => {
+        match self.mapping {
+            Mapping::Log { zero, .. } if zero > 0.0 => {
                 Some((self.start, self.start + (self.end - self.start) * zero))
             }
-            Law::Powers { .. } | Law::Even { .. } => None,
+            Mapping::Log { .. } | Mapping::Linear { .. } => None,
         }
     }
 }
 
-/// The room that an axis has. Upwards pixels count down.
+/// The length and orientation of an axis.
 #[derive(Clone, Copy, Debug)]
-struct Room {
+struct AxisSpace {
     length: f64,
-    is_across: bool,
+    is_horizontal: bool,
 }
 
-/// The values of an axis, as far as the scale needs them.
+/// The range of the values on an axis.
 #[derive(Clone, Copy, Debug)]
 struct Extent {
     lowest: f64,
@@ -203,34 +201,33 @@ impl Extent {
     }
 }
 
-type Laid = (Law, Vec<(f64, Option<String>)>);
+type AxisLayout = (Mapping, Vec<(f64, Option<String>)>);
 
-fn names_along(names: &[String]) -> Laid {
+fn category_layout(names: &[String]) -> AxisLayout {
     let until = names.len() as f64 - 0.5;
     let ticks = names.iter().enumerate().map(|(index, name)| (index as f64, Some(name.clone())));
-    (Law::Even { from: -0.5, until: until.max(0.5) }, ticks.collect())
+    (Mapping::Linear { from: -0.5, until: until.max(0.5) }, ticks.collect())
 }
 
-/// An even axis. Upwards it ends at a tick; across it ends where the values do: no room is lost.
-fn even(lowest: f64, highest: f64, room: Room) -> Laid {
+/// A linear axis. A vertical one ends at a tick; a horizontal one ends at the highest value.
+fn linear_layout(lowest: f64, highest: f64, room: AxisSpace) -> AxisLayout {
     let highest = if highest > lowest { highest } else { lowest + 1.0 };
     let parts = (room.length / TICK_DISTANCE).clamp(2.0, 10.0);
     let step = step_above((highest - lowest) / parts);
     let first = (lowest / step.size()).floor() as i64;
-    // What exceeds a tick by a rounding error does not need another one.
+    // The tolerance keeps a rounding error from adding a tick.
     let above = ((highest / step.size()) - 1e-9).ceil() as i64;
     let within = ((highest / step.size()) + 1e-9).floor() as i64;
-    let last = if room.is_across { within } else { above };
+    let last = if room.is_horizontal { within } else { above };
     let until = step.times(last).max(highest);
     let ticks = (first..=last).map(|index| (step.times(index), Some(step.label(index))));
-    (Law::Even { from: step.times(first), until }, ticks.collect())
+    (Mapping::Linear { from: step.times(first), until }, ticks.collect())
 }
 
-/// An even axis that begins and ends where the values do. Between whole numbers (hosts) there is
-/// nothing, and so no tick.
-fn between(extent: &Extent, room: Room) -> Laid {
+/// A linear axis from the lowest to the highest value. Integer values get only integer ticks.
+fn span_layout(extent: &Extent, room: AxisSpace) -> AxisLayout {
     let (lowest, highest) = (extent.lowest, extent.highest);
-    // A single value lies in the middle.
+    // Centre a single value.
     let (from, until) =
         if highest > lowest { (lowest, highest) } else { (lowest - 1.0, lowest + 1.0) };
     let parts = (room.length / TICK_DISTANCE).clamp(2.0, 10.0);
@@ -239,34 +236,34 @@ fn between(extent: &Extent, room: Room) -> Laid {
     let first = (from / step.size() - 1e-9).ceil() as i64;
     let last = (until / step.size() + 1e-9).floor() as i64;
     let ticks = (first..=last).map(|index| (step.times(index), Some(step.label(index))));
-    (Law::Even { from, until }, ticks.collect())
+    (Mapping::Linear { from, until }, ticks.collect())
 }
 
 /// 1, 2 or 5 times a power of ten.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Step {
+struct TickStep {
     digit: i64,
     power: i32,
 }
 
-/// The smallest such step that is not below `size`.
-fn step_above(size: f64) -> Step {
+/// The smallest step of at least `size`.
+fn step_above(size: f64) -> TickStep {
     let power = libm::log10(size).floor() as i32;
     for (digit, power) in [(1, power), (2, power), (5, power)] {
-        let step = Step { digit, power };
+        let step = TickStep { digit, power };
         if step.size() >= size * (1.0 - 1e-9) {
             return step;
         }
     }
-    Step { digit: 1, power: power + 1 }
+    TickStep { digit: 1, power: power + 1 }
 }
 
-impl Step {
+impl TickStep {
     fn size(self) -> f64 {
         self.times(1)
     }
 
-    /// A multiple, rounded once: 3 times 0.1 is 0.3.
+    /// Multiplies with a single rounding, so that 3 times 0.1 is 0.3.
     fn times(self, count: i64) -> f64 {
         scaled(self.digit * count, self.power)
     }
@@ -281,7 +278,7 @@ fn scaled(digits: i64, power: i32) -> f64 {
     if power >= 0 { digits as f64 * ten(power) } else { digits as f64 / ten(-power) }
 }
 
-/// `digits` times a power of ten as people write it: `0.05`, `20,000`, `5×10⁹`.
+/// Formats `digits * 10^power`: `0.05`, `20,000`, `5×10⁹`.
 fn labelled(digits: i64, power: i32) -> String {
     let value = scaled(digits, power);
     if digits == 0 {
@@ -297,7 +294,7 @@ fn labelled(digits: i64, power: i32) -> String {
     format!("{sign}{}", grouped(value.abs() as u64))
 }
 
-/// Digits in groups of three: `1,200`.
+/// Formats a number with thousands separators: `1,200`.
 #[must_use]
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
@@ -332,8 +329,8 @@ fn superscript(letter: char) -> char {
 }
 
 /// A logarithmic axis that ends at 1, 2 or 5 times a power of ten.
-fn powers(extent: &Extent, room: Room) -> Laid {
-    let lowest = below(extent.lowest_positive);
+fn log_layout(extent: &Extent, room: AxisSpace) -> AxisLayout {
+    let lowest = step_below(extent.lowest_positive);
     let highest = step_above(extent.highest.max(extent.lowest_positive));
     let highest = if highest == lowest { step_above(highest.size() * 1.5) } else { highest };
     let (from, until) = (libm::log10(lowest.size()), libm::log10(highest.size()));
@@ -345,8 +342,8 @@ fn powers(extent: &Extent, room: Room) -> Laid {
     let decade = room.length * (1.0 - zero) / (until - from);
     let widest = [lowest, highest].map(|step| text_width(&step.label(1), LABEL_SIZE, false));
     let across = widest[0].max(widest[1]) + LABEL_GAP;
-    let need = if room.is_across { across } else { LABEL_SIZE + LABEL_GAP };
-    // Where decades are narrow only some of them have a label; 1, 2 and 5 are 0.3 decades apart.
+    let need = if room.is_horizontal { across } else { LABEL_SIZE + LABEL_GAP };
+    // Skip labels that would not fit. The ticks at 1, 2 and 5 are at least 0.3 decades apart.
     let every = (need / decade).ceil().max(1.0) as i32;
     let has_between = decade * 0.3 >= need;
     for power in lowest.power..=highest.power {
@@ -363,19 +360,19 @@ fn powers(extent: &Extent, room: Room) -> Laid {
             }
         }
     }
-    (Law::Powers { from, until, zero }, ticks)
+    (Mapping::Log { from, until, zero }, ticks)
 }
 
-/// The largest step that is not above `size`.
-fn below(size: f64) -> Step {
+/// The largest step of at most `size`.
+fn step_below(size: f64) -> TickStep {
     let above = step_above(size);
     if above.size() <= size * (1.0 + 1e-9) {
         return above;
     }
     match above.digit {
-        1 => Step { digit: 5, power: above.power - 1 },
-        2 => Step { digit: 1, power: above.power },
-        _ => Step { digit: 2, power: above.power },
+        1 => TickStep { digit: 5, power: above.power - 1 },
+        2 => TickStep { digit: 1, power: above.power },
+        _ => TickStep { digit: 2, power: above.power },
     }
 }
 

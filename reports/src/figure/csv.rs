@@ -1,14 +1,13 @@
-//! A figure as a table: one row a plotted value, in the units of the axes.
+//! Writes a figure as CSV: one row per plotted value, in the units of the axes.
 //!
-//! | column | holds |
+//! | column | content |
 //! |---|---|
-//! | `kind` | `curve`, `quantile` (a marked place of a curve), `published`, `fault`, `moment` (a
-//! line upwards) or `guide` (a line across) |
-//! | `name` | the curve, the kind of fault, the label |
+//! | `kind` | `curve`, `quantile`, `published`, `fault`, `moment` or `guide` (reference lines) |
+//! | `name` | the curve name, fault kind or label |
 //! | the x axis | a number, or a name; for a fault, when it begins |
 //! | `until` | for a fault, when it ends |
-//! | the y axis | a number, or a name; for a fault, the share of runs in which it held |
-//! | `low`, `high` | the band, where there is one; an open end is empty |
+//! | the y axis | a number, or a name; for a fault, the share of runs in which it was active |
+//! | `low`, `high` | the band, if any; an open end is empty |
 
 use super::{Axis, Figure};
 
@@ -47,7 +46,7 @@ fn value(axis: &Axis, value: f64) -> String {
     }
 }
 
-/// The shortest text that reads back as the same number; nothing for an unknown one.
+/// The shortest text that round-trips, or an empty field for a non-finite value.
 fn number(value: f64) -> String {
     if value.is_finite() { value.to_string() } else { String::new() }
 }

@@ -1,11 +1,5 @@
-//! The figure model: what stands between data and files. A figure is drawn and written as CSV from
-//! the same values, so that each plotted value is in the CSV by construction.
-//!
-//! ```text
-//! axis.rs    scales, ticks, and where a value lies on an axis
-//! style.rs   colours, dashes and marks, and which thing has which
-//! csv.rs     the values as a table
-//! ```
+//! The data model of a plot. The image and the CSV file come from the same figure, so every plotted
+//! value is in the CSV.
 
 mod axis;
 mod csv;
@@ -13,32 +7,32 @@ mod style;
 
 pub use axis::{Axis, Projection, Scale, Tick, grouped};
 pub use csv::to_csv;
-pub use style::{Mark, Style, StyleBook};
+pub use style::{Mark, Style, StyleMap};
 
-/// A picture, as data.
+/// The data and labels of a plot.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Figure {
-    /// The name of its files, without the ending.
+    /// The file name, without an extension.
     pub name: String,
-    /// What it shows, in a line.
+    /// The title.
     pub title: String,
-    /// The axis across.
+    /// The horizontal axis.
     pub x: Axis,
-    /// The axis upwards.
+    /// The vertical axis.
     pub y: Axis,
-    /// What is drawn between the axes.
+    /// The data series.
     pub curves: Vec<Curve>,
-    /// When faults held, above the axes; x is time then.
+    /// The fault periods, shown above the plot area. Only used if x is time.
     pub lanes: Vec<Lane>,
-    /// Lines across at values of y.
+    /// Horizontal reference lines.
     pub guides: Vec<Guide>,
-    /// Lines upwards at values of x.
+    /// Vertical reference lines.
     pub moments: Vec<Moment>,
-    /// What one must know to read it.
+    /// The caption, as separate notes.
     pub notes: Vec<String>,
-    /// Which runs it shows.
+    /// A description of the runs shown.
     pub source: String,
-    /// The sentence that stands in it when there is nothing to draw.
+    /// The message shown if there is no data.
     pub if_empty: String,
 }
 
@@ -50,16 +44,16 @@ impl Figure {
     }
 }
 
-/// Values that belong together.
+/// A data series.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Curve {
-    /// What it is, as the legend says it.
+    /// The name in the legend.
     pub name: String,
-    /// How it looks.
+    /// The colour, dash pattern and marker.
     pub style: Style,
     /// How its points are joined.
     pub shape: Shape,
-    /// What it is a curve of.
+    /// The origin of the values.
     pub role: Role,
     /// Its values, in the order in which they are joined.
     pub points: Vec<Point>,
@@ -68,29 +62,29 @@ pub struct Curve {
 /// How points are joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// By straight lines, with a mark now and then.
+    /// Straight lines with occasional markers.
     Line,
-    /// By straight lines, with a mark at every point.
+    /// Straight lines with a marker at every point.
     MarkedLine,
-    /// By steps: a value holds until the next one.
+    /// A step function.
     Steps,
-    /// Not at all: marks alone.
+    /// Markers only.
     Marks,
 }
 
-/// Where values come from.
+/// The origin of a curve's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// From runs.
+    /// Measured in simulation runs.
     Measured,
-    /// From the same runs as the curve of the same name: some of its places, marked.
+    /// Marked quantiles of the measured curve with the same name.
     Quantiles,
     /// From a publication; drawn with hollow marks.
     Published,
 }
 
 impl Role {
-    /// The word for it in the CSV.
+    /// The value of the CSV column `kind`.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -101,15 +95,15 @@ impl Role {
     }
 }
 
-/// A value, perhaps with a band.
+/// A data point with an optional band.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Point {
-    /// Where on the axis across.
+    /// The x value.
     pub x: f64,
-    /// Where on the axis upwards.
+    /// The y value.
     pub y: f64,
-    /// From where to where the band goes; along x if y is an axis of names, else along y. An edge
-    /// that is infinite is not known: the band goes on to the edge of the picture.
+    /// The lower and upper end of the band. It runs along y, or along x if y is categorical. An
+    /// infinite end is unknown and extends to the edge of the plot.
     pub band: Option<(f64, f64)>,
 }
 
@@ -121,40 +115,40 @@ impl Point {
     }
 }
 
-/// When one kind of fault held.
+/// The periods in which one kind of fault was active.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Lane {
-    /// The kind.
+    /// The kind of fault.
     pub name: String,
-    /// Spans of time, in order, that do not overlap; some have no length.
+    /// Sorted, non-overlapping periods. Instantaneous events have length zero.
     pub spans: Vec<Span>,
 }
 
 /// A span of time.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Span {
-    /// From when.
+    /// The start time.
     pub from: f64,
-    /// Until when.
+    /// The end time.
     pub until: f64,
-    /// In what share of the runs the fault held, from 0 to 1.
+    /// The share of runs in which the fault was active, from 0 to 1.
     pub share: f64,
 }
 
-/// A line upwards.
+/// A vertical reference line.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Moment {
-    /// At which value of x.
+    /// The x value.
     pub x: f64,
-    /// What stands beside it.
+    /// The label beside the line.
     pub label: String,
 }
 
-/// A line across.
+/// A horizontal reference line.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Guide {
-    /// At which value of y.
+    /// The y value.
     pub y: f64,
-    /// What stands at its right end.
+    /// The label at the right end.
     pub label: String,
 }

@@ -1,38 +1,36 @@
-//! Colours, dashes and marks. The same thing looks the same in every picture, and no two things of
-//! a picture differ by colour alone.
+//! Curve styles. A name has the same style in every plot. Styles vary in dash pattern and marker as
+//! well as in colour.
 
 use std::collections::BTreeMap;
 
 use crate::canvas::Colour;
 
-/// How a thing looks.
+/// A combination of colour, dash pattern and marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
-    /// Which of the looks, from 0.
     slot: usize,
 }
 
-/// A shape at a point.
+/// The shape of a point marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// A disc.
     Disc,
-    /// A square on its side.
+    /// A square.
     Square,
     /// A triangle, point up.
     Triangle,
-    /// A square on its corner.
+    /// A diamond.
     Diamond,
     /// A triangle, point down.
-    Funnel,
+    InvertedTriangle,
     /// An X.
     Cross,
-    /// An upright cross.
+    /// A plus sign.
     Plus,
 }
 
-/// Okabe and Ito's colours, which people with any colour vision tell apart, without yellow, which
-/// nobody sees on white paper; and a grey.
+/// Okabe and Ito's colour-blind-safe palette. Grey replaces yellow, which is hard to see on white.
 const COLOURS: [Colour; 8] = [
     Colour(0x00, 0x72, 0xb2),
     Colour(0xd5, 0x5e, 0x00),
@@ -52,19 +50,19 @@ const MARKS: [Mark; 7] = [
     Mark::Square,
     Mark::Triangle,
     Mark::Diamond,
-    Mark::Funnel,
+    Mark::InvertedTriangle,
     Mark::Cross,
     Mark::Plus,
 ];
 
-/// So many looks differ: no two of the numbers of colours, dashes and marks have a divisor.
-const LOOKS: usize = COLOURS.len() * DASHES.len() * MARKS.len();
+/// The number of distinct styles. The three lengths are pairwise coprime.
+const STYLE_COUNT: usize = COLOURS.len() * DASHES.len() * MARKS.len();
 
 impl Style {
-    /// The look of everything that has none of its own: not that of any of the first thirty.
+    /// The style of the "other" curve. It differs from the first thirty styles.
     pub const REST: Style = Style { slot: 31 };
 
-    /// The look number `slot`; all of the first 280 differ.
+    /// The style with index `slot`. The first 280 are distinct.
     #[must_use]
     pub fn of_slot(slot: usize) -> Style {
         Style { slot }
@@ -76,23 +74,23 @@ impl Style {
         COLOURS[self.slot % COLOURS.len()]
     }
 
-    /// The dashes of its lines.
+    /// The dash pattern.
     #[must_use]
     pub fn dash(self) -> &'static [f64] {
         DASHES[self.slot % DASHES.len()]
     }
 
-    /// The mark at its points.
+    /// The point marker.
     #[must_use]
     pub fn mark(self) -> Mark {
         MARKS[self.slot % MARKS.len()]
     }
 }
 
-/// Names whose looks are fixed, in the order in which protocols declare them: of one list no two
-/// look alike, and a list may grow at its end. Others get the look that their letters choose.
+/// Names with a fixed style, given by their index in a list. Add new names at the end of a list.
+/// All other names get a style from their hash.
 const FIXED: [&[&str]; 5] = [
-    // What everybody sends; then Raft's messages; then those of the example.
+    // Message kinds of Raft and clients, then those of the example protocol.
     &[
         "append-entries",
         "vote",
@@ -105,7 +103,7 @@ const FIXED: [&[&str]; 5] = [
         "persisted",
     ],
     &["value", "repeat", "ack"],
-    // Milestones of Raft; of the example.
+    // Milestones of Raft, then those of the example protocol.
     &[
         "leader-elected",
         "leader-deposed",
@@ -122,19 +120,19 @@ const FIXED: [&[&str]; 5] = [
     &["raft", "flooding"],
 ];
 
-/// Which thing has which look, in all pictures of a report.
+/// Maps names to styles for all plots of a report.
 #[derive(Clone, Debug, Default)]
-pub struct StyleBook {
+pub struct StyleMap {
     slots: BTreeMap<String, usize>,
 }
 
-impl StyleBook {
-    /// Gives looks to all names of one sort that a report mentions. A name has its own look
-    /// whatever stands beside it, but for the rare case that two have the very same one.
+impl StyleMap {
+    /// Assigns styles to the names of one category, such as message kinds. A name's style does not
+    /// depend on the other names, unless two of them collide.
     #[must_use]
-    pub fn new<'a>(names: impl Iterator<Item = &'a str>) -> StyleBook {
+    pub fn new<'a>(names: impl Iterator<Item = &'a str>) -> StyleMap {
         let mut names: Vec<&str> = names.collect();
-        // Fixed looks first: others give way to them.
+        // Fixed styles go first so that they win collisions.
         names.sort_unstable_by_key(|name| (fixed_slot(name).is_none(), *name));
         names.dedup();
         let mut slots = BTreeMap::new();
@@ -144,15 +142,15 @@ impl StyleBook {
             let first = own_slot(name);
             let is_free =
                 |slot: &usize| taken.iter().all(|(other, taken)| taken != slot || *other == own);
-            let slot = (first..first + LOOKS).map(|slot| slot % LOOKS).find(is_free);
+            let slot = (first..first + STYLE_COUNT).map(|slot| slot % STYLE_COUNT).find(is_free);
             let slot = slot.unwrap_or(first);
             taken.push((own, slot));
             slots.insert(name.to_owned(), slot);
         }
-        StyleBook { slots }
+        StyleMap { slots }
     }
 
-    /// The look of a name.
+    /// The style of a name.
     #[must_use]
     pub fn style(&self, name: &str) -> Style {
         let slot = self.slots.get(name).copied();
@@ -160,7 +158,7 @@ impl StyleBook {
     }
 }
 
-/// A kind without the protocol that it was lifted from: `raft/vote` looks like `vote`.
+/// Strips the prefix of a hosted protocol, so that `raft/vote` has the style of `vote`.
 fn own_part(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or(name)
 }
@@ -169,13 +167,12 @@ fn fixed_slot(name: &str) -> Option<usize> {
     FIXED.iter().find_map(|names| names.iter().position(|known| *known == own_part(name)))
 }
 
-/// The slot of a name, whatever stands beside it: a fixed one, or one that depends on its letters
-/// alone (FNV-1a).
+/// The preferred slot of a name: its fixed slot, or its FNV-1a hash.
 fn own_slot(name: &str) -> usize {
     let hash = own_part(name).bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
-    fixed_slot(name).unwrap_or((hash % LOOKS as u64) as usize)
+    fixed_slot(name).unwrap_or((hash % STYLE_COUNT as u64) as usize)
 }
 
 #[cfg(test)]
@@ -183,18 +180,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_looks_the_same_whatever_stands_beside_it() {
-        let one = StyleBook::new(["vote", "append-entries"].into_iter());
-        let other = StyleBook::new(["raft/vote", "zzz", "append-reply"].into_iter());
+    fn a_style_does_not_depend_on_other_names() {
+        let one = StyleMap::new(["vote", "append-entries"].into_iter());
+        let other = StyleMap::new(["raft/vote", "zzz", "append-reply"].into_iter());
         assert_eq!(one.style("vote"), other.style("raft/vote"));
-        // Whatever is added, and wherever in the alphabet it stands.
+        // Added names do not change existing styles, wherever they sort.
         let mut names = vec!["bid".to_owned(), "raft/bid".to_owned(), "offer".to_owned()];
-        let before = StyleBook::new(names.iter().map(String::as_str));
+        let before = StyleMap::new(names.iter().map(String::as_str));
         names.extend(["ask", "lot", "raft/vote", "zebra"].map(str::to_owned));
-        let after = StyleBook::new(names.iter().map(String::as_str));
+        let after = StyleMap::new(names.iter().map(String::as_str));
         for name in ["bid", "offer"] {
             assert_eq!(before.style(name), after.style(name));
-            assert_eq!(after.style(name), StyleBook::default().style(name));
+            assert_eq!(after.style(name), StyleMap::default().style(name));
         }
         assert_eq!(after.style("bid"), after.style("raft/bid"));
     }
@@ -202,7 +199,7 @@ mod tests {
     #[test]
     fn names_of_one_protocol_differ_by_colour_as_long_as_there_are_colours() {
         for names in FIXED {
-            let book = StyleBook::new(names.iter().copied());
+            let book = StyleMap::new(names.iter().copied());
             let few = names.iter().take(COLOURS.len());
             let mut colours: Vec<String> =
                 few.map(|name| format!("{:?}", book.style(name).colour())).collect();
@@ -215,7 +212,7 @@ mod tests {
     #[test]
     fn no_two_things_look_the_same() {
         let names: Vec<String> = (0..40).map(|index| format!("kind-{index}")).collect();
-        let book = StyleBook::new(names.iter().map(String::as_str));
+        let book = StyleMap::new(names.iter().map(String::as_str));
         let mut looks: Vec<String> = names
             .iter()
             .map(|name| {

@@ -1,19 +1,19 @@
-//! One number a run, as a cumulative distribution over runs: how many of them are at or below it.
+//! Plots the cumulative distribution of a quantity over runs.
 
-use seedbed_scenarios::format::Drawn;
+use seedbed_scenarios::format::PlotSpec;
 
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::{Quantity, Sample};
 
+use super::context::{PlotContext, count_of};
 use super::published;
-use super::scene::{Scene, count_of};
 use super::titles;
 use super::unit::Unit;
 
-/// The quantiles that are marked: thousandths and names.
+/// The marked quantiles, in thousandths, with their labels.
 const MARKED: [(u64, &str); 3] = [(500, "p50"), (900, "p90"), (990, "p99")];
 
-/// Lines across at the quantiles that are marked.
+/// Horizontal lines at the marked quantiles.
 pub(super) fn guides() -> Vec<Guide> {
     let guide = |(thousandths, label): (u64, &str)| Guide {
         y: thousandths as f64 / 1000.0,
@@ -22,34 +22,34 @@ pub(super) fn guides() -> Vec<Guide> {
     MARKED.into_iter().map(guide).collect()
 }
 
-/// The distribution of a quantity, one curve a group.
+/// The distribution of a quantity, with one curve per group.
 pub(super) fn distribution(
-    scene: &Scene<'_>,
+    context: &PlotContext<'_>,
     quantity: &Quantity,
-    drawn: Option<&Drawn>,
+    drawn: Option<&PlotSpec>,
 ) -> Figure {
-    let (members, note) = scene.shown();
-    let sampled: Vec<Sampled<'_>> = members
+    let (members, note) = context.shown();
+    let sampled: Vec<NamedSample<'_>> = members
         .iter()
         .filter_map(|member| {
             let sample = member.group.quantities.get(quantity)?;
             let (name, style) = (member.label.clone(), member.style);
-            Some(Sampled { name, style, sample, runs: member.group.runs })
+            Some(NamedSample { name, style, sample, runs: member.group.runs })
         })
         .collect();
     let unit = titles::unit(quantity, highest(&sampled));
-    let mut curves = published::distributions(scene, quantity, unit);
+    let mut curves = published::distributions(context, quantity, unit);
     curves.extend(curves_of(&sampled, unit));
-    curves.extend(published::in_distribution(scene, quantity, unit));
+    curves.extend(published::in_distribution(context, quantity, unit));
     let mut notes = missing(&sampled);
-    notes.extend(published::sources(scene, quantity, None));
+    notes.extend(published::sources(context, quantity, None));
     notes.extend(note);
     let scale = match drawn {
         Some(drawn) if drawn.log => Scale::Logarithmic,
         Some(_) | None => Scale::Auto,
     };
     Figure {
-        name: scene.name(&titles::file_name(quantity)),
+        name: context.name(&titles::file_name(quantity)),
         title: drawn.map_or_else(|| titles::title(quantity), |drawn| drawn.title.clone()),
         x: Axis::new(unit.label(&titles::label(quantity)), scale),
         y: Axis::new("share of runs", Scale::Share),
@@ -58,40 +58,40 @@ pub(super) fn distribution(
         guides: guides(),
         moments: Vec::new(),
         notes,
-        source: scene.source_of(&members),
-        if_empty: format!("No run has a value of {}.", titles::label(quantity)),
+        source: context.source_of(&members),
+        if_empty: format!("No run has a value for {}.", titles::label(quantity)),
     }
 }
 
-/// All milestones of a single group, one curve each: first times, and times after heal.
-pub(super) fn milestones(scene: &Scene<'_>, quantities: &[Quantity]) -> Vec<Figure> {
-    let [member] = scene.members.as_slice() else { return Vec::new() };
+/// Plots all milestones of a single group: one figure for first times, one for times after heal.
+pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Vec<Figure> {
+    let [member] = context.members.as_slice() else { return Vec::new() };
     let after_heal = |quantity: &&Quantity| matches!(quantity, Quantity::AfterHeal(_));
     let first = |quantity: &&Quantity| matches!(quantity, Quantity::Milestone(_));
     let figure = |name: &str, title: &str, label: &str, chosen: Vec<&Quantity>| {
-        let sampled: Vec<Sampled<'_>> = chosen
+        let sampled: Vec<NamedSample<'_>> = chosen
             .iter()
             .filter_map(|quantity| {
                 let (Quantity::Milestone(name) | Quantity::AfterHeal(name)) = quantity else {
                     return None;
                 };
                 let sample = member.group.quantities.get(quantity)?;
-                let style = scene.milestones.style(name);
-                Some(Sampled { name: name.clone(), style, sample, runs: member.group.runs })
+                let style = context.milestones.style(name);
+                Some(NamedSample { name: name.clone(), style, sample, runs: member.group.runs })
             })
             .collect();
         let unit = Unit::of_time(highest(&sampled));
-        // Curves of which nothing is seen but their legend are a sentence.
+        // Curves that are all zero would be invisible, so show a message instead.
         let is_at_once = !sampled.is_empty() && highest(&sampled) == 0.0;
         let names: Vec<&str> = sampled.iter().map(|one| one.name.as_str()).collect();
         let if_empty = if is_at_once {
-            format!("At once, in all runs that got there: {}.", names.join(", "))
+            format!("Reached immediately, if at all: {}.", names.join(", "))
         } else {
             "No run reached a milestone.".to_owned()
         };
         let curves = if is_at_once { Vec::new() } else { curves_of(&sampled, unit) };
         Figure {
-            name: scene.name(name),
+            name: context.name(name),
             title: title.to_owned(),
             x: Axis::new(unit.label(label), Scale::Auto),
             y: Axis::new("share of runs", Scale::Share),
@@ -100,7 +100,7 @@ pub(super) fn milestones(scene: &Scene<'_>, quantities: &[Quantity]) -> Vec<Figu
             guides: guides(),
             moments: Vec::new(),
             notes: missing(&sampled),
-            source: scene.source.clone(),
+            source: context.source.clone(),
             if_empty,
         }
     };
@@ -119,22 +119,22 @@ pub(super) fn milestones(scene: &Scene<'_>, quantities: &[Quantity]) -> Vec<Figu
     figures
 }
 
-/// A sample, as a curve will show it.
-pub(super) struct Sampled<'a> {
+/// A sample with the name and style of its curve.
+pub(super) struct NamedSample<'a> {
     pub name: String,
     pub style: Style,
     pub sample: &'a Sample,
-    /// How many runs there are, with or without a number.
+    /// The number of runs, including those without a value.
     pub runs: u64,
 }
 
-fn highest(sampled: &[Sampled<'_>]) -> f64 {
-    let last = |one: &Sampled<'_>| one.sample.at_rank(one.sample.count());
+fn highest(sampled: &[NamedSample<'_>]) -> f64 {
+    let last = |one: &NamedSample<'_>| one.sample.at_rank(one.sample.count());
     sampled.iter().filter_map(last).fold(0.0, f64::max)
 }
 
-/// A curve and its marked quantiles, each.
-pub(super) fn curves_of(sampled: &[Sampled<'_>], unit: Unit) -> Vec<Curve> {
+/// Two curves per sample: the distribution and its marked quantiles.
+pub(super) fn curves_of(sampled: &[NamedSample<'_>], unit: Unit) -> Vec<Curve> {
     let mut curves = Vec::new();
     for one in sampled {
         let point = |(number, share): (f64, f64)| Point::new(number / unit.size, share);
@@ -153,8 +153,8 @@ pub(super) fn curves_of(sampled: &[Sampled<'_>], unit: Unit) -> Vec<Curve> {
     curves
 }
 
-/// A note about runs without a number.
-fn missing(sampled: &[Sampled<'_>]) -> Vec<String> {
+/// A note about runs without a value.
+fn missing(sampled: &[NamedSample<'_>]) -> Vec<String> {
     let parts: Vec<String> = sampled
         .iter()
         .filter(|one| one.sample.count() < one.runs)
@@ -167,5 +167,5 @@ fn missing(sampled: &[Sampled<'_>]) -> Vec<String> {
     if parts.is_empty() {
         return Vec::new();
     }
-    vec![format!("Runs that never got there: {}.", parts.join("; "))]
+    vec![format!("Never reached or not measured: {}.", parts.join("; "))]
 }

@@ -2,14 +2,14 @@
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape};
 
-use super::scene::{Member, Scene};
+use super::context::{Member, PlotContext};
 
 /// More groups than this would not fit side by side in a row.
 const GROUPS_MAX: usize = 8;
 
-/// One row a kind: the median over runs, and the band in which eight runs of ten are.
-pub(super) fn messages_by_kind(scene: &Scene<'_>) -> Option<Figure> {
-    let members: Vec<&Member<'_>> = scene.members.iter().take(GROUPS_MAX).collect();
+/// One row per message kind, with the median and the p10 to p90 range over runs.
+pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
+    let members: Vec<&Member<'_>> = context.members.iter().take(GROUPS_MAX).collect();
     if members.iter().all(|member| member.group.by_kind.is_empty()) {
         return None;
     }
@@ -26,7 +26,7 @@ pub(super) fn messages_by_kind(scene: &Scene<'_>) -> Option<Figure> {
             kinds.push(kind);
         }
     }
-    // The most frequent first; names decide between equals.
+    // Most frequent first, with ties broken by name.
     kinds.sort_by(|one, other| total(other).total_cmp(&total(one)).then_with(|| one.cmp(other)));
     let curves = members.iter().map(|member| {
         let point = |(row, kind): (usize, &&str)| {
@@ -46,14 +46,13 @@ pub(super) fn messages_by_kind(scene: &Scene<'_>) -> Option<Figure> {
             points: kinds.iter().enumerate().map(point).collect(),
         }
     });
-    let mut notes =
-        vec!["Marks are medians over runs; bars hold eight runs of ten (p10 to p90).".to_owned()];
-    if members.len() < scene.members.len() {
-        let all = scene.members.len();
+    let mut notes = vec!["Marks are medians over runs; bars span p10 to p90.".to_owned()];
+    if members.len() < context.members.len() {
+        let all = context.members.len();
         notes.push(format!("The first {GROUPS_MAX} of {all} groups are drawn."));
     }
     Some(Figure {
-        name: scene.name("messages-by-kind"),
+        name: context.name("messages-by-kind"),
         title: "Messages sent in a run, by kind".to_owned(),
         x: Axis::new("messages sent in a run", Scale::Auto),
         y: Axis::new("kind", Scale::Names(kinds.iter().map(|kind| (*kind).to_owned()).collect())),
@@ -62,7 +61,7 @@ pub(super) fn messages_by_kind(scene: &Scene<'_>) -> Option<Figure> {
         guides: Vec::new(),
         moments: Vec::new(),
         notes,
-        source: scene.source_of(&members),
+        source: context.source_of(&members),
         if_empty: "No message was sent.".to_owned(),
     })
 }

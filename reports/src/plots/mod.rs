@@ -1,31 +1,15 @@
-//! From results to figures: which pictures there are, and what each holds.
-//!
-//! ```text
-//! scene.rs          the curves of one scenario: their names and looks
-//! looks.rs          looks of groups, by their labels
-//! names.rs          what paths of the grid are called
-//! unit.rs           units, and values of the grid as numbers
-//! titles.rs         what quantities are called
-//! distribution.rs   one number a run, as a cumulative distribution
-//! against.rs        one number a run, against what was varied
-//! published.rs      what somebody else measured
-//! kinds.rs          messages by kind
-//! over_time.rs      messages, bytes, operations and latency over virtual time
-//! reached.rs        hosts that have reached a milestone, over time
-//! latency.rs        how long operations take
-//! violations.rs     how many seeds a violation takes
-//! ```
+//! Chooses the plots for a set of results and builds their figures.
 
 mod against;
+mod context;
 mod distribution;
 mod kinds;
+mod label_styles;
 mod latency;
-mod looks;
 mod names;
 mod over_time;
 mod published;
 mod reached;
-mod scene;
 mod titles;
 mod unit;
 mod violations;
@@ -33,39 +17,37 @@ mod violations;
 use crate::figure::{Figure, grouped};
 use crate::results::{Group, Quantity, Results};
 
-use scene::{Scene, count_of};
+use context::{PlotContext, count_of};
 
-/// What a sweep with series would add.
 const WITHOUT_SERIES: &str = "sweep with --series to see messages, operations, latency and hosts \
                               over time";
 
-/// With more scenarios than this, each one's pictures are drawn only if it is named.
+/// With more scenarios than this, per-scenario plots require `--scenario`.
 const SCENARIOS_MAX: usize = 8;
 
-/// All pictures of some results, and what one should know about those that are missing. If there
-/// are `wanted` scenarios, only theirs.
+/// Returns all figures for the results, and hints about missing data. A non-empty `wanted`
+/// restricts the figures to those scenarios.
 #[must_use]
 pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String>) {
     let mut figures = Vec::new();
     let mut hints = Vec::new();
-    let scenes = scene::scenes(results, wanted);
-    if scenes.len() <= SCENARIOS_MAX || !wanted.is_empty() {
-        for scene in &scenes {
-            draw_scene(scene, &mut figures);
+    let contexts = context::contexts(results, wanted);
+    if contexts.len() <= SCENARIOS_MAX || !wanted.is_empty() {
+        for context in &contexts {
+            add_figures(context, &mut figures);
         }
     } else {
-        let count = scenes.len();
-        hints.push(format!("{count} scenarios: add --scenario NAME for the pictures of one"));
+        let count = contexts.len();
+        hints.push(format!("{count} scenarios: add --scenario NAME to plot one of them"));
     }
     figures.extend(violations::seeds_to_violation(results, wanted));
-    let figures = told_apart(figures);
+    let figures = deduplicate(figures);
     hints.extend(incomplete(results));
     hints.extend(without_series(results, wanted));
     (figures, hints)
 }
 
-/// Whether there would be more to see of results that were swept with series: of studies nobody
-/// expects more, and a summary holds series as results do.
+/// Suggests `--series` if some results have no time series. Studies are exempt.
 fn without_series(results: &Results, wanted: &[String]) -> Option<String> {
     let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);
     let is_plain =
@@ -81,10 +63,10 @@ fn without_series(results: &Results, wanted: &[String]) -> Option<String> {
     let mut labels: Vec<&str> =
         plain.iter().map(|group| results.sources[group.source].label.as_str()).collect();
     labels.dedup();
-    Some(format!("without --series: {}; {WITHOUT_SERIES} of all", labels.join(", ")))
+    Some(format!("no time series in {}; {WITHOUT_SERIES}", labels.join(", ")))
 }
 
-/// Says of which sweeps runs are missing: their pictures look as if they were whole.
+/// Warns about sweeps with missing runs, because their plots look complete.
 fn incomplete(results: &Results) -> Vec<String> {
     let mut hints = Vec::new();
     for (index, source) in results.sources.iter().enumerate() {
@@ -94,20 +76,20 @@ fn incomplete(results: &Results) -> Vec<String> {
         if let Some(planned) = source.planned.filter(|planned| *planned > runs) {
             let (runs, planned) = (grouped(runs), count_of(planned, "run"));
             hints.push(format!(
-                "{file} has {runs} of {planned}: the sweep was not finished (complete it with \
-                 --resume), or this is a shard of it"
+                "{file} has {runs} of {planned}: it is a shard or an unfinished sweep (complete \
+                 it with --resume)"
             ));
         }
         if source.is_cut {
-            hints.push(format!("{file}: the last line was cut; its run is left out"));
+            hints.push(format!("{file}: the last line was cut off; its run is ignored"));
         }
     }
     hints
 }
 
-/// The same picture twice is drawn once: a study asks for one that there is anyway. Others of one
-/// name are numbered, so that none overwrites another's files.
-fn told_apart(figures: Vec<Figure>) -> Vec<Figure> {
+/// Drops exact duplicates. Numbers other figures with the same name, so that their files do not
+/// overwrite each other.
+fn deduplicate(figures: Vec<Figure>) -> Vec<Figure> {
     let mut kept: Vec<Figure> = Vec::new();
     for mut figure in figures {
         let plain = figure.name.clone();
@@ -126,37 +108,37 @@ fn told_apart(figures: Vec<Figure>) -> Vec<Figure> {
     kept
 }
 
-fn draw_scene(scene: &Scene<'_>, figures: &mut Vec<Figure>) {
-    for drawn in scene.studied() {
+fn add_figures(context: &PlotContext<'_>, figures: &mut Vec<Figure>) {
+    for drawn in context.studied() {
         let quantity = Quantity::parse(&drawn.name);
         figures.push(match &drawn.against {
-            Some(path) => against::against(scene, &quantity, path, Some(drawn)),
-            None => distribution::distribution(scene, &quantity, Some(drawn)),
+            Some(path) => against::against(context, &quantity, path, Some(drawn)),
+            None => distribution::distribution(context, &quantity, Some(drawn)),
         });
     }
-    figures.extend(over_time::all(scene));
-    // A study says what else is worth a picture.
-    if !scene.studied().is_empty() {
-        figures.extend(reached::all(scene));
-        figures.extend(latency::operation_latency(scene));
+    figures.extend(over_time::all(context));
+    // A study's own list of measures replaces the default plots of quantities.
+    if !context.studied().is_empty() {
+        figures.extend(reached::all(context));
+        figures.extend(latency::operation_latency(context));
         return;
     }
-    figures.extend(kinds::messages_by_kind(scene));
-    let quantities = scene.quantities();
-    figures.extend(distribution::milestones(scene, &quantities));
-    for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, scene)) {
+    figures.extend(kinds::messages_by_kind(context));
+    let quantities = context.quantities();
+    figures.extend(distribution::milestones(context, &quantities));
+    for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, context)) {
         let is_time = matches!(quantity, Quantity::Milestone(_) | Quantity::AfterHeal(_));
-        if !is_time || scene.members.len() > 1 {
-            figures.push(distribution::distribution(scene, quantity, None));
+        if !is_time || context.members.len() > 1 {
+            figures.push(distribution::distribution(context, quantity, None));
         }
     }
-    for path in scene.numeric_paths() {
-        for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, scene)) {
+    for path in context.numeric_paths() {
+        for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, context)) {
             // A milestone that fewer than half of the runs reach has no median.
-            let figure = against::against(scene, quantity, &path, None);
+            let figure = against::against(context, quantity, &path, None);
             figures.extend(Some(figure).filter(|figure| !figure.is_empty()));
         }
     }
-    figures.extend(reached::all(scene));
-    figures.extend(latency::operation_latency(scene));
+    figures.extend(reached::all(context));
+    figures.extend(latency::operation_latency(context));
 }

@@ -1,15 +1,13 @@
-//! What paths of the grid are called: by as few of their last parts as tell them apart.
+//! Abbreviates parameter paths to their shortest unique suffix.
 
 use std::collections::BTreeMap;
 
-/// Short names of paths, each different from all others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
     short: BTreeMap<String, String>,
 }
 
 impl Names {
-    /// Names for paths that stand beside each other.
     pub(super) fn new<'a>(paths: impl Iterator<Item = &'a str>) -> Names {
         let mut paths: Vec<&str> = paths.collect();
         paths.sort_unstable();
@@ -18,18 +16,18 @@ impl Names {
         Names { short: paths.iter().map(short).collect() }
     }
 
-    /// The short name of a path; one that nobody has heard of is called by its last part.
+    /// The short name of a path. An unknown path is shortened to its last component.
     pub(super) fn of<'a>(&'a self, path: &'a str) -> &'a str {
         self.short.get(path).map_or_else(|| ending(path, 1), String::as_str)
     }
 }
 
-/// The last `parts` parts of a path.
+/// The last `parts` components of a path.
 fn ending(path: &str, parts: usize) -> &str {
     path.rmatch_indices('.').nth(parts - 1).map_or(path, |(dot, _)| &path[dot + 1..])
 }
 
-/// The shortest ending of a path that no other path has.
+/// The shortest suffix of `path` that no other path shares.
 fn shortest<'a>(path: &'a str, paths: &[&str]) -> &'a str {
     let all = path.split('.').count();
     let is_own = |parts: &usize| {

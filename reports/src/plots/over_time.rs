@@ -7,66 +7,68 @@ use seedbed_scenarios::sweep::{OverTime, Timeline};
 
 use crate::figure::{Axis, Curve, Figure, Lane, Moment, Point, Role, Scale, Shape, Span, Style};
 
-use super::scene::{Member, Scene, slug};
+use super::context::{Member, PlotContext, slug};
 use super::unit::Unit;
 
-/// Kinds beyond these many are drawn together.
+/// The maximum number of curves for message kinds. The rarest kinds are merged into one.
 const KINDS_MAX: usize = 8;
-/// With more groups than this, messages by kind are not drawn for each of them.
+/// With more groups than this, the per-group plots of message kinds are skipped.
 const GROUPS_BY_KIND_MAX: usize = 6;
-/// Shares of runs under a fault are drawn in so many steps.
+/// The number of shading levels for faults.
 const SHADES: f64 = 20.0;
-/// What results call the end of all faults.
+/// The name of the heal event in result files.
 const HEAL: &str = "heal";
 
-/// All pictures over time of a scene; none without series.
-pub(super) fn all(scene: &Scene<'_>) -> Vec<Figure> {
-    let (members, note) = scene.shown();
-    let timed: Vec<Timed<'_, '_>> = members.into_iter().filter_map(Timed::new).collect();
+/// All time plots of a scenario. Empty if the sweep recorded no series.
+pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
+    let (members, note) = context.shown();
+    let timed: Vec<GroupSeries<'_, '_>> =
+        members.into_iter().filter_map(GroupSeries::new).collect();
     if timed.is_empty() {
         return Vec::new();
     }
     let mut figures = Vec::new();
     if timed.len() <= GROUPS_BY_KIND_MAX {
-        figures.extend(timed.iter().map(|one| messages_by_kind(scene, one, timed.len())));
+        figures.extend(timed.iter().map(|one| messages_by_kind(context, one, timed.len())));
     }
     if timed.len() > 1 {
-        figures.push(messages(scene, &timed));
+        figures.push(messages(context, &timed));
     }
-    figures.push(bytes(scene, &timed));
-    figures.extend(flows(scene, &timed));
+    figures.push(bytes(context, &timed));
+    figures.extend(flows(context, &timed));
     let has_operations = timed.iter().any(|one| !one.timeline.operations.is_empty());
     if has_operations {
-        figures.push(operations(scene, &timed));
-        figures.push(latency(scene, &timed));
+        figures.push(operations(context, &timed));
+        figures.push(latency(context, &timed));
     }
-    // A picture of one point tells nothing.
+    // A single bin gives no curve.
     let is_point = timed.iter().all(|one| one.timeline.covered_ns.len() < 2);
     for figure in &mut figures {
         figure.notes.extend(note.clone());
         if is_point {
             let width = widths(&timed.iter().collect::<Vec<_>>());
             figure.curves.clear();
-            figure.if_empty = format!("Each run lies in one bin of {width}: sweep with --bin.");
+            figure.if_empty =
+                format!("Each run fits in one bin of {width}: sweep with a smaller --bin.");
         }
     }
     figures
 }
 
-/// A group with what its runs did over time.
-struct Timed<'a, 'b> {
+/// A group with its time series.
+struct GroupSeries<'a, 'b> {
     member: &'b Member<'a>,
     series: &'a OverTime,
     timeline: &'a Timeline,
 }
 
-impl<'a, 'b> Timed<'a, 'b> {
-    fn new(member: &'b Member<'a>) -> Option<Timed<'a, 'b>> {
+impl<'a, 'b> GroupSeries<'a, 'b> {
+    fn new(member: &'b Member<'a>) -> Option<GroupSeries<'a, 'b>> {
         let series = member.group.series.as_ref()?;
-        Some(Timed { member, series, timeline: &series.timeline })
+        Some(GroupSeries { member, series, timeline: &series.timeline })
     }
 
-    /// Counts as rates: how often a second, in a run, on average.
+    /// Converts counts per bin to rates per second, averaged over runs.
     fn rates(&self, counts: &[u64]) -> Vec<Point> {
         let timeline = self.timeline;
         let point = |bin: usize| {
@@ -96,12 +98,12 @@ impl<'a, 'b> Timed<'a, 'b> {
         lanes.into_iter().map(lane).collect()
     }
 
-    /// Whether something happens to everybody at once: it has a line, and no lane.
+    /// Whether this kind of event is shown as a vertical line instead of a lane.
     fn is_line(&self, kind: &str) -> bool {
         kind == HEAL && !self.moments().is_empty()
     }
 
-    /// When at least half of the runs heal.
+    /// Vertical lines at the bins in which at least half of the runs heal.
     fn moments(&self) -> Vec<Moment> {
         let heals = self.timeline.instants.get(HEAL).map_or(&[][..], Vec::as_slice);
         let ticks = ticks(self.timeline, heals).into_iter().filter(|tick| tick.share >= 0.5);
@@ -109,7 +111,7 @@ impl<'a, 'b> Timed<'a, 'b> {
     }
 }
 
-/// Where something happened that takes no time: at the beginning of its bin.
+/// Places instantaneous events at the start of their bins.
 fn ticks(timeline: &Timeline, counts: &[u64]) -> Vec<Span> {
     let bin_s = timeline.bin_ns as f64 / 1e9;
     let tick = |(bin, count): (usize, &u64)| {
@@ -121,7 +123,7 @@ fn ticks(timeline: &Timeline, counts: &[u64]) -> Vec<Span> {
     counts.iter().enumerate().filter_map(tick).collect()
 }
 
-/// Bins in which a fault held, neighbours of one share together.
+/// The periods in which a fault was active. Adjacent bins with equal shading are merged.
 fn spans(timeline: &Timeline, held: &[u64]) -> Vec<Span> {
     let bin_s = timeline.bin_ns as f64 / 1e9;
     let mut spans: Vec<Span> = Vec::new();
@@ -156,14 +158,13 @@ fn sum_of<'x>(counts: impl Iterator<Item = &'x Vec<u64>>) -> Vec<u64> {
     sum
 }
 
-/// What all pictures over time have in common. Faults are those of the first group: where groups
-/// differ, they are named as its.
+/// The common frame of all time plots. It shows the faults of the first group only.
 fn figure<'a>(
-    scene: &Scene<'a>,
+    context: &PlotContext<'a>,
     name: &str,
     title: String,
     label: &str,
-    timed: &[&Timed<'a, '_>],
+    timed: &[&GroupSeries<'a, '_>],
 ) -> Figure {
     let lanes = timed.first().map_or_else(Vec::new, |one| one.lanes());
     let moments = timed.first().map_or_else(Vec::new, |one| one.moments());
@@ -171,19 +172,19 @@ fn figure<'a>(
     if !lanes.is_empty() {
         let of = match timed {
             [_, _, ..] if !timed[0].member.label.is_empty() => {
-                format!(" (here of {})", timed[0].member.label)
+                format!(" (shown for {})", timed[0].member.label)
             }
             _ => String::new(),
         };
         let runs = timed.first().map_or(0, |one| one.series.runs);
         notes.push(if runs > 1 {
-            format!("Shaded: faults held{of}; the darker, the more runs at that time (to 5 %).")
+            format!("Shading marks active faults{of}; darker means more runs, in steps of 5 %.")
         } else {
-            format!("Shaded: faults held{of}.")
+            format!("Shading marks active faults{of}.")
         });
     }
     Figure {
-        name: scene.name(name),
+        name: context.name(name),
         title,
         x: Axis::new("virtual time since start (s)", Scale::Linear),
         y: Axis::new(label, Scale::Auto),
@@ -192,12 +193,12 @@ fn figure<'a>(
         guides: Vec::new(),
         moments,
         notes,
-        source: scene.source_of(&timed.iter().map(|one| one.member).collect::<Vec<_>>()),
-        if_empty: "Nothing happened over time.".to_owned(),
+        source: context.source_of(&timed.iter().map(|one| one.member).collect::<Vec<_>>()),
+        if_empty: "The time series is empty.".to_owned(),
     }
 }
 
-fn averaged(figure: &mut Figure, timed: &[&Timed<'_, '_>]) {
+fn averaged(figure: &mut Figure, timed: &[&GroupSeries<'_, '_>]) {
     if timed.iter().any(|one| one.series.runs > 1) {
         figure.notes.insert(0, format!("Averages over runs, in bins of {}.", widths(timed)));
     } else {
@@ -205,8 +206,8 @@ fn averaged(figure: &mut Figure, timed: &[&Timed<'_, '_>]) {
     }
 }
 
-/// How wide bins are: groups with longer runs may have wider ones.
-fn widths(timed: &[&Timed<'_, '_>]) -> String {
+/// Lists the bin widths. Groups with longer runs may have wider bins.
+fn widths(timed: &[&GroupSeries<'_, '_>]) -> String {
     let mut widths: Vec<u64> = timed.iter().map(|one| one.timeline.bin_ns).collect();
     widths.sort_unstable();
     widths.dedup();
@@ -214,7 +215,11 @@ fn widths(timed: &[&Timed<'_, '_>]) -> String {
     texts.join(" or ")
 }
 
-fn messages_by_kind<'a>(scene: &Scene<'a>, one: &Timed<'a, '_>, groups: usize) -> Figure {
+fn messages_by_kind<'a>(
+    context: &PlotContext<'a>,
+    one: &GroupSeries<'a, '_>,
+    groups: usize,
+) -> Figure {
     let (name, title) = if groups == 1 {
         ("messages-over-time".to_owned(), "Messages by kind over virtual time".to_owned())
     } else {
@@ -222,7 +227,7 @@ fn messages_by_kind<'a>(scene: &Scene<'a>, one: &Timed<'a, '_>, groups: usize) -
         let title = format!("Messages by kind over virtual time: {label}");
         (format!("messages-over-time-{}", slug(label)), title)
     };
-    let mut figure = figure(scene, &name, title, "messages a second", &[one]);
+    let mut figure = figure(context, &name, title, "messages per second", &[one]);
     let mut kinds: Vec<(&String, u64, &Vec<u64>)> = one
         .timeline
         .sent
@@ -233,7 +238,7 @@ fn messages_by_kind<'a>(scene: &Scene<'a>, one: &Timed<'a, '_>, groups: usize) -
     let kept = if kinds.len() > KINDS_MAX { KINDS_MAX - 1 } else { kinds.len() };
     let (kept, rest) = kinds.split_at(kept);
     for (kind, _, counts) in kept {
-        figure.curves.push(one.rate_curve((*kind).clone(), scene.kinds.style(kind), counts));
+        figure.curves.push(one.rate_curve((*kind).clone(), context.kinds.style(kind), counts));
     }
     if !rest.is_empty() {
         let counts = sum_of(rest.iter().map(|(_, _, counts)| *counts));
@@ -245,10 +250,10 @@ fn messages_by_kind<'a>(scene: &Scene<'a>, one: &Timed<'a, '_>, groups: usize) -
     figure
 }
 
-fn messages<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
-    let all: Vec<&Timed<'a, '_>> = timed.iter().collect();
+fn messages<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure {
+    let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let title = "Messages of all kinds over virtual time".to_owned();
-    let mut figure = figure(scene, "messages-over-time", title, "messages a second", &all);
+    let mut figure = figure(context, "messages-over-time", title, "messages per second", &all);
     for one in timed {
         let counts = sum_of(one.timeline.sent.values());
         figure.curves.push(one.rate_curve(one.member.label.clone(), one.member.style, &counts));
@@ -257,10 +262,10 @@ fn messages<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
     figure
 }
 
-fn bytes<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
-    let all: Vec<&Timed<'a, '_>> = timed.iter().collect();
+fn bytes<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure {
+    let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let title = "Bytes sent over virtual time".to_owned();
-    let mut figure = figure(scene, "bytes-over-time", title, "bytes a second", &all);
+    let mut figure = figure(context, "bytes-over-time", title, "bytes per second", &all);
     for one in timed {
         let (label, style) = (one.member.label.clone(), one.member.style);
         figure.curves.push(one.rate_curve(label, style, &one.timeline.bytes));
@@ -269,18 +274,17 @@ fn bytes<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
     figure
 }
 
-/// What hosts move, and for what: one picture of a single group, or one for each purpose of
-/// several.
-fn flows<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Vec<Figure> {
-    let all: Vec<&Timed<'a, '_>> = timed.iter().collect();
+/// Plots the byte flows: all in one figure for a single group, or one figure per flow otherwise.
+fn flows<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Vec<Figure> {
+    let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let names: BTreeSet<&String> = timed.iter().flat_map(|one| one.timeline.flows.keys()).collect();
-    let label = "bytes a second";
+    let label = "bytes per second";
     if let [one] = timed {
         if names.is_empty() {
             return Vec::new();
         }
-        let title = "Bytes moved by all hosts, by what for, over virtual time".to_owned();
-        let mut figure = figure(scene, "flows-over-time", title, label, &all);
+        let title = "Total throughput by activity over virtual time".to_owned();
+        let mut figure = figure(context, "flows-over-time", title, label, &all);
         for (slot, (name, bytes)) in one.timeline.flows.iter().enumerate() {
             figure.curves.push(one.rate_curve(name.clone(), Style::of_slot(slot), bytes));
         }
@@ -288,9 +292,9 @@ fn flows<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Vec<Figure> {
         return vec![figure];
     }
     let of_name = |name: &String| {
-        let title = format!("Bytes moved by all hosts over virtual time: {name}");
+        let title = format!("Total throughput over virtual time: {name}");
         let mut figure =
-            figure(scene, &format!("flow-over-time-{}", slug(name)), title, label, &all);
+            figure(context, &format!("flow-over-time-{}", slug(name)), title, label, &all);
         for one in timed {
             let bytes = one.timeline.flows.get(name).map_or(&[][..], Vec::as_slice);
             let (label, style) = (one.member.label.clone(), one.member.style);
@@ -302,15 +306,15 @@ fn flows<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Vec<Figure> {
     names.into_iter().map(of_name).collect()
 }
 
-/// How operations end over time: by outcome for one group, those that took place for several.
-fn operations<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
-    let all: Vec<&Timed<'a, '_>> = timed.iter().collect();
+/// Plots completed operations: all outcomes for a single group, or only successes otherwise.
+fn operations<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure {
+    let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let (title, label) = match timed {
-        [_] => ("Operations that ended, by outcome", "operations a second"),
-        _ => ("Operations that took place (ok)", "operations a second"),
+        [_] => ("Completed operations by outcome", "operations per second"),
+        _ => ("Successful operations", "operations per second"),
     };
     let mut figure =
-        figure(scene, "operations-over-time", format!("{title}, over virtual time"), label, &all);
+        figure(context, "operations-over-time", format!("{title} over virtual time"), label, &all);
     if let [one] = timed {
         for (slot, outcome) in [(2, "ok"), (1, "fail"), (3, "info")] {
             let counts = one.timeline.operations.get(outcome);
@@ -329,28 +333,30 @@ fn operations<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
     figure
 }
 
-/// Latency by when operations ended: three quantiles for one group, one for several.
-fn latency<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
-    let all: Vec<&Timed<'a, '_>> = timed.iter().collect();
+/// Plots latency by completion time: p50, p99 and maximum for a single group, or only p99
+/// otherwise.
+fn latency<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure {
+    let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let longest = timed.iter().flat_map(|one| &one.timeline.longest).copied().max();
     let unit = Unit::of_time(longest.unwrap_or(0) as f64);
     let title = match timed {
         [_] => "Operation latency over virtual time",
-        _ => "99th percentile of operation latency in a run, averaged, over virtual time",
+        _ => "Mean per-run p99 latency over virtual time",
     };
     let label = unit.label("latency from intended start");
-    let mut figure = figure(scene, "latency-over-time", title.to_owned(), &label, &all);
-    let curve = |one: &Timed<'_, '_>, name: String, style: Style, sums: &[u64], mean: bool| {
-        let timeline = one.timeline;
-        let point = |(bin, count): (usize, &u64)| {
-            let sum = sums.get(bin).copied().unwrap_or(0) as f64;
-            let number = if mean { sum / (*count).max(1) as f64 } else { sum };
-            Point::new(timeline.middle_s(bin), number / unit.size)
+    let mut figure = figure(context, "latency-over-time", title.to_owned(), &label, &all);
+    let curve =
+        |one: &GroupSeries<'_, '_>, name: String, style: Style, sums: &[u64], mean: bool| {
+            let timeline = one.timeline;
+            let point = |(bin, count): (usize, &u64)| {
+                let sum = sums.get(bin).copied().unwrap_or(0) as f64;
+                let number = if mean { sum / (*count).max(1) as f64 } else { sum };
+                Point::new(timeline.middle_s(bin), number / unit.size)
+            };
+            let bins = timeline.latencies.iter().enumerate().filter(|(_, count)| **count > 0);
+            let (shape, role) = (Shape::Line, Role::Measured);
+            Curve { name, style, shape, role, points: bins.map(point).collect() }
         };
-        let bins = timeline.latencies.iter().enumerate().filter(|(_, count)| **count > 0);
-        let (shape, role) = (Shape::Line, Role::Measured);
-        Curve { name, style, shape, role, points: bins.map(point).collect() }
-    };
     if let [one] = timed {
         let slot = Style::of_slot;
         let named = |name: &str| name.to_owned();
@@ -373,7 +379,7 @@ fn latency<'a>(scene: &Scene<'a>, timed: &[Timed<'a, '_>]) -> Figure {
     averaged(&mut figure, &all);
     figure.notes.push(super::latency::WITHOUT_FINAL.to_owned());
     if timed.iter().any(|one| one.series.runs > 1) {
-        let note = "Percentiles are averages of the runs' own.";
+        let note = "Percentiles are computed per run and then averaged.";
         figure.notes.insert(1, note.to_owned());
     }
     figure

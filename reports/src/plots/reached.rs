@@ -6,20 +6,20 @@ use seedbed_scenarios::sweep::{OverTime, Reach};
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
 use crate::results::Sample;
 
-use super::scene::Scene;
+use super::context::PlotContext;
 use super::unit::Unit;
 
 /// With more curves than this, bands would cover each other.
 const BANDS_MAX: usize = 3;
 
-/// One curve a milestone for a single group, else one picture a milestone; none without series.
-pub(super) fn all(scene: &Scene<'_>) -> Vec<Figure> {
-    let (members, note) = scene.shown();
+/// One curve per milestone for a single group, or one figure per milestone otherwise.
+pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
+    let (members, note) = context.shown();
     let series = |group: &'_ crate::results::Group| group.series.is_some();
     let timed: Vec<_> = members.into_iter().filter(|member| series(member.group)).collect();
     let mut figures = Vec::new();
     if let [member] = timed.as_slice() {
-        let reached: Vec<Reached> = member
+        let reached: Vec<ReachCurve> = member
             .group
             .series
             .iter()
@@ -27,12 +27,12 @@ pub(super) fn all(scene: &Scene<'_>) -> Vec<Figure> {
                 series.reached.iter().map(move |(name, reach)| (series, name, reach))
             })
             .map(|(series, name, reach)| {
-                Reached::new(name.clone(), scene.milestones.style(name), series, reach)
+                ReachCurve::new(name.clone(), context.milestones.style(name), series, reach)
             })
             .collect();
         if !reached.is_empty() {
             let title = "Share of hosts that have reached a milestone";
-            figures.push(figure(scene, "hosts-reached", title.to_owned(), &reached));
+            figures.push(figure(context, "hosts-reached", title.to_owned(), &reached));
         }
         return figures;
     }
@@ -47,50 +47,50 @@ pub(super) fn all(scene: &Scene<'_>) -> Vec<Figure> {
         let reached = timed.iter().filter_map(|member| {
             let series = member.group.series.as_ref()?;
             let reach = series.reached.get(name)?;
-            Some(Reached::new(member.label.clone(), member.style, series, reach))
+            Some(ReachCurve::new(member.label.clone(), member.style, series, reach))
         });
-        let reached: Vec<Reached> = reached.collect();
+        let reached: Vec<ReachCurve> = reached.collect();
         let title = format!("Share of hosts that have reached {name}");
-        let mut figure = figure(scene, &format!("hosts-reached-{name}"), title, &reached);
+        let mut figure = figure(context, &format!("hosts-reached-{name}"), title, &reached);
         figure.notes.extend(note.clone());
-        figure.source = scene.source_of(&timed);
+        figure.source = context.source_of(&timed);
         figures.push(figure);
     }
     figures
 }
 
-/// When a tenth, half and nine tenths of the runs had reached a share of the hosts.
+/// The p10, p50 and p90 times over runs at which `share` of the hosts had reached the milestone.
 struct Step {
     share: f64,
-    /// In nanoseconds; none if fewer runs ever reached it.
+    /// In nanoseconds, or `None` if too few runs reached this share.
     early: Option<f64>,
     middle: Option<f64>,
     late: Option<f64>,
 }
 
-/// A curve to be.
-struct Reached {
+/// The data for one curve.
+struct ReachCurve {
     name: String,
     style: Style,
     steps: Vec<Step>,
 }
 
-impl Reached {
-    fn new(name: String, style: Style, series: &OverTime, reach: &Reach) -> Reached {
+impl ReachCurve {
+    fn new(name: String, style: Style, series: &OverTime, reach: &Reach) -> ReachCurve {
         let step = |(share, times): (f64, Histogram)| {
             let times = Sample::of_histogram(&times, 1);
             let [early, middle, late] =
                 [100, 500, 900].map(|thousandths| times.quantile(thousandths, series.runs));
             Step { share, early, middle, late }
         };
-        Reached { name, style, steps: reach.shares().into_iter().map(step).collect() }
+        ReachCurve { name, style, steps: reach.shares().into_iter().map(step).collect() }
     }
 
     fn times(&self) -> impl Iterator<Item = f64> {
         self.steps.iter().flat_map(|step| [step.early, step.middle, step.late]).flatten()
     }
 
-    /// The share that most steps have reached at a time.
+    /// The highest share reached by `time`. `when` selects the percentile.
     fn share_at(&self, time: f64, when: impl Fn(&Step) -> Option<f64>) -> f64 {
         let reached = self.steps.iter().filter(|step| when(step).is_some_and(|at| at <= time));
         reached.map(|step| step.share).fold(0.0, f64::max)
@@ -115,18 +115,18 @@ impl Reached {
     }
 }
 
-fn figure(scene: &Scene<'_>, name: &str, title: String, reached: &[Reached]) -> Figure {
-    let last = reached.iter().flat_map(Reached::times).fold(0.0, f64::max);
+fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[ReachCurve]) -> Figure {
+    let last = reached.iter().flat_map(ReachCurve::times).fold(0.0, f64::max);
     let unit = Unit::of_time(last);
     let has_bands = reached.len() <= BANDS_MAX;
     let mut notes = vec![String::new()];
-    let is_seen = |one: &&Reached| one.steps.iter().any(|step| step.middle.is_some());
-    let (seen, unseen): (Vec<&Reached>, Vec<&Reached>) = reached.iter().partition(is_seen);
+    let is_seen = |one: &&ReachCurve| one.steps.iter().any(|step| step.middle.is_some());
+    let (seen, unseen): (Vec<&ReachCurve>, Vec<&ReachCurve>) = reached.iter().partition(is_seen);
     if !unseen.is_empty() {
         let names: Vec<&str> = unseen.iter().map(|one| one.name.as_str()).collect();
-        notes.push(format!("Fewer than half of the runs reached it: {}.", names.join(", ")));
+        notes.push(format!("Reached in fewer than half of the runs: {}.", names.join(", ")));
     }
-    let curve = |one: &&Reached| Curve {
+    let curve = |one: &&ReachCurve| Curve {
         name: one.name.clone(),
         style: one.style,
         shape: Shape::Steps,
@@ -134,14 +134,13 @@ fn figure(scene: &Scene<'_>, name: &str, title: String, reached: &[Reached]) -> 
         points: one.points(unit, has_bands),
     };
     let lines = if has_bands {
-        "Lines are what half of the runs have reached; bands go from what nine of ten runs have \
-         to what one of ten has; times to 0.4 %."
+        "Lines are medians over runs; bands span p10 to p90. Times are accurate to 0.4 %."
     } else {
-        "Lines are what half of the runs have reached; times to 0.4 %."
+        "Lines are medians over runs. Times are accurate to 0.4 %."
     };
     notes[0] = lines.to_owned();
     Figure {
-        name: scene.name(name),
+        name: context.name(name),
         title,
         x: Axis::new(unit.label("virtual time since start"), Scale::Auto),
         y: Axis::new("share of hosts", Scale::Share),
@@ -150,7 +149,7 @@ fn figure(scene: &Scene<'_>, name: &str, title: String, reached: &[Reached]) -> 
         guides: Vec::new(),
         moments: Vec::new(),
         notes,
-        source: scene.source.clone(),
+        source: context.source.clone(),
         if_empty: "Fewer than half of the runs reached a milestone on any host.".to_owned(),
     }
 }

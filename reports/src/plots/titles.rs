@@ -1,11 +1,11 @@
-//! What quantities are called, and which of them have a picture of their own.
+//! Labels, titles and file names of quantities.
 
 use crate::results::Quantity;
 
-use super::scene::Scene;
+use super::context::PlotContext;
 use super::unit::Unit;
 
-/// What a quantity is called on an axis, without its unit.
+/// The axis label of a quantity, without its unit.
 pub(super) fn label(quantity: &Quantity) -> String {
     match quantity {
         Quantity::Milestone(name) => format!("time from start to {name}"),
@@ -14,7 +14,7 @@ pub(super) fn label(quantity: &Quantity) -> String {
             "messages_per_operation" => "messages per operation".to_owned(),
             "bytes_sent" => "bytes sent in a run".to_owned(),
             "messages_sent" => "messages sent in a run".to_owned(),
-            "operations_ok" => "operations that took place in a run".to_owned(),
+            "operations_ok" => "successful operations in a run".to_owned(),
             "latency_p50_ns" => "median operation latency of a run".to_owned(),
             "latency_p99_ns" => "99th percentile of operation latency of a run".to_owned(),
             other => other.strip_suffix("_ns").unwrap_or(other).replace('_', " "),
@@ -22,7 +22,6 @@ pub(super) fn label(quantity: &Quantity) -> String {
     }
 }
 
-/// The title of a quantity's pictures.
 pub(super) fn title(quantity: &Quantity) -> String {
     match quantity {
         Quantity::Milestone(name) => format!("Time until {name} is first reached"),
@@ -36,7 +35,6 @@ pub(super) fn title(quantity: &Quantity) -> String {
     }
 }
 
-/// The name of a quantity's files.
 pub(super) fn file_name(quantity: &Quantity) -> String {
     match quantity {
         Quantity::Milestone(name) => format!("time-to-{name}"),
@@ -45,7 +43,7 @@ pub(super) fn file_name(quantity: &Quantity) -> String {
     }
 }
 
-/// The unit in which a quantity is shown, if `highest` is its largest number.
+/// The display unit of a quantity whose largest value is `highest`.
 pub(super) fn unit(quantity: &Quantity, highest: f64) -> Unit {
     match quantity {
         Quantity::Milestone(_) | Quantity::AfterHeal(_) => Unit::of_time(highest),
@@ -54,16 +52,16 @@ pub(super) fn unit(quantity: &Quantity, highest: f64) -> Unit {
     }
 }
 
-/// Whether a quantity has pictures unless a study asks for them.
-pub(super) fn is_drawn(quantity: &Quantity, scene: &Scene<'_>) -> bool {
+/// Whether a quantity is plotted by default.
+pub(super) fn is_drawn(quantity: &Quantity, context: &PlotContext<'_>) -> bool {
     match quantity {
         Quantity::Milestone(_) | Quantity::AfterHeal(_) => true,
         Quantity::Measure(name) => match name.as_str() {
-            // How long a run is decides these.
+            // These mostly reflect the length of the run.
             "messages_sent" | "operations_ok" => false,
-            // The latencies of operations themselves say more.
+            // Prefer the full latency distribution if it is available.
             "latency_p50_ns" | "latency_p99_ns" => {
-                let series = scene.members.iter().filter_map(|it| it.group.series.as_ref());
+                let series = context.members.iter().filter_map(|it| it.group.series.as_ref());
                 series.into_iter().all(|series| series.latency.is_empty())
             }
             _ => true,

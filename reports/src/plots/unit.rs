@@ -1,20 +1,19 @@
-//! Units, and values of the grid as numbers.
+//! Display units, and parsing of grid values as numbers.
 
 use serde_json::Value;
 
-/// A unit that numbers are shown in.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Unit {
-    /// What stands behind the label, in brackets; empty for plain numbers.
+    /// The unit symbol. Empty for plain numbers.
     pub word: &'static str,
-    /// What numbers are divided by.
+    /// The divisor that converts raw values to this unit.
     pub size: f64,
 }
 
 impl Unit {
     pub(super) const PLAIN: Unit = Unit { word: "", size: 1.0 };
 
-    /// The unit for nanoseconds of which `highest` are the most.
+    /// A suitable unit for times of up to `highest` nanoseconds.
     pub(super) fn of_time(highest: f64) -> Unit {
         let units = [("s", 1e9, 10e9), ("ms", 1e6, 10e6), ("\u{3bc}s", 1e3, 10e3)];
         let found = units.into_iter().find(|(_, _, least)| highest >= *least);
@@ -28,7 +27,7 @@ impl Unit {
     }
 }
 
-/// A value of the grid as people write it.
+/// Formats a grid value for a label.
 pub(super) fn value_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -41,13 +40,13 @@ pub(super) fn value_text(value: &Value) -> String {
     }
 }
 
-/// Values as numbers of one unit: `nodes=3,5`, `loss=0,1%,2%`, `latency=1ms,2s`, `rate=50/s`; none
-/// if one of them is no number, or if their units are of different sorts.
+/// Parses values as numbers with a common unit: `3,5`, `0,1%,2%`, `1ms,2s` or `50/s`. Returns
+/// `None` if a value is not a number or the units are incompatible.
 pub(super) fn numbers(values: &[&Value]) -> Option<(Vec<f64>, &'static str)> {
     let parsed: Option<Vec<(f64, &'static str)>> =
         values.iter().map(|value| number(value)).collect();
     let parsed = parsed?;
-    // Zero has any unit.
+    // Zero is compatible with any unit.
     let unit = parsed.iter().find(|(number, _)| *number != 0.0).map_or("", |(_, unit)| *unit);
     let fits = parsed.iter().all(|(number, other)| *number == 0.0 || *other == unit);
     (fits && !parsed.is_empty()).then(|| (parsed.iter().map(|(number, _)| *number).collect(), unit))

@@ -1,17 +1,17 @@
-//! How many seeds a violation takes.
+//! Plots the number of seeds needed to find a violation.
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
 use crate::results::{Group, Results};
 
+use super::context::{contexts, count_of};
 use super::names::Names;
-use super::scene::{count_of, scenes};
 use super::unit::value_text;
 
 /// More rows than this do not fit on a page.
 const ROWS_MAX: usize = 40;
 
-/// One row for each wanted scenario, each group and property that was violated: how many seeds it
-/// took until the first, and how many it takes on average. One picture for all scenarios.
+/// One figure for all wanted scenarios, with a row per group and violated property. A row shows the
+/// seeds until the first violation and the mean seeds per violation.
 pub(super) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option<Figure> {
     let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);
     let groups: Vec<&Group> = results.groups.iter().filter(is_wanted).collect();
@@ -54,7 +54,7 @@ pub(super) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
     }
     let runs: u64 = groups.iter().map(|group| group.runs).sum();
     let single = violating.next().map(|group| group.scenario.clone()).unwrap_or_default();
-    let one = names.len() == 1 && scenes(results, wanted).len() == 1;
+    let one = names.len() == 1 && contexts(results, wanted).len() == 1;
     Some(Figure {
         name: "seeds-to-violation".to_owned(),
         title: if one {
@@ -66,7 +66,7 @@ pub(super) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
         y: Axis::new("", Scale::Names(names)),
         curves: vec![
             curve("until the first violation", 0, first),
-            curve("for each violation, on average", 1, mean),
+            curve("per violation, on average", 1, mean),
         ],
         lanes: Vec::new(),
         guides: Vec::new(),

@@ -1,4 +1,4 @@
-//! What the runs of one scenario, as one protocol, at one point of the grid have in common.
+//! Aggregates the runs of one scenario, protocol and point.
 
 use std::collections::BTreeMap;
 
@@ -9,20 +9,19 @@ use seedbed_scenarios::sweep::{OverTime, Point, Spread, parts_of};
 use super::read::Line;
 use super::sample::Sample;
 
-/// Something that is one number a run.
+/// A metric with one value per run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Quantity {
     /// When a milestone was first reached, in nanoseconds.
     Milestone(String),
-    /// How long after heal it held, in nanoseconds.
+    /// The time from heal until a milestone held, in nanoseconds.
     AfterHeal(String),
-    /// What was measured.
+    /// A measure.
     Measure(String),
 }
 
 impl Quantity {
-    /// What studies and `--vary` call it: `milestones.NAME`, `milestones_after_heal.NAME`, or the
-    /// measure's name.
+    /// Parses `milestones.NAME`, `milestones_after_heal.NAME` or the name of a measure.
     #[must_use]
     pub fn parse(name: &str) -> Quantity {
         if let Some(milestone) = name.strip_prefix("milestones.") {
@@ -44,17 +43,17 @@ impl Quantity {
 
 /// Runs that violated one property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Found {
-    /// How many.
+pub struct ViolationCount {
+    /// The number of violating runs.
     pub runs: u64,
-    /// How many runs came before the first of them.
+    /// The number of runs before the first violation.
     pub first_position: u64,
 }
 
-/// What the runs of one scenario, as one protocol, at one point have in common.
+/// The aggregated runs of one scenario, protocol and point.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
-    /// Which of the sources it is from.
+    /// The index of the group's source.
     pub source: usize,
     /// The scenario's name.
     pub scenario: String,
@@ -62,20 +61,20 @@ pub struct Group {
     pub protocol: String,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// How many runs.
+    /// The number of runs.
     pub runs: u64,
-    /// One number a run.
+    /// The values of each quantity.
     pub quantities: BTreeMap<Quantity, Sample>,
     /// Messages sent in a run, by kind; runs that sent none are not counted.
     pub by_kind: BTreeMap<String, Sample>,
-    /// What was violated.
-    pub found: BTreeMap<String, Found>,
-    /// What happened over time; only with series.
+    /// The violations, by property.
+    pub found: BTreeMap<String, ViolationCount>,
+    /// The time series, if the sweep recorded them.
     pub series: Option<OverTime>,
 }
 
 impl Group {
-    /// Nothing yet.
+    /// Creates an empty group.
     #[must_use]
     pub fn new(source: usize, scenario: String, protocol: String, point: Point) -> Group {
         Group {
@@ -91,7 +90,7 @@ impl Group {
         }
     }
 
-    /// What a summary says.
+    /// Builds a group from the histograms of a summary.
     #[must_use]
     pub fn of_spread(source: usize, spread: Spread) -> Group {
         let mut group = Group::new(source, spread.scenario, spread.protocol, spread.point);
@@ -109,7 +108,7 @@ impl Group {
         }
         for (property, violation) in &spread.violations {
             let first_position = violation.first_position;
-            let found = Found { runs: violation.events.count(), first_position };
+            let found = ViolationCount { runs: violation.events.count(), first_position };
             group.found.insert(property.clone(), found);
         }
         for (kind, histogram) in &spread.messages {
@@ -119,7 +118,6 @@ impl Group {
         group
     }
 
-    /// Takes in a run.
     pub(super) fn add(&mut self, line: &Line) {
         let position = self.runs;
         self.runs += 1;
@@ -137,7 +135,7 @@ impl Group {
             sample.add(*count as f64);
         }
         if let (Verdict::Fail, Some(property)) = (line.verdict, &line.property) {
-            let new = Found { runs: 0, first_position: position };
+            let new = ViolationCount { runs: 0, first_position: position };
             self.found.entry(property.clone()).or_insert(new).runs += 1;
         }
         if let Some(series) = &line.series {
@@ -151,7 +149,7 @@ impl Group {
         self.quantities.entry(quantity).or_insert_with(|| Sample::new(parts)).add(number);
     }
 
-    /// Sorts, once all runs are in.
+    /// Sorts the samples. Call this after the last run is added.
     pub(super) fn finish(&mut self) {
         self.quantities.values_mut().for_each(Sample::finish);
         self.by_kind.values_mut().for_each(Sample::finish);

@@ -1,19 +1,18 @@
-//! How many runs a sweep was to make, from the header of its results.
+//! Computes the planned number of runs from the header of a result file.
 
-use seedbed_scenarios::sweep::{Seeds, Standard};
+use seedbed_scenarios::sweep::{Criteria, Seeds};
 use serde::Deserialize;
 
 use super::read::HeaderLine;
 
-/// What a header says of a scenario.
+/// A scenario's entry in the header.
 #[derive(Debug, Deserialize)]
-pub(super) struct Planned {
+pub(super) struct PlannedScenario {
     protocols: Vec<String>,
-    standard: Standard,
+    standard: Criteria,
 }
 
-/// The runs of all scenarios, protocols and points; none if the header does not say, or if there
-/// was no end to them.
+/// The total over all scenarios, protocols and points. `None` if it is unknown or unbounded.
 pub(super) fn runs(header: &HeaderLine) -> Option<u64> {
     let seeds = Seeds::from_json(header.seeds.as_ref()?)?;
     let points: u64 = header.grid.vary.iter().map(|(_, values)| values.len() as u64).product();

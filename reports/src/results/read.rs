@@ -1,5 +1,4 @@
-//! Which files a path names, and what their lines hold. Files are read line by line: a line is
-//! forgotten once its numbers are in a group.
+//! Finds and parses result files. Each line is added to its group and then discarded.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,61 +13,61 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::group::Group;
-use super::planned::{self, Planned};
+use super::planned::{self, PlannedScenario};
 
-/// Everything that is drawn.
+/// The input data of a report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Results {
-    /// Where it is from.
+    /// The files that were read.
     pub sources: Vec<Source>,
-    /// In the order of the sources, and of their files.
+    /// The groups, ordered by source and then by position in the file.
     pub groups: Vec<Group>,
 }
 
-/// One path.
+/// One result file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Source {
-    /// What legends call it: different for every source.
+    /// A unique name for legends.
     pub label: String,
     /// The file that was read.
     pub file: PathBuf,
-    /// What was varied, with its values, in the order of the grid.
+    /// The varied paths with their values, in grid order.
     pub vary: Vec<(String, Vec<Value>)>,
-    /// The study whose results these are.
+    /// The study that produced the results, if any.
     pub study: Option<Study>,
-    /// Whether only histograms are known.
+    /// Whether the file is a summary, which has only histograms.
     pub is_summary: bool,
-    /// How many runs the sweep was to make, if its header says so.
+    /// The planned number of runs, if the header gives it.
     pub planned: Option<u64>,
-    /// Whether the last line was cut: that run is not among the others.
+    /// Whether a truncated last line was ignored.
     pub is_cut: bool,
 }
 
-/// Why results cannot be read.
+/// An error while reading results.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The disk said no.
+    /// An I/O error.
     #[error("{path}: {error}")]
     Io {
-        /// Which file.
+        /// The file.
         path: String,
-        /// Why.
+        /// The cause.
         error: io::Error,
     },
-    /// A file is not what a sweep writes.
+    /// A malformed file.
     #[error("{path}:{line}: {problem}")]
     Damaged {
-        /// Which file.
+        /// The file.
         path: String,
-        /// Which line, from 1.
+        /// The line, from 1.
         line: usize,
-        /// What is wrong with it.
+        /// The error message.
         problem: String,
     },
     /// A folder without results.
     #[error("there are no results in `{0}`: neither results.jsonl nor summary.json")]
     NoResults(String),
-    /// A folder of a sweep that is under way, or that nobody has finished.
+    /// The folder of a running or interrupted sweep.
     #[error(
         "the sweep in `{0}` is not finished: complete it with --resume, or name its \
          results.part.jsonl to see the runs so far"
@@ -79,7 +78,7 @@ pub enum ReadError {
     Twice(String, String),
 }
 
-/// What pictures need of a run.
+/// The fields of a run record that plots use.
 #[derive(Debug, Deserialize)]
 pub(super) struct Line {
     scenario: String,
@@ -91,18 +90,17 @@ pub(super) struct Line {
     pub milestones: BTreeMap<String, u64>,
     pub milestones_after_heal: BTreeMap<String, u64>,
     pub measures: BTreeMap<String, f64>,
-    pub messages: Sent,
+    pub messages: SentMessages,
     #[serde(default)]
     pub series: Option<Series>,
 }
 
-/// What pictures need of a run's messages.
 #[derive(Debug, Deserialize)]
-pub(super) struct Sent {
+pub(super) struct SentMessages {
     pub by_kind: BTreeMap<String, u64>,
 }
 
-/// What pictures need of a header.
+/// The header fields that plots use.
 #[derive(Debug, Deserialize)]
 pub(super) struct HeaderLine {
     format_version: u32,
@@ -111,19 +109,18 @@ pub(super) struct HeaderLine {
     #[serde(default)]
     pub seeds: Option<Value>,
     #[serde(default)]
-    pub scenarios: Option<Vec<Planned>>,
+    pub scenarios: Option<Vec<PlannedScenario>>,
     #[serde(default)]
     study: Option<Study>,
 }
 
-/// What was varied.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Grid {
     #[serde(default)]
     pub vary: Vec<(String, Vec<Value>)>,
 }
 
-/// What pictures need of a summary.
+/// The summary fields that plots use.
 #[derive(Debug, Deserialize)]
 struct SummaryFile {
     histograms: Vec<Spread>,
@@ -131,13 +128,13 @@ struct SummaryFile {
     study: Option<Study>,
 }
 
-/// The version of results that this reads.
+/// The supported `format_version`.
 const RESULTS_VERSION: u32 = 1;
 
 /// Reads result folders, `results.jsonl` and `summary.json` files.
 ///
 /// # Errors
-/// Why one of them cannot be read: with file and line.
+/// If a path has no results, is given twice, or is unreadable or malformed.
 pub fn read(paths: &[PathBuf]) -> Result<Results, ReadError> {
     let labels = labels_of(paths);
     let mut results = Results { sources: Vec::new(), groups: Vec::new() };
@@ -171,7 +168,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Results, ReadError> {
     Ok(results)
 }
 
-/// A folder stands for the most detailed of its files.
+/// Resolves a folder to its most detailed result file.
 fn file_of(path: &Path) -> Result<PathBuf, ReadError> {
     if !path.is_dir() {
         return Ok(path.to_owned());
@@ -185,16 +182,15 @@ fn file_of(path: &Path) -> Result<PathBuf, ReadError> {
     })
 }
 
-/// Whether two paths lead to one file.
 fn is_same(one: &Path, other: &Path) -> bool {
     match (fs::canonicalize(one), fs::canonicalize(other)) {
         (Ok(one), Ok(other)) => one == other,
-        // What cannot be found is reported when it is read.
+        // A missing file is reported later, when it is read.
         (Err(_), _) | (_, Err(_)) => false,
     }
 }
 
-/// What paths are called in legends: their own names, or all of the path where those are alike.
+/// Legend labels: the folder name if it is unique, and the full path otherwise.
 fn labels_of(paths: &[PathBuf]) -> Vec<String> {
     let folder = |path: &PathBuf| {
         let file = path.extension().is_some_and(|ending| ending == "json" || ending == "jsonl");
@@ -224,10 +220,10 @@ fn read_summary(
     groups: &mut Vec<Group>,
 ) -> Result<(), ReadError> {
     let text = read_regular(path).map_err(io_error(path))?;
-    // Lines are read from bytes as well: a second kind of input would compile every type twice.
+    // Parse from bytes, like `read_lines`. A second input type would compile each parser twice.
     let summary: SummaryFile = serde_json::from_slice(&text).map_err(|error| {
         let (path, line) = (path.display().to_string(), error.line());
-        ReadError::Damaged { path, line, problem: format!("this is no summary: {error}") }
+        ReadError::Damaged { path, line, problem: format!("invalid summary: {error}") }
     })?;
     source.study = summary.study;
     groups.extend(summary.histograms.into_iter().map(|spread| Group::of_spread(index, spread)));
@@ -254,16 +250,16 @@ fn read_lines(
         if length == 0 && number == 1 {
             return Err(damaged(1, "the file is empty".to_owned()));
         }
-        // A sweep that was killed may leave a piece of a last line: that run does not count.
+        // A killed sweep may leave a partial last line. Ignore that run.
         if length == 0 || (number > 1 && text.last() != Some(&b'\n')) {
             source.is_cut = length > 0;
             break;
         }
         if number == 1 {
             let header: HeaderLine = serde_json::from_slice(&text)
-                .map_err(|error| damaged(1, format!("this is no header of results: {error}")))?;
+                .map_err(|error| damaged(1, format!("invalid results header: {error}")))?;
             if header.format_version != RESULTS_VERSION {
-                let problem = format!("these are no results of format_version {RESULTS_VERSION}");
+                let problem = format!("unsupported format_version: expected {RESULTS_VERSION}");
                 return Err(damaged(1, problem));
             }
             source.planned = planned::runs(&header);
@@ -278,7 +274,7 @@ fn read_lines(
     Ok(())
 }
 
-/// The group of a line, which is most often that of the line before.
+/// Finds or creates the group of a line. Searches backwards, because it is usually the last one.
 fn group_of<'a>(
     line: &Line,
     source: usize,

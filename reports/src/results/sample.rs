@@ -1,34 +1,34 @@
-//! One number a run, over many runs.
+//! The values of one quantity over many runs.
 
 use seedbed_scenarios::histogram::Histogram;
 
-/// So many numbers are kept as they are; more go into buckets, which are wrong by up to 0.4 %.
+/// Larger samples switch to a histogram, with an error of up to 0.4%.
 const EXACT_MAX: usize = 200_000;
 
-/// Numbers, one a run; runs that have none are not counted.
+/// One value per run. Runs without a value are not counted.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sample {
     /// Sorted by [`Sample::finish`]; empty once there are buckets.
     exact: Vec<f64>,
     buckets: Histogram,
-    /// What buckets hold is the number times this.
+    /// Values are multiplied by this factor before they enter the integer histogram.
     parts: u64,
 }
 
 impl Sample {
-    /// Nothing yet; if it comes to buckets, they hold numbers times `parts`.
+    /// Creates an empty sample. `parts` is the scale factor for its histogram.
     #[must_use]
     pub fn new(parts: u64) -> Sample {
         Sample { exact: Vec::new(), buckets: Histogram::default(), parts: parts.max(1) }
     }
 
-    /// What a histogram holds, whose numbers are multiplied by `parts`.
+    /// Wraps a histogram whose values were multiplied by `parts`.
     #[must_use]
     pub fn of_histogram(histogram: &Histogram, parts: u64) -> Sample {
         Sample { exact: Vec::new(), buckets: histogram.clone(), parts: parts.max(1) }
     }
 
-    /// Takes in a number.
+    /// Adds a value.
     pub fn add(&mut self, number: f64) {
         if self.buckets.is_empty() && self.exact.len() < EXACT_MAX {
             self.exact.push(number);
@@ -41,28 +41,28 @@ impl Sample {
     }
 
     fn record(&mut self, number: f64) {
-        // Casts from floats saturate: what is below nothing counts as nothing.
+        // The cast saturates, so negative values become 0.
         self.buckets.record((number * self.parts as f64).round() as u64);
     }
 
-    /// Sorts, once all numbers are in.
+    /// Sorts the values. Call this after the last one is added.
     pub fn finish(&mut self) {
         self.exact.sort_by(f64::total_cmp);
     }
 
-    /// How many numbers there are.
+    /// The number of values.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.exact.len() as u64 + self.buckets.count()
     }
 
-    /// Whether the numbers are in buckets.
+    /// Whether the values are stored in a histogram.
     #[must_use]
     pub fn is_rounded(&self) -> bool {
         !self.buckets.is_empty()
     }
 
-    /// The number that `rank` numbers do not exceed, from 1.
+    /// The value at `rank` in ascending order, counted from 1.
     #[must_use]
     pub fn at_rank(&self, rank: u64) -> Option<f64> {
         if rank == 0 || rank > self.count() {
@@ -76,14 +76,14 @@ impl Sample {
         Some(middle as f64 / self.parts as f64)
     }
 
-    /// The number that a share of `total` runs do not exceed, where the share is in thousandths and
-    /// the runs without a number come last; none if the share is among those.
+    /// A quantile over `total` runs. Runs without a value sort last; returns `None` if the quantile
+    /// falls among them.
     #[must_use]
     pub fn quantile(&self, thousandths: u64, total: u64) -> Option<f64> {
         self.at_rank(rank_of(thousandths, total))
     }
 
-    /// The same, but runs without a number have zero.
+    /// Like [`Sample::quantile`], but runs without a value count as zero.
     #[must_use]
     pub fn quantile_with_zeros(&self, thousandths: u64, total: u64) -> f64 {
         let zeros = total.saturating_sub(self.count());
@@ -91,7 +91,7 @@ impl Sample {
         self.at_rank(rank).unwrap_or(0.0)
     }
 
-    /// The mean, and its standard error; none of fewer than two numbers.
+    /// The mean and its standard error, or `None` for fewer than two values.
     #[must_use]
     pub fn mean(&self) -> Option<(f64, f64)> {
         let size = self.parts.max(1) as f64;
@@ -107,8 +107,8 @@ impl Sample {
         (count >= 2.0).then(|| (mean, (variance / count).sqrt()))
     }
 
-    /// The cumulative distribution over `total` runs: numbers and the share of runs that do not
-    /// exceed them, at most about 200 pairs. Shares end below 1 if some runs have no number.
+    /// The cumulative distribution over `total` runs, as up to about 200 (value, share) pairs. It
+    /// ends below 1 if some runs have no value.
     #[must_use]
     pub fn distribution(&self, total: u64) -> Vec<(f64, f64)> {
         const STEPS: u64 = 200;
@@ -116,7 +116,7 @@ impl Sample {
         let mut ranks: Vec<u64> = if total <= STEPS {
             (1..=self.count()).collect()
         } else {
-            let spread = (1..=STEPS).map(|step| (total * step).div_ceil(STEPS));
+            let spread = (1..=STEPS).map(|step| rank_of(step * 1000 / STEPS, total));
             [1].into_iter().chain(spread).filter(|rank| *rank < self.count()).collect()
         };
         if ranks.last().copied() != Some(self.count()) && self.count() > 0 {
@@ -127,7 +127,7 @@ impl Sample {
             let Some(number) = self.at_rank(rank) else { continue };
             let share = rank as f64 / total as f64;
             match pairs.last_mut() {
-                // Of equal numbers the last one has the share of them all.
+                // Merge equal values, keeping the highest share.
                 Some(last) if last.0 == number => last.1 = share,
                 _ => pairs.push((number, share)),
             }
@@ -136,7 +136,7 @@ impl Sample {
     }
 }
 
-/// Which of `total` numbers, from 1, is the quantile: the first that reaches the share.
+/// The nearest rank of a quantile among `total` values, counted from 1.
 fn rank_of(thousandths: u64, total: u64) -> u64 {
     let rank = (u128::from(total) * u128::from(thousandths)).div_ceil(1000);
     u64::try_from(rank).unwrap_or(u64::MAX).max(1)
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(numbers.quantile(500, 10), Some(5.0));
         assert_eq!(numbers.quantile(900, 10), Some(9.0));
         assert_eq!(numbers.quantile(990, 10), Some(10.0));
-        // Ten more runs never got there.
+        // Ten more runs have no value.
         assert_eq!(numbers.quantile(500, 20), Some(10.0));
         assert_eq!(numbers.quantile(501, 20), None);
         assert_eq!(numbers.quantile_with_zeros(500, 20), 0.0);
@@ -167,8 +167,8 @@ mod tests {
     }
 
     #[test]
-    fn a_mean_knows_how_sure_it_is() {
-        // A fair coin: half a unit of deviation, and the root of a hundred throws.
+    fn the_mean_has_a_standard_error() {
+        // 100 fair coin flips: the standard error is 0.5 / sqrt(100).
         let coin = sample((0..100).map(|throw| throw % 2));
         let (mean, error) = coin.mean().unwrap();
         assert!((mean - 0.5).abs() < 1e-12 && (error - 0.05).abs() < 3e-4, "{mean} {error}");
@@ -197,5 +197,11 @@ mod tests {
         assert_eq!(numbers.count(), u64::from(count));
         let median = numbers.quantile(500, numbers.count()).unwrap();
         assert!((median / (f64::from(count) / 2.0) - 1.0).abs() < 0.004, "{median}");
+    }
+
+    #[test]
+    fn a_huge_total_does_not_overflow() {
+        let empty = Sample::of_histogram(&Histogram::default(), 1);
+        assert!(empty.distribution(u64::MAX).is_empty());
     }
 }

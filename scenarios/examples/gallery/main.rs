@@ -14,11 +14,13 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::failure::{Build, Failure, Study};
+use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::{Expect, load};
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
-use seedbed_scenarios::shrink::{Bench, Extent, ShrinkOptions, Workbench, shrink, text_of};
-use seedbed_scenarios::sweep::{Runs, Unit};
+use seedbed_scenarios::shrink::{
+    Extent, RegistryRunner, ScenarioLoader, ShrinkOptions, shrink, text_of,
+};
+use seedbed_scenarios::sweep::{Runner, Unit};
 use serde_json::Value;
 
 #[path = "../measuring/mod.rs"]
@@ -64,7 +66,7 @@ fn bug_files(library: &Path) -> Vec<PathBuf> {
 }
 
 /// The first failure that the scenario expects.
-fn failure(bench: &Workbench, file: &Path) -> Option<Failure> {
+fn failure(bench: &RegistryRunner, file: &Path) -> Option<Failure> {
     let loaded = load(file, &[], &bench.catalog).ok()?;
     let Expect::Violation(expected) = &loaded.scenario.expect else {
         return None;
@@ -77,7 +79,7 @@ fn failure(bench: &Workbench, file: &Path) -> Option<Failure> {
     })?;
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     let build = Build::current("", "").ok()?;
-    Some(Study::of(&unit, seed, &bench.run(&unit, seed, &options), &build).failure)
+    Some(FailureReport::of(&unit, seed, &bench.run(&unit, seed, &options), &build).failure)
 }
 
 /// `raft/bugs/stale-vote-counted`.
@@ -88,15 +90,15 @@ fn name_of(library: &Path, file: &Path) -> String {
 
 /// Counts a run as failed only if it needs the planted bug. Otherwise shrinking may end at a
 /// scenario that the correct protocol fails, too.
-struct NeedsBug<'b>(&'b Workbench);
+struct NeedsBug<'b>(&'b RegistryRunner);
 
-impl Bench for NeedsBug<'_> {
+impl ScenarioLoader for NeedsBug<'_> {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         self.0.prepare(scenario, protocol)
     }
 }
 
-impl Runs for NeedsBug<'_> {
+impl Runner for NeedsBug<'_> {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         let mut output = self.0.run(unit, seed, options);
         if output.record.verdict == Verdict::Fail {
@@ -118,7 +120,7 @@ fn remove_bugs(value: &mut Value) {
     }
 }
 
-fn entry(bench: &Workbench, file: &Path) -> Option<Entry> {
+fn entry(bench: &RegistryRunner, file: &Path) -> Option<Entry> {
     let failure = failure(bench, file)?;
     let options = ShrinkOptions { seconds: f64::MAX, runs: RUNS, jobs: 1 };
     let shrunk = shrink(&NeedsBug(bench), &failure, None, options, &mut |_| ())?;
@@ -149,7 +151,7 @@ fn section(name: &str, entry: &Entry) -> String {
 fn main() -> ExitCode {
     hush_nodes();
     let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("library");
-    let bench = Workbench::new(Registry::from_iter(seedbed_protocols::standard()));
+    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let asked: Vec<String> = std::env::args().skip(1).collect();
     let is_asked = |name: &str| asked.is_empty() || asked.iter().any(|it| name.starts_with(&**it));
     let title = |name: &str| name.replace("/bugs/", ": ").replace('-', " ");

@@ -1,6 +1,6 @@
 //! How many seeds a planted bug takes.
 
-use seedbed_scenarios::Plan;
+use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 
 /// How far the seeds of a range were tried: until a run failed, or all of them.
@@ -19,7 +19,7 @@ impl Search {
 }
 
 /// Tries up to `budget` seeds until a run fails. Ranges of one budget share no seed.
-pub fn search(plan: &Plan, range: u64, budget: u64) -> Search {
+pub fn search(plan: &RunPlan, range: u64, budget: u64) -> Search {
     let mut tried = 0;
     loop {
         let last = plan.run(range * budget + tried, &RunOptions::default());

@@ -1,4 +1,4 @@
-//! Pages of which a part can be written anew.
+//! Pages whose sections can be regenerated separately.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -35,7 +35,7 @@ pub struct Measured {
 }
 
 impl Measured {
-    /// The smallest number of seeds that so many of a hundred ranges did not exceed; none if
+    /// The smallest number of seeds that the given percentage of ranges did not exceed; none if
     /// that is more than were tried.
     pub fn percentile(&self, percent: usize) -> Option<u64> {
         let mut seeds = self.seeds.clone();

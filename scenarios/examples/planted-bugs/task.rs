@@ -6,7 +6,7 @@ use std::path::Path;
 use seedbed_scenarios::canonical::{hash_value, hex};
 use seedbed_scenarios::format::{Check, load};
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::{Plan, Registry};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -18,7 +18,7 @@ use crate::subject::{Planted, Subject};
 pub const RANGES: u64 = 20;
 /// How many seeds of a range are tried.
 pub const BUDGET: u64 = 200;
-/// After so many seeds in all no further range is begun.
+/// No new range starts after this total number of seeds.
 pub const TOTAL: u64 = 1000;
 
 /// A way to look for a bug.
@@ -52,9 +52,9 @@ pub struct Task {
     pub bug: String,
     pub way: Way,
     pub without_early: bool,
-    plan: Plan,
+    plan: RunPlan,
     /// The same without the bug.
-    healthy: Plan,
+    healthy: RunPlan,
     /// What results depend on, but for the code.
     key: String,
 }
@@ -92,7 +92,7 @@ impl Task {
                 scenario.checks.push(Check::Without(early));
             }
             let mut plans = registry.plans(&scenario).map_err(|error| error.to_string())?;
-            Ok::<Plan, String>(plans.remove(0))
+            Ok::<RunPlan, String>(plans.remove(0))
         };
         let (planted, healthy) = (plan(true)?, plan(false)?);
         let scenario = json!(planted.scenario);

@@ -19,8 +19,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
-use seedbed_scenarios::shrink::{Bench, Workbench};
-use seedbed_scenarios::sweep::{Explorer, HUNT, Runs, Strategy, Unit};
+use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
+use seedbed_scenarios::sweep::{NOVELTY_RUNS_MAX, NoveltySearch, Runner, Strategy, Unit};
 
 #[path = "../measuring/mod.rs"]
 mod measuring;
@@ -63,9 +63,9 @@ const GROUPS: [Group; 3] = [
 ];
 /// How often a bug is looked for; no two searches share a seed.
 const SEARCHES: u64 = 10;
-/// After so many runs a search is given up.
+/// The maximum number of runs in one search.
 const BUDGET: u64 = 256;
-/// After so many runs in all no further search is begun.
+/// No new search starts after this total number of runs.
 const TOTAL: u64 = 512;
 
 /// One bug, looked for in one way.
@@ -78,11 +78,11 @@ struct Task {
 
 /// Counts runs.
 struct Counting<'a> {
-    bench: &'a Workbench,
+    bench: &'a RegistryRunner,
     runs: AtomicU64,
 }
 
-impl Runs for Counting<'_> {
+impl Runner for Counting<'_> {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.bench.run(unit, seed, options)
@@ -91,7 +91,7 @@ impl Runs for Counting<'_> {
 
 impl Task {
     /// How many runs each search took; none where it was given up.
-    fn measure(&self, bench: &Workbench) -> Vec<Option<u64>> {
+    fn measure(&self, bench: &RegistryRunner) -> Vec<Option<u64>> {
         let (mut searches, mut total) = (Vec::new(), 0);
         for number in 0..SEARCHES {
             if total >= TOTAL {
@@ -104,16 +104,16 @@ impl Task {
         searches
     }
 
-    fn search(&self, bench: &Workbench, from: u64) -> Option<u64> {
+    fn search(&self, bench: &RegistryRunner, from: u64) -> Option<u64> {
         let counting = Counting { bench, runs: AtomicU64::new(0) };
-        let explorer = Explorer(&counting);
-        let fails = |runs: &dyn Runs, seed| {
+        let explorer = NoveltySearch(&counting);
+        let fails = |runs: &dyn Runner, seed| {
             runs.run(&self.unit, seed, &RunOptions::default()).record.verdict == Verdict::Fail
         };
         if self.strategy != Strategy::Novelty {
             return (0..BUDGET).find(|seed| fails(&counting, from + seed)).map(|seed| seed + 1);
         }
-        let found = (0..BUDGET / HUNT).any(|hunt| fails(&explorer, from + hunt));
+        let found = (0..BUDGET / NOVELTY_RUNS_MAX).any(|hunt| fails(&explorer, from + hunt));
         // A hunter makes the last run once more.
         found.then(|| counting.runs.into_inner() - 1)
     }
@@ -126,7 +126,7 @@ fn median(searches: &[Option<u64>]) -> Option<u64> {
     runs.get(runs.len().saturating_sub(1) / 2).copied().filter(|runs| *runs != u64::MAX)
 }
 
-fn tasks(group: &Group, registry: &Registry, bench: &Workbench) -> Vec<Task> {
+fn tasks(group: &Group, registry: &Registry, bench: &RegistryRunner) -> Vec<Task> {
     let mut tasks = Vec::new();
     for &(protocol, folder) in group.homes {
         let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("library");
@@ -148,7 +148,7 @@ fn tasks(group: &Group, registry: &Registry, bench: &Workbench) -> Vec<Task> {
 }
 
 /// Measures a group, and says what came out.
-fn measure(group: &Group, registry: &Registry, bench: &Workbench) -> String {
+fn measure(group: &Group, registry: &Registry, bench: &RegistryRunner) -> String {
     let tasks = tasks(group, registry, bench);
     let mut results: Vec<Option<u64>> = vec![None; tasks.len()];
     let mut done = 0;
@@ -173,7 +173,7 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
-    let bench = Workbench::new(registry.clone());
+    let bench = RegistryRunner::new(registry.clone());
     hush_nodes();
     let head = format!(
         "# How soon each strategy finds the planted bugs\n\n\
@@ -182,7 +182,8 @@ fn main() -> ExitCode {
          Each bug is planted into the quickstart of its protocol, whose faults know nothing of it, \
          and looked for {SEARCHES} times with `sweep --strategy`; the numbers are the medians of \
          how many runs it took. A search is given up after {BUDGET} runs, and after {TOTAL} runs \
-         in all no further one is begun. A seed of `novelty` is a hunt of up to {HUNT} runs, and \
+         in all no further one is begun. A seed of `novelty` is a hunt of up to \
+         {NOVELTY_RUNS_MAX} runs, and \
          each of them counts.\n"
     );
     let titles = GROUPS.map(|group| group.title.to_owned());
@@ -195,7 +196,7 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// The table of a group: bugs that nobody found are only counted, and so are those that all found
+/// The table of a group: bugs that none found are only counted, and so are those that all found
 /// at once.
 fn section(tasks: &[Task], results: &[Option<u64>]) -> String {
     let each = Strategy::ALL.len();

@@ -1,5 +1,5 @@
-//! The reference of the format, in words: made from the schema and from what each kind of fault
-//! says of itself, so that it cannot say anything else than what is read.
+//! Reference documentation of the scenario format. It is generated from the schema and the fault
+//! declarations, so it always matches the parser.
 
 mod pretty;
 pub mod words;
@@ -9,45 +9,45 @@ use serde::Serialize;
 pub use pretty::pretty;
 
 use crate::format::{Fault, schema};
-use words::{Field, Words};
+use words::{Field, SchemaDescriber};
 
-/// The keys that every fault has beside its own.
+/// The keys that all kinds of fault share.
 pub const COMMON_KEYS: [&str; 6] = ["after", "at", "every", "name", "optional", "when"];
 
-/// All that is known of a kind of fault.
+/// The documentation of one kind of fault.
 #[derive(Clone, Debug, Serialize)]
 pub struct FaultEntry {
-    /// The key under which it stands in a scenario.
+    /// The fault's key in a scenario.
     pub name: String,
-    /// A line about it.
+    /// A one-line summary.
     pub about: String,
-    /// What more its fields have to say together.
+    /// Further details, such as how the fields interact.
     pub details: String,
-    /// What it acts on: the name of an [`Area`](crate::format::Area).
+    /// The name of the affected [`Area`](crate::format::Area).
     pub area: &'static str,
-    /// What it stands for in the real world.
+    /// The real-world failure that the fault models.
     pub models: &'static str,
-    /// The fault as it may stand in a scenario: JSON.
+    /// An example, as JSON.
     pub example: &'static str,
-    /// Other fields of a scenario that the example needs, or nothing.
+    /// Other scenario fields that the example needs. May be empty.
     pub needs: &'static str,
-    /// What a record shows of it.
+    /// How the fault shows up in a run record.
     pub evidence: &'static str,
-    /// Its fields, those that all kinds have apart.
+    /// The fields, without [`COMMON_KEYS`].
     pub fields: Vec<Field>,
-    /// What `random` does if it draws this kind; none if it cannot.
+    /// How `random` generates this kind. `None` if it cannot.
     pub drawn: Option<String>,
 }
 
 /// Every kind of fault, in the order of the format.
 #[must_use]
 pub fn faults() -> Vec<FaultEntry> {
-    fault_entries(&Words { root: &schema(), link: None })
+    fault_entries(&SchemaDescriber { root: &schema(), link: None })
 }
 
-/// The same, with the links of a page.
+/// Like [`faults`], with the link style of `words`.
 #[must_use]
-pub fn fault_entries(words: &Words<'_>) -> Vec<FaultEntry> {
+pub fn fault_entries(words: &SchemaDescriber<'_>) -> Vec<FaultEntry> {
     let schema = words.root;
     let kinds = schema["$defs"]["Fault"]["oneOf"].as_array().into_iter().flatten();
     let drawn = schema["$defs"]["RandomKind"]["oneOf"].as_array().into_iter().flatten();
@@ -56,7 +56,7 @@ pub fn fault_entries(words: &Words<'_>) -> Vec<FaultEntry> {
         let inner = words.resolve(&kind["properties"][name]);
         let manual = Fault::manual(name)?;
         let mut fields = words.fields(inner);
-        // What draws its own times has none of these, and what it calls alike is its own.
+        // `random` has no common keys. Its fields of the same names have their own meaning.
         if inner["properties"].get("at").is_some() {
             fields.retain(|field| !COMMON_KEYS.contains(&field.name.as_str()));
         }

@@ -1,5 +1,4 @@
-//! JSON as a person would lay it out: what fits on a line is on one line, and keys stay in the
-//! order in which they were written.
+//! A JSON pretty-printer that keeps the order of keys and puts short values on one line.
 
 use std::fmt;
 
@@ -7,7 +6,6 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 
-/// No line is longer than this, if it can be broken.
 const COLUMNS_MAX: usize = 96;
 
 /// JSON whose keys keep their order.
@@ -19,7 +17,7 @@ enum Json {
     Plain(Value),
 }
 
-/// Lays out a JSON text. A text that is no JSON is returned as it is.
+/// Formats a JSON text. Invalid JSON is returned unchanged.
 #[must_use]
 pub fn pretty(text: &str) -> String {
     match serde_json::from_str::<Json>(text) {
@@ -33,7 +31,7 @@ pub fn pretty(text: &str) -> String {
 }
 
 impl Json {
-    /// On one line, with spaces inside braces.
+    /// Formats the value on one line.
     fn line(&self) -> String {
         match self {
             Json::Plain(value) => value.to_string(),
@@ -50,7 +48,7 @@ impl Json {
         }
     }
 
-    /// Over as many lines as it takes; `taken` columns of the first are taken already.
+    /// Writes the value, on several lines if needed. The first line starts at column `taken`.
     fn write(&self, depth: usize, taken: usize, out: &mut String) {
         let line = self.line();
         if depth > 0 && taken + line.len() <= COLUMNS_MAX {

@@ -1,35 +1,35 @@
-//! Schemas in words: what sort of value a field takes, and what it says.
+//! Describes JSON schemas in English.
 
 use serde::Serialize;
 use serde_json::Value;
 
-/// A field of an object, in words.
+/// The documentation of one field of an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Field {
-    /// Its key.
+    /// The key.
     pub name: String,
-    /// What sort of value it takes.
+    /// The type of the value.
     #[serde(rename = "type")]
     pub sort: String,
-    /// Whether it must be there.
+    /// Whether the field is required.
     #[serde(rename = "required")]
     pub is_required: bool,
-    /// What counts if it is absent, as JSON, if that is a value.
+    /// The default value as JSON, if there is one.
     pub default: Option<String>,
-    /// What it says, in one line.
+    /// A one-line description.
     pub about: String,
 }
 
-/// Words for the parts of one schema.
+/// Describes the parts of one schema.
 #[derive(Debug)]
-pub struct Words<'s> {
+pub struct SchemaDescriber<'s> {
     /// The schema.
     pub root: &'s Value,
-    /// How a page links to the definition of a name, if it does.
+    /// Formats a link to a named definition. `None` for plain text.
     pub link: Option<fn(&str) -> String>,
 }
 
-/// Sorts of values whose name in the code is not what a person calls them.
+/// User-facing names of types whose Rust name would be unclear.
 const NAMES: &[(&str, &str)] = &[
     ("Nanos", "duration"),
     ("SignedNanos", "signed duration"),
@@ -38,8 +38,8 @@ const NAMES: &[(&str, &str)] = &[
     ("Every", "period"),
 ];
 
-impl<'s> Words<'s> {
-    /// What a schema refers to; itself if it refers to nothing.
+impl<'s> SchemaDescriber<'s> {
+    /// Follows the schema's `$ref`, if it has one.
     pub fn resolve(&self, schema: &'s Value) -> &'s Value {
         match definition_name(schema) {
             Some(name) => &self.root["$defs"][name],
@@ -47,7 +47,7 @@ impl<'s> Words<'s> {
         }
     }
 
-    /// The fields of an object: those that must be there first.
+    /// The fields of an object, required ones first.
     pub fn fields(&self, schema: &'s Value) -> Vec<Field> {
         let required: Vec<&str> =
             schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
@@ -69,13 +69,13 @@ impl<'s> Words<'s> {
         fields
     }
 
-    /// What a field says; what its sort says if it says nothing itself.
+    /// The description of a field, or else of its type.
     fn about(&self, schema: &'s Value) -> String {
         let own = one_line(&schema["description"]);
         if own.is_empty() { one_line(&self.resolve(schema)["description"]) } else { own }
     }
 
-    /// What sort of value a schema wants.
+    /// Describes the type that a schema accepts.
     pub fn sort(&self, schema: &'s Value) -> String {
         if let Some(name) = definition_name(schema) {
             return self.sort_of_definition(name);
@@ -110,7 +110,7 @@ impl<'s> Words<'s> {
         }
     }
 
-    /// The words of which a definition wants one; none if it is not of that sort.
+    /// The allowed strings, if the definition is an enumeration.
     fn words_of(&self, definition: &'s Value) -> Option<String> {
         let choices = choices(definition);
         let words = choices.iter().map(|choice| choice["const"].as_str().map(str::to_owned));
@@ -185,7 +185,7 @@ pub fn definition_name(schema: &Value) -> Option<&str> {
     schema.get("$ref")?.as_str()?.strip_prefix("#/$defs/")
 }
 
-/// The alternatives of a schema. That a field may be `null` is left out: absence says the same.
+/// The alternatives of a schema, except `null`, which is equivalent to an absent field.
 pub fn choices(schema: &Value) -> Vec<&Value> {
     let list = schema.get("anyOf").or_else(|| schema.get("oneOf")).and_then(Value::as_array);
     list.into_iter().flatten().filter(|one| one["type"] != "null").collect()
@@ -200,12 +200,11 @@ fn type_name(schema: &Value) -> &str {
     }
 }
 
-/// A default that says more than that there is nothing.
 fn is_worth_saying(default: &Value) -> bool {
     !default.is_null() && *default != serde_json::json!({}) && *default != serde_json::json!([])
 }
 
-/// `CrashLoss` as a person would say it: "crash loss".
+/// The user-facing name of a type: `CrashLoss` becomes "crash loss".
 pub fn definition_words(name: &str) -> String {
     if let Some((_, words)) = NAMES.iter().find(|(known, _)| *known == name) {
         return (*words).to_owned();
@@ -220,7 +219,7 @@ pub fn definition_words(name: &str) -> String {
     words
 }
 
-/// A description in one line, without the brackets of links between docs.
+/// A description on one line, without the brackets of intra-doc links.
 pub fn one_line(description: &Value) -> String {
     let text = description.as_str().unwrap_or_default();
     let line = text.split_whitespace().collect::<Vec<&str>>().join(" ");

@@ -1,4 +1,4 @@
-//! From a scenario to a simulation that is about to begin.
+//! Builds a simulation from a scenario.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -8,34 +8,34 @@ use seedbed_sim::{
     Buggify, Chance, Config, Cpu, CrashModel, DiskConfig, HostConfig, NetworkConfig, NodeId,
     SimTime,
 };
-use seedbed_terms::{AnyParams, AnyProtocol, AnyRun, ClientPlan, HostPlace, OptionsError, Setup};
+use seedbed_terms::{AnyParams, AnyProtocol, AnyRun, ClientPlan, HostInfo, OptionsError, Setup};
 use serde_json::Value;
 
 use super::network::build_network;
-use super::places::{NO_ROLE, Places};
+use super::topology::{NO_ROLE, Topology};
 use crate::format::{self, Nanos, Scenario, Speed};
 
-/// What a simulation is made of, apart from the seed.
-pub(crate) struct Built {
+/// The configuration of one run.
+pub(crate) struct RunSetup {
     pub(crate) config: Config,
     pub(crate) params: Rc<dyn AnyParams>,
-    /// The params of each host, and as JSON for faults that change some of them.
+    /// The params of each host, parsed and as JSON. Faults merge their overrides into the JSON.
     pub(crate) host_params: Vec<(Rc<dyn AnyParams>, Rc<Value>)>,
     pub(crate) workloads: Vec<ClientPlan>,
-    pub(crate) places: Places,
+    pub(crate) topology: Topology,
 }
 
-/// Reads everything that belongs to the protocol and its service, and puts the rest in place.
+/// Parses the options of the protocol and the workloads, and configures hosts and network.
 pub(crate) fn build(
     protocol: &dyn AnyProtocol,
     scenario: &Scenario,
     seed: u64,
-) -> Result<Built, OptionsError> {
+) -> Result<RunSetup, OptionsError> {
     let name = protocol.name();
     let params = read_params(protocol, "params", scenario.params_of(name))?;
     let workloads = build_workloads(protocol, scenario)?;
     let clients = count_clients(scenario, &workloads)?;
-    let places = Places::new(scenario, clients);
+    let topology = Topology::new(scenario, clients);
     let mut hosts = empty_hosts(scenario);
     let mut variants = vec![Rc::new(scenario.params_of(name).clone())];
     let mut host_params = vec![(params.clone(), variants[0].clone()); hosts.len()];
@@ -47,7 +47,7 @@ pub(crate) fn build(
             variants.push(given.clone());
             own = Some((read_params(protocol, &path, &given)?, given));
         }
-        for host in places.fixed_targets(&entry.select) {
+        for host in topology.fixed_targets(&entry.select) {
             apply_settings(&mut hosts[host.index()], entry);
             if let Some(own) = &own {
                 host_params[host.index()].clone_from(own);
@@ -57,9 +57,9 @@ pub(crate) fn build(
     // Later entries may have replaced a variant on all its hosts.
     variants.retain(|variant| Rc::strong_count(variant) > 1);
     check_fault_params(protocol, scenario, &variants)?;
-    let network = build_network(scenario, &places);
+    let network = build_network(scenario, &topology);
     if protocol.vocabulary().takes_inputs {
-        deliver_inputs(scenario, &*params, &network, &places, &mut hosts);
+        deliver_inputs(scenario, &*params, &network, &topology, &mut hosts);
     }
     let config = Config {
         seed,
@@ -77,7 +77,7 @@ pub(crate) fn build(
         },
         buggify: Buggify { on: chance(scenario.buggify.on), fires: chance(scenario.buggify.fires) },
     };
-    Ok(Built { config, params, host_params, workloads, places })
+    Ok(RunSetup { config, params, host_params, workloads, topology })
 }
 
 /// The number of clients, if they fit into the memory limit beside the hosts.
@@ -98,8 +98,8 @@ fn count_clients(scenario: &Scenario, workloads: &[ClientPlan]) -> Result<u32, O
     })
 }
 
-impl Built {
-    /// The simulation, with its clients.
+impl RunSetup {
+    /// Creates the simulation and adds its clients.
     pub(crate) fn simulation(
         &self,
         protocol: &dyn AnyProtocol,
@@ -126,18 +126,18 @@ impl Built {
     }
 }
 
-/// Puts the files that the scenario gives where the protocol keeps them.
+/// Puts the scenario's input files on the disks that the protocol chooses.
 fn deliver_inputs(
     scenario: &Scenario,
     params: &dyn AnyParams,
     network: &NetworkConfig,
-    places: &Places,
+    topology: &Topology,
     hosts: &mut [HostConfig],
 ) {
     let zone_of = |host: NodeId| network.zones.hosts.get(host.index()).copied().flatten();
-    let members = places.with_roles().into_iter();
-    let members: Vec<HostPlace<'_>> =
-        members.map(|(host, role)| HostPlace { host, role, zone: zone_of(host) }).collect();
+    let members = topology.with_roles().into_iter();
+    let members: Vec<HostInfo<'_>> =
+        members.map(|(host, role)| HostInfo { host, role, zone: zone_of(host) }).collect();
     for (host, path, bytes) in params.deliver(&scenario.given.files, &members) {
         hosts[host.index()].files.push((path, bytes));
     }
@@ -188,7 +188,7 @@ fn build_workloads(
     plans.collect()
 }
 
-/// A host for every number up to the highest; those that the scenario does not have are gaps.
+/// One entry for every host number up to the highest. Unused numbers are marked as absent.
 fn empty_hosts(scenario: &Scenario) -> Vec<HostConfig> {
     let listed = scenario.nodes.hosts();
     let count = listed.iter().map(|host| host.number).max().unwrap_or(0);
@@ -229,7 +229,6 @@ fn apply_settings(host: &mut HostConfig, settings: &format::HostSettings) {
     }
 }
 
-/// A processor of this speed whose steps take this long.
 pub(crate) fn cpu(speed: Option<Speed>, step: Option<Nanos>) -> Cpu {
     Cpu { speed_ppm: speed.unwrap_or(Speed::FULL).ppm, step: step.map_or(Duration::ZERO, duration) }
 }

@@ -1,39 +1,38 @@
-//! Drives a simulation from stop to stop: hands each to the director, judges what is due, and
-//! knows when the run is over.
+//! The main loop of a run: passes wake-ups to the director, checks deadlines, and detects the end.
 
 use std::fmt::Display;
 use std::time::Duration;
 
-use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Violation};
+use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, Subject, Violation};
 
-use super::director::{Director, Due};
-use super::tracer::VIOLATION;
+use super::director::{Director, Reminder};
+
 use super::world::World;
 use super::{CLIENTS_FINISHED, RunOptions};
 use crate::format::{Check, EndShape, Limits, MilestoneCheck, Nanos, Scenario, Since, Size};
 
-/// Why a run is over.
+/// The reason why a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Over {
-    /// It has come to its end.
+pub(crate) enum RunEnd {
+    /// It ended normally.
     End,
-    /// It has come to its end, and its script had not: it was at this step.
+    /// It ended while the script was still at this step.
     InScript(String),
     /// A property was violated.
     Violation,
     /// It has reached a limit. The text names the limit, and says what to do.
     Limit(String),
-    /// It was asked to stop early.
+    /// It reached `--until`.
     Early,
 }
 
-impl Over {
-    pub(crate) fn at_limit(limit: Limit, scenario: &Scenario) -> Over {
+impl RunEnd {
+    pub(crate) fn at_limit(limit: Limit, scenario: &Scenario) -> RunEnd {
         let Limits { events, events_per_instant: instant, memory } = scenario.limits;
         let raise = |name: &str, value: &dyn Display, higher: &dyn Display| {
             format!("`limits.{name}` is {value}. Raise it with `--set limits.{name}={higher}`")
         };
-        Over::Limit(match limit {
+        RunEnd::Limit(match limit {
             Limit::Events => raise("events", &events, &(events * 10)),
             Limit::EventsPerInstant => raise("events_per_instant", &instant, &(instant * 10)),
             Limit::Memory => raise("memory", &memory, &Size(memory.0 * 2)),
@@ -47,21 +46,21 @@ impl Over {
     }
 }
 
-/// A run at work.
+/// A run in progress.
 pub(crate) struct Driver<'a> {
     pub(crate) world: &'a mut World,
     pub(crate) director: Director,
     pub(crate) scenario: &'a Scenario,
     options: &'a RunOptions,
-    /// What was violated and the simulation does not know: liveness, milestones, scripts.
+    /// Violations found outside the kernel: liveness, milestones and script expectations.
     pub(crate) violations: Vec<Violation>,
     end_at: SimTime,
-    /// How long after heal clients must have finished; none if nobody promises that they do.
+    /// The time after the heal within which clients must finish. `None` if liveness is not checked.
     liveness_bound: Option<Duration>,
     /// The watch on the milestone that ends the run, and its name.
     end_watch: Option<(u64, String)>,
     end_reached: bool,
-    /// While a script runs, the milestone that ends the run waits for the script's end.
+    /// While this is set, reaching the end milestone does not end the run.
     pub(crate) in_script: bool,
 }
 
@@ -87,7 +86,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Puts everything on the agenda that has a time.
+    /// Schedules faults, reseeds and deadlines.
     pub(crate) fn start(&mut self) {
         self.director.start(self.scenario, self.world);
         match self.scenario.end.as_ref().map(|end| end.shape()) {
@@ -95,7 +94,7 @@ impl<'a> Driver<'a> {
                 self.end_at = SimTime::from_nanos(at.0.saturating_add(settle.0));
             }
             Some(EndShape::Milestone { name, at_most }) => {
-                self.remind(SimTime::from_nanos(at_most.0), Due::EndMilestone);
+                self.remind(SimTime::from_nanos(at_most.0), Reminder::EndMilestone);
                 if let Some(index) = self.world.milestone_index(name) {
                     let watch = self.world.watch(Condition::Milestone(index));
                     self.end_watch = Some((watch, name.to_owned()));
@@ -104,41 +103,41 @@ impl<'a> Driver<'a> {
             None => {}
         }
         for reseed in &self.scenario.reseeds {
-            self.remind(SimTime::from_nanos(reseed.at.0), Due::Reseed(u64::from(reseed.seed)));
+            self.remind(SimTime::from_nanos(reseed.at.0), Reminder::Reseed(u64::from(reseed.seed)));
         }
         self.remind_of_milestones(Since::Start);
     }
 
-    fn remind(&mut self, at: SimTime, due: Due) {
+    fn remind(&mut self, at: SimTime, due: Reminder) {
         self.director.remind_at(self.world, at, due);
     }
 
-    /// Puts the checks of milestones on the agenda whose time begins now.
+    /// Schedules the deadlines of the milestone checks that count from `since`.
     fn remind_of_milestones(&mut self, since: Since) {
         for check in &self.scenario.checks {
             if let Check::Milestone(check) = check
                 && check.after == since
             {
                 let at = self.world.now().saturating_add(Duration::from_nanos(check.within.0));
-                self.remind(at, Due::Milestone(check.clone()));
+                self.remind(at, Reminder::Milestone(check.clone()));
             }
         }
     }
 
-    /// Lets the run go on to `until`, unless it is over before.
-    pub(crate) fn advance(&mut self, until: SimTime) -> Result<(), Over> {
+    /// Advances to `until`. Returns an error if the run ends first.
+    pub(crate) fn advance(&mut self, until: SimTime) -> Result<(), RunEnd> {
         loop {
             if self.end_reached && !self.in_script {
-                return Err(Over::End);
+                return Err(RunEnd::End);
             }
             let early = self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos);
             let stop_at = until.min(self.end_at).min(early);
             match self.world.run(stop_at) {
-                // Only events move the time.
-                Stop::Idle if self.world.now() < stop_at => self.remind(stop_at, Due::Nothing),
+                // Time only advances with events, so schedule one.
+                Stop::Idle if self.world.now() < stop_at => self.remind(stop_at, Reminder::Nothing),
                 Stop::Until | Stop::Idle => match self.world.now() {
-                    now if now >= early => return Err(Over::Early),
-                    now if now >= self.end_at => return Err(Over::End),
+                    now if now >= early => return Err(RunEnd::Early),
+                    now if now >= self.end_at => return Err(RunEnd::End),
                     now if now >= until => return Ok(()),
                     _ => {}
                 },
@@ -150,51 +149,51 @@ impl<'a> Driver<'a> {
                     Some((known, _)) if *known == watch => self.end_reached = true,
                     Some(_) | None => self.director.on_condition(watch, self.world),
                 },
-                Stop::Struck(hold) => self.director.on_struck(hold, self.world),
+                Stop::TookEffect(hold) => self.director.on_struck(hold, self.world),
                 Stop::Violation => {
                     let last = self.world.violations().last();
                     let panicked = last.is_some_and(|last| last.property == NODE_PANICKED);
                     if panicked || !self.options.keep_going {
-                        return Err(Over::Violation);
+                        return Err(RunEnd::Violation);
                     }
                 }
-                Stop::Limit(limit) => return Err(Over::at_limit(limit, self.scenario)),
+                Stop::Limit(limit) => return Err(RunEnd::at_limit(limit, self.scenario)),
             }
         }
     }
 
-    fn on_due(&mut self, due: Due) -> Result<(), Over> {
+    fn on_due(&mut self, due: Reminder) -> Result<(), RunEnd> {
         match due {
-            Due::Nothing => {}
-            Due::Healed => {
+            Reminder::Nothing => {}
+            Reminder::Healed => {
                 if let Some(bound) = self.liveness_bound {
                     let at = self.world.now().saturating_add(bound).min(self.end_at);
-                    self.remind(at, Due::Clients(Nanos(bound.as_nanos() as u64)));
+                    self.remind(at, Reminder::Clients(Nanos(bound.as_nanos() as u64)));
                 }
                 self.remind_of_milestones(Since::Heal);
             }
-            Due::Milestone(check) => self.judge_milestone(&check)?,
-            Due::Reseed(seed) => {
+            Reminder::Milestone(check) => self.judge_milestone(&check)?,
+            Reminder::Reseed(seed) => {
                 self.world.reseed(seed);
                 self.director.reseed(seed, self.world);
             }
-            Due::Clients(bound) => {
+            Reminder::Clients(bound) => {
                 if let Some(client) = self.world.unfinished_client() {
                     self.violated(CLIENTS_FINISHED, format!("{bound} after the heal, {client}"))?;
                 }
             }
-            Due::EndMilestone => {
+            Reminder::EndMilestone => {
                 if let Some((_, name)) = self.end_watch.clone().filter(|_| !self.end_reached) {
                     let message = format!("`{name}` was not reached by {}", self.world.now());
                     self.violated(&name, message)?;
-                    return Err(Over::End);
+                    return Err(RunEnd::End);
                 }
             }
         }
         Ok(())
     }
 
-    fn judge_milestone(&mut self, check: &MilestoneCheck) -> Result<(), Over> {
+    fn judge_milestone(&mut self, check: &MilestoneCheck) -> Result<(), RunEnd> {
         let found = self.world.milestones().find(|(name, _, _)| *name == check.name);
         let (_, first, after_heal) = found.unwrap_or_default();
         let (reached, since) = match check.after {
@@ -209,24 +208,25 @@ impl<'a> Driver<'a> {
         self.violated(&check.name, message)
     }
 
-    /// Something is violated that the simulation does not know of.
-    pub(crate) fn violated(&mut self, property: &str, message: String) -> Result<(), Over> {
-        self.world.trace_fault(VIOLATION, &format!("{property}: {message}"));
+    /// Records a violation found outside the kernel.
+    pub(crate) fn violated(&mut self, property: &str, message: String) -> Result<(), RunEnd> {
+        self.world.trace_violation(property, &message);
         if !self.violations.iter().any(|violation| violation.property == property) {
             self.violations.push(Violation {
                 property: property.to_owned(),
                 message,
+                subject: Subject::default(),
                 time: self.world.now(),
                 event: self.world.events(),
             });
         }
-        if self.options.keep_going { Ok(()) } else { Err(Over::Violation) }
+        if self.options.keep_going { Ok(()) } else { Err(RunEnd::Violation) }
     }
 
-    /// Goes on to the end of the run.
-    pub(crate) fn finish(&mut self) -> Over {
+    /// Advances to the end of the run.
+    pub(crate) fn finish(&mut self) -> RunEnd {
         if self.scenario.end.is_none() {
-            return Over::End;
+            return RunEnd::End;
         }
         loop {
             if let Err(over) = self.advance(SimTime::MAX) {

@@ -1,4 +1,4 @@
-//! A run from its beginning to its record.
+//! Executes a run and builds its record.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -12,38 +12,37 @@ use seedbed_sim::{
 use seedbed_terms::{AnyParams, AnyProtocol, AnyRun, CLIENTS_FINISHED, Verdict as Judged};
 use serde_json::Value;
 
-use super::books::{Books, IN_ORDER, keep_books};
 use super::build::build;
 use super::director::Director;
-use super::driver::{Driver, Over};
+use super::driver::{Driver, RunEnd};
 use super::judge::{OPERATIONS_COMMITTED, judge, measures, open_operations};
+use super::ledger::{IN_ORDER, Ledger, attach_ledger};
 use super::meter::Meter;
 use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
 use super::recording::TraceLevel;
 use super::script::Script;
-use super::situations::Lookout;
+use super::situations::StateSampler;
 use super::tracer::{Recorder, SharedRecorder};
 use super::world::World;
 use super::{RUN_PANICKED, RunOptions, RunOutput, ViolationPoint};
-use crate::format::{Contract, Expect, Scenario};
+use crate::format::{Contract, Expect, Nanos, Scenario};
 
-/// A milestone, when it was first reached, and when after heal.
+/// A milestone's name, when it was first reached, and when it was first reached after the heal.
 type Reached = (&'static str, Option<SimTime>, Option<SimTime>);
 
-/// A property, and a sentence about it.
-type Found = Option<(String, String)>;
+/// The property and the message that explain a verdict.
+type VerdictReason = Option<(String, String)>;
 
-/// A run that is over.
-struct Finished<'a> {
+struct FinishedRun<'a> {
     scenario: &'a Scenario,
     seed: u64,
     options: &'a RunOptions,
     world: World,
     director: Director,
-    over: Over,
-    /// How many operations hosts have agreed on, if there was a script.
+    over: RunEnd,
+    /// The number of committed operations, if there was a script.
     committed: Option<u64>,
-    /// What was violated and the simulation does not know.
+    /// Violations found outside the kernel.
     violations: Vec<Violation>,
 }
 
@@ -64,12 +63,12 @@ pub(crate) fn run(
 }
 
 /// Runs the script, and then the rest of the run.
-fn drive(driver: &mut Driver<'_>, books: &Rc<RefCell<Books>>) -> Over {
+fn drive(driver: &mut Driver<'_>, ledger: &Rc<RefCell<Ledger>>) -> RunEnd {
     driver.start();
     if driver.in_script {
-        let script = Script::new(driver, books);
+        let script = Script::new(driver, ledger);
         match script.run() {
-            Err(Over::End) => return Over::InScript(script.at()),
+            Err(RunEnd::End) => return RunEnd::InScript(script.at()),
             Err(over) => return over,
             Ok(()) => driver.in_script = false,
         }
@@ -91,7 +90,7 @@ fn simulate(
     let is_judged =
         |property: &str| !scenario.is_without(property) && judges(scenario, &*params, property);
     let mut run = built.simulation(protocol, &is_judged, &|name| scenario.wants_measure(name));
-    let books = keep_books(run.kernel_mut(), scenario, protocol.service(), is_judged(IN_ORDER));
+    let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service(), is_judged(IN_ORDER));
     if options.keep_going {
         run.kernel_mut().keep_going();
     }
@@ -105,27 +104,27 @@ fn simulate(
         Box::new(Meter::new(scenario, series, &*run))
     });
     let director = Director::new(scenario, seed, &built);
-    let hosts = built.places.members.len();
+    let hosts = built.topology.members.len();
     let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
     world.meter = meter;
-    world.lookout = options.situations.then(Lookout::default);
+    world.sampler = options.situations.then(StateSampler::default);
     let bound = judges(scenario, &*params, CLIENTS_FINISHED)
         .then(|| world.convergence + params.liveness_bound(hosts));
     let mut driver = Driver::new(&mut world, director, scenario, options, bound);
     // The director and the script call the kernel between events, and may reach its limits there.
-    let over = catch_unwind(AssertUnwindSafe(|| drive(&mut driver, &books)));
+    let over = catch_unwind(AssertUnwindSafe(|| drive(&mut driver, &ledger)));
     let over = over.unwrap_or_else(|payload| match payload.downcast_ref() {
-        Some(limit) => Over::at_limit(*limit, scenario),
+        Some(limit) => RunEnd::at_limit(*limit, scenario),
         None => resume_unwind(payload),
     });
     let Driver { director, violations, .. } = driver;
-    let committed = (!scenario.script.is_empty()).then(|| books.borrow().operations());
-    let run = Finished { scenario, seed, options, world, director, over, committed, violations };
-    run.tell(protocol.name(), recorder)
+    let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
+    let run = FinishedRun { scenario, seed, options, world, director, over, committed, violations };
+    run.into_output(protocol.name(), recorder)
 }
 
-/// Whether a property is judged: beyond the contract only if the protocol promises it even then, or
-/// if the scenario is there to show it broken.
+/// Whether a property is checked. Beyond the contract, the protocol must still guarantee it, or the
+/// scenario must expect its violation.
 fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
     let is_expected = match &scenario.expect {
         Expect::Violation(expected) => expected.property == property,
@@ -133,25 +132,27 @@ fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
     };
     let is_promised = match scenario.contract {
         Contract::Within => true,
-        Contract::Beyond => {
-            scenario.strains().into_iter().all(|strain| params.promises_beyond(strain, property))
-        }
+        Contract::Beyond => scenario
+            .fault_classes()
+            .into_iter()
+            .all(|fault_class| params.promises_beyond(fault_class, property)),
     };
     is_expected || is_promised
 }
 
-impl Finished<'_> {
-    fn tell(mut self, protocol: &str, recorder: Option<Rc<RefCell<Recorder>>>) -> RunOutput {
+impl FinishedRun<'_> {
+    fn into_output(mut self, protocol: &str, recorder: Option<Rc<RefCell<Recorder>>>) -> RunOutput {
         self.director.count_open(&self.world);
         let (mut record, violation) = self.judge(protocol);
         let (world, options) = (&mut self.world, self.options);
-        let (meter, lookout) = (world.meter.take(), world.lookout.take());
+        let (meter, sampler) = (world.meter.take(), world.sampler.take());
         let run = &*world.run;
         record.series = meter.map(|meter| meter.finish(run, &self.director.spans));
         let point = violation.map(|first| ViolationPoint {
             event: first.event,
             time_ns: first.time.nanos(),
             host: recorder.as_ref().and_then(|it| it.borrow().host_of(first.event)),
+            subject: first.subject,
         });
         RunOutput {
             record,
@@ -163,7 +164,7 @@ impl Finished<'_> {
             files: if options.files { run.outputs() } else { Vec::new() },
             drawn: self.director.drawn,
             decisions: self.director.decisions,
-            situations: lookout.map(|lookout| lookout.seen).unwrap_or_default(),
+            situations: sampler.map(|sampler| sampler.seen).unwrap_or_default(),
         }
     }
 
@@ -195,7 +196,7 @@ impl Finished<'_> {
         let after_heal =
             |(name, _, after): Reached| Some((name.to_owned(), after?.nanos() - heal_at?.nanos()));
         let effects = director.effects.iter().map(|(kind, times)| ((*kind).to_owned(), *times));
-        // The places where the protocol misbehaved within its rights.
+        // Buggify points that fired count as faults.
         let buggified = sim.buggified().into_iter().filter(|(_, times)| *times > 0);
         let buggified = buggified.map(|(place, times)| (format!("buggify:{place}"), times));
         let record = RunRecord {
@@ -223,32 +224,32 @@ impl Finished<'_> {
         (record, violations.into_iter().next())
     }
 
-    /// What broke, in order, and why the run says nothing if nothing broke.
-    fn violations(&self, measures: &VecMap<String, f64>) -> (Vec<Violation>, Found) {
+    /// The violations in order, and the reason for an unknown verdict, if any.
+    fn violations(&self, measures: &VecMap<String, f64>) -> (Vec<Violation>, VerdictReason) {
         let sim = self.world.run.kernel();
         let (time, event) = (sim.now(), sim.events());
         let mut violations = [sim.violations(), &self.violations].concat();
-        // Stable: what the simulation found in an event comes first.
+        // The sort is stable, so within an event the kernel's violations come first.
         violations.sort_by_key(|violation| violation.event);
         let found = |what: &str, message| Some((what.to_owned(), message));
         let mut unknown = match &self.over {
             // The history is incomplete, so checkers and bounds could report false violations.
-            Over::Limit(limit) => {
+            RunEnd::Limit(limit) => {
                 let message = format!("the run reached a limit at {time}: {limit}");
                 return (violations, found("limits", message));
             }
-            Over::Early => found("until", format!("the run was stopped at {time}")),
-            Over::InScript(at) => {
+            RunEnd::Early => found("until", format!("the run was stopped at {time}")),
+            RunEnd::InScript(at) => {
                 found("script", format!("the run ended at {time}, when the script was at {at}"))
             }
-            Over::End | Over::Violation => None,
+            RunEnd::End | RunEnd::Violation => None,
         };
         if violations.is_empty() || self.options.keep_going {
             for (property, verdict) in judge(&self.world, self.scenario, measures) {
                 match verdict {
                     Judged::Pass => {}
-                    Judged::Fail(message) => {
-                        violations.push(Violation { property, message, time, event });
+                    Judged::Fail(message, subject) => {
+                        violations.push(Violation { property, message, subject, time, event });
                     }
                     Judged::Unknown(message) => unknown = unknown.or(Some((property, message))),
                 }
@@ -258,7 +259,7 @@ impl Finished<'_> {
     }
 }
 
-/// The properties that were violated beside the first, once each.
+/// The distinct violated properties other than the first.
 fn further_properties(violations: &[Violation]) -> Vec<String> {
     let mut seen = VecSet::new();
     let names = violations.iter().map(|violation| &violation.property);
@@ -292,5 +293,21 @@ fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
 fn show(run: &dyn AnyRun, name: &str) -> Value {
     let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
     let index = number.and_then(|number| number.checked_sub(1));
-    index.and_then(|index| run.node(NodeId::host(index))).unwrap_or(Value::Null)
+    index.and_then(|index| run.node(NodeId::host(index))).map_or(Value::Null, format_durations)
+}
+
+/// Replaces each serialized `Duration` by a text such as `2.852s`.
+fn format_durations(value: Value) -> Value {
+    match value {
+        Value::Array(items) => items.into_iter().map(format_durations).collect(),
+        Value::Object(fields) => {
+            let number = |name: &str| fields.get(name)?.as_u64();
+            if let (2, Some(secs), Some(nanos)) = (fields.len(), number("secs"), number("nanos")) {
+                let time = Nanos(secs.saturating_mul(1_000_000_000).saturating_add(nanos));
+                return time.approximate().into();
+            }
+            fields.into_iter().map(|(name, value)| (name, format_durations(value))).collect()
+        }
+        other => other,
+    }
 }

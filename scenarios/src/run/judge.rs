@@ -1,40 +1,40 @@
-//! What is judged when a run is over: history checkers, bounds, and whether it proves anything.
+//! Measures, history checks and bounds, evaluated at the end of a run.
 
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, NodeId, OpId, SimTime, VecMap};
+use seedbed_sim::{
+    CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, NodeId, OpId, SimTime, Subject, VecMap,
+};
 use seedbed_terms::{ClientHistory, Verdict};
 use serde::Deserialize;
 
 use super::record::{Messages, Operations};
 use super::world::World;
 use crate::format::{Band, Check, Named, Scenario};
+use crate::text::{format_measure, is_time_measure};
 
-/// The measure that counts what hosts have agreed on. Only runs with a script have it.
+/// The measure that counts committed operations. Only runs with a script have it.
 pub const OPERATIONS_COMMITTED: &str = "operations_committed";
 
 const OPERATIONS_INFO: &str = "operations_info";
 const AVAILABILITY: &str = "availability";
 const LONGEST_SILENCE: &str = "longest_silence_ns";
 
-/// The measures that every protocol has, with a line about each; each can be bounded in `checks`.
+/// The name and summary of each measure that all protocols have. `checks` can bound each of them.
 pub fn measure_names() -> &'static [(&'static str, &'static str)] {
     &[
-        ("messages_per_operation", "messages between hosts for each operation that ended ok"),
-        ("latency_p50_ns", "the median latency of operations that ended ok"),
-        ("latency_p99_ns", "the 99th percentile of those latencies"),
-        ("messages_sent", "messages that left their host, client traffic included"),
-        ("bytes_sent", "the bytes of those"),
-        ("operations_ok", "operations that ended ok"),
-        (OPERATIONS_COMMITTED, "operations that hosts agreed on; only with a script"),
-        (OPERATIONS_INFO, "operations that ended info; only where it is named"),
-        (
-            AVAILABILITY,
-            "the share of operations that ended ok, from 0 to 1; only where it is named",
-        ),
-        (LONGEST_SILENCE, "the longest time without an answer; only where it is named"),
+        ("messages_per_operation", "messages between hosts per successful operation"),
+        ("latency_p50_ns", "the median latency of successful operations"),
+        ("latency_p99_ns", "the 99th percentile latency of successful operations"),
+        ("messages_sent", "messages sent, including client traffic"),
+        ("bytes_sent", "bytes sent, including client traffic"),
+        ("operations_ok", "successful operations"),
+        (OPERATIONS_COMMITTED, "committed operations; only with a script"),
+        (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
+        (AVAILABILITY, "the share of successful operations, from 0 to 1; only on request"),
+        (LONGEST_SILENCE, "the longest time without a reply; only on request"),
     ]
 }
 
-/// Every measure that this run has.
+/// Computes the standard measures and those of the service.
 pub(crate) fn measures(
     world: &World,
     scenario: &Scenario,
@@ -75,13 +75,13 @@ pub(crate) fn measures(
     measures
 }
 
-/// The least number that at least so many percent do not exceed.
+/// The nearest-rank percentile.
 pub(crate) fn quantile(sorted: &[u64], percent: usize) -> Option<u64> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied()
 }
 
-/// Judges the history and the bounds, in the order of `checks`; says what each property came to.
+/// Checks the history and the bounds. Returns a verdict per property, in the order of `checks`.
 pub(crate) fn judge(
     world: &World,
     scenario: &Scenario,
@@ -106,31 +106,39 @@ pub(crate) fn judge(
 fn judge_bound(named: &Named, measures: &VecMap<String, f64>) -> Verdict {
     let band = match Band::deserialize(&named.options) {
         Ok(band) => band,
-        // Validation refuses such a scenario.
+        // Validation rejects such a scenario.
         Err(error) => return Verdict::Unknown(error.to_string()),
     };
     let Some(number) = measures.get(&named.name) else {
-        return Verdict::Unknown(format!("this run has no `{}`", named.name));
+        return Verdict::Unknown(format!("this run did not measure `{}`", named.name));
     };
     if band.contains(*number) {
         return Verdict::Pass;
     }
-    Verdict::Fail(format!("{}: it is {number}, and must be {}", named.name, describe(band)))
+    Verdict::Fail(describe_miss(&named.name, *number, band), Subject::default())
 }
 
-/// Where a number must lie, in words.
-pub(crate) fn describe(band: Band) -> String {
-    match band {
-        Band::Between((low, high)) => format!("between {} and {}", low.0, high.0),
-        Band::AtMost(high) => format!("at most {}", high.0),
-        Band::AtLeast(low) => format!("at least {}", low.0),
-    }
+/// Describes a value of the measure `name` that lies outside its bounds.
+pub(crate) fn describe_miss(name: &str, value: f64, band: Band) -> String {
+    let rounded = |number: f64| format_measure(name, number);
+    let (relation, bounds) = match band {
+        Band::Between((low, high)) => ("between", vec![low.0, high.0]),
+        Band::AtMost(high) => ("at most", vec![high.0]),
+        Band::AtLeast(low) => ("at least", vec![low.0]),
+    };
+    // Rounding must not make the value look equal to a bound.
+    let is_close = bounds.iter().any(|bound| rounded(*bound) == rounded(value));
+    let unit = if is_time_measure(name) { "ns" } else { "" };
+    let show = |number: f64| if is_close { format!("{number}{unit}") } else { rounded(number) };
+    let bounds: Vec<String> = bounds.into_iter().map(show).collect();
+    format!("`{name}` is {}, but must be {relation} {}", show(value), bounds.join(" and "))
 }
 
-/// When each operation ended that ended `ok`, and how long it took from its intended start, in
-/// nanoseconds; final operations are not among them.
+/// The completion time and latency of each successful operation, except final operations. Latency
+/// counts from the intended start, in nanoseconds.
 pub(crate) fn latencies(records: &ClientHistory) -> Vec<(SimTime, u64)> {
-    // By client, which has few operations under way; those that never end stay at the front.
+    // Each client has few operations in flight. Unsuccessful ones stay at the front of its list, so
+    // the search starts at the back.
     let mut begun: VecMap<NodeId, Vec<(OpId, u64)>> = VecMap::new();
     let mut latencies = Vec::new();
     for record in records.iter().filter(|record| !record.last) {
@@ -151,7 +159,7 @@ pub(crate) fn latencies(records: &ClientHistory) -> Vec<(SimTime, u64)> {
     latencies
 }
 
-/// How many operations never ended.
+/// The number of operations that never completed.
 pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
     let begun = records.iter().filter(|it| matches!(it.event, HistoryEvent::Invoke { .. })).count();
     (2 * begun - records.len()) as u64
@@ -160,6 +168,14 @@ pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missed_bound_is_rounded_unless_that_hides_the_difference() {
+        let band = Band::deserialize(serde_json::json!({ "at_most": 2e9 })).unwrap();
+        let text = |value| describe_miss("a_ns", value, band);
+        assert_eq!(text(2_852_980_745.0), "`a_ns` is 2.852s, but must be at most 2s");
+        assert_eq!(text(2e9 + 1.0), "`a_ns` is 2000000001ns, but must be at most 2000000000ns");
+    }
 
     #[test]
     fn quantiles_are_of_the_list() {

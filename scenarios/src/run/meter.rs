@@ -1,8 +1,7 @@
-//! Counts in bins of virtual time.
+//! Collects time series in bins of virtual time.
 //!
-//! Nothing on the path of a message knows about bins: the run is stopped at the end of each, where
-//! no event is, and what the kernel has counted is read. A run that nobody asks for series pays
-//! nothing, and one that is asked does the same as without.
+//! The run pauses at the end of each bin, between events, and the meter reads the kernel's
+//! counters. So series cost nothing unless they are requested, and they never change a run.
 
 use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
@@ -14,11 +13,11 @@ use super::judge::{latencies, open_operations, quantile};
 use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
 
-/// A run has at most so many bins: when it would have more, they are made wider.
+/// When a run reaches this number of bins, the bins are widened.
 const BINS_MAX: usize = 200;
-/// The same where somebody chose a width.
+/// Replaces [`BINS_MAX`] if the user chose a width.
 const CHOSEN_BINS_MAX: usize = 10_000;
-/// The narrowest bin that is chosen for a run: a millisecond.
+/// The smallest automatic bin width.
 const NARROWEST_NS: u64 = 1_000_000;
 
 /// Reads the kernel's counts at the end of each bin.
@@ -27,16 +26,16 @@ pub(crate) struct Meter {
     pub(crate) bins: Bins,
     bins_max: usize,
     before: MessageCounts,
-    /// By the index of the kind, then requests and replies of clients, then bytes.
+    /// One row per message kind, followed by client requests, client replies and bytes.
     rows: Vec<Vec<u64>>,
     flows: Vec<FlowRow>,
 }
 
-/// What hosts have moved for one purpose.
+/// The bytes transferred in one of the protocol's data flows.
 #[derive(Debug, Default)]
 struct FlowRow {
     name: &'static str,
-    /// What each host had moved when it was last asked, in its life of then.
+    /// The counter of each host at the previous reading.
     before: VecMap<NodeId, u64>,
     bins: Vec<u64>,
 }
@@ -46,7 +45,7 @@ impl FlowRow {
         let mut sum = 0;
         for (host, now) in moved {
             let before = self.before.insert(host, now).unwrap_or(0);
-            // One that has restarted counts from zero.
+            // The counter restarts from zero when the host does.
             sum += now.checked_sub(before).unwrap_or(now);
         }
         self.bins.push(sum);
@@ -71,7 +70,7 @@ impl Bins {
         self.closed /= factor;
     }
 
-    /// The last instant of the bin that is open.
+    /// The last instant of the current bin.
     pub(crate) fn last(&self) -> SimTime {
         let end = (self.closed as u64 + 1).saturating_mul(self.width_ns);
         SimTime::from_nanos(end - 1)
@@ -79,18 +78,17 @@ impl Bins {
 }
 
 impl SeriesOptions {
-    /// Of so many bins a run has fewer.
     fn bins_max(self) -> usize {
         if self.bin_ns.is_some() { CHOSEN_BINS_MAX } else { BINS_MAX }
     }
 
     fn bins_for(self, scenario: &Scenario) -> Bins {
-        // Zero is refused where it is said; here it must not divide anything.
+        // The command line rejects zero. This guards the division below for other callers.
         let width_ns = self.bin_ns.unwrap_or(NARROWEST_NS).max(1);
         let mut bins = Bins { width_ns, closed: 0 };
         let length_ns = match scenario.end.as_ref().map(|end| end.shape()) {
             Some(EndShape::Heal { at, settle }) => at.0.saturating_add(settle.0),
-            // Nobody knows when it is reached.
+            // The length of the run is unknown.
             Some(EndShape::Milestone { .. }) | None => 0,
         };
         while length_ns / bins.width_ns >= self.bins_max() as u64 {
@@ -99,8 +97,8 @@ impl SeriesOptions {
         bins
     }
 
-    /// How wide the bins of a scenario's runs are at first: wider than what was chosen if there
-    /// would be too many for the length that the scenario says.
+    /// The initial bin width for a scenario. It exceeds the requested width if that would give too
+    /// many bins.
     #[must_use]
     pub fn width_ns(self, scenario: &Scenario) -> u64 {
         self.bins_for(scenario).width_ns
@@ -108,7 +106,6 @@ impl SeriesOptions {
 }
 
 impl Meter {
-    /// Bins for a run of this scenario: wide enough for it, if its length is known.
     pub(crate) fn new(scenario: &Scenario, options: SeriesOptions, run: &dyn AnyRun) -> Meter {
         let counts = run.kernel().counts();
         let (bins, bins_max) = (options.bins_for(scenario), options.bins_max());
@@ -118,7 +115,6 @@ impl Meter {
         Meter { bins, bins_max, before: counts.clone(), rows, flows }
     }
 
-    /// The bin that is open is over.
     pub(crate) fn close_bin(&mut self, run: &dyn AnyRun) {
         self.read(run);
         self.bins.closed += 1;
@@ -144,7 +140,7 @@ impl Meter {
         }
     }
 
-    /// Everything that a run over time is, now that it is over.
+    /// Builds the series at the end of the run.
     pub(crate) fn finish(mut self, run: &dyn AnyRun, spans: &[Span]) -> Series {
         self.read(run);
         self.rows.iter_mut().for_each(trim);
@@ -156,7 +152,7 @@ impl Meter {
         let mut sent: VecMap<String, Vec<u64>> = kinds.zip(self.rows).collect();
         sent.retain(|_, row| !row.is_empty());
         let host_times = sim.host_times();
-        // Those that have left may have reached something before.
+        // Include hosts that reached a milestone and then left.
         let mut hosts: VecSet<NodeId> = sim.members().iter().copied().collect();
         hosts.extend(host_times.iter().flat_map(|(_, times)| times).map(|(host, _)| *host));
         let host_milestones = host_times.iter().map(|(name, times)| {
@@ -175,14 +171,14 @@ impl Meter {
             operations: ended(sim.records(), width_ns, sim.now()),
             latency: took.iter().map(|(_, latency)| *latency).collect(),
             latency_by_bin: latency_by_bin(&took, width_ns),
-            faults: spans.iter().map(|span| span.told(sim.now())).collect(),
+            faults: spans.iter().map(|span| span.interval(sim.now())).collect(),
             host_milestones: host_milestones.collect(),
             hosts: hosts.len() as u64,
         }
     }
 }
 
-/// In the order of a meter's rows.
+/// The counters, in the order of `Meter::rows`.
 fn numbers_of(counts: &MessageCounts) -> impl Iterator<Item = u64> + '_ {
     let others = [counts.client_requests, counts.client_replies, counts.bytes];
     counts.by_kind.iter().copied().chain(others)
@@ -196,8 +192,8 @@ fn bin_of(time: SimTime, width_ns: u64) -> usize {
     (time.nanos() / width_ns) as usize
 }
 
-/// How operations ended, bin by bin. Those that never did count as `info` when the run ends, as
-/// they do in its record.
+/// Counts operations by outcome and bin. As in the record, incomplete operations count as `info` at
+/// the end of the run.
 fn ended(records: &ClientHistory, width_ns: u64, end: SimTime) -> VecMap<String, Vec<u64>> {
     let mut rows: VecMap<String, Vec<u64>> = VecMap::new();
     let mut count = |outcome: &str, at: SimTime, times: u64| {

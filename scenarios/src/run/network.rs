@@ -1,4 +1,4 @@
-//! The network of a scenario, from everywhere over zones to single links.
+//! Builds the network configuration: defaults first, then zones, then individual links.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -9,31 +9,32 @@ use seedbed_sim::{
 };
 
 use super::build::{chance, duration};
-use super::places::Places;
+use super::topology::Topology;
 use crate::format::{
     Bandwidth, Latency, LinkFields, LinkSettings, Nanos, NetworkSettings, QUEUE_DEFAULT, Scenario,
     Selector, Size, Targets,
 };
 
-/// The class of the links from one zone to another, where the scenario gives one.
+/// The link settings for each directed pair of zones that has its own.
 type ZonePairs = BTreeMap<(u16, u16), LinkConfig>;
 
-pub(super) fn build_network(scenario: &Scenario, places: &Places) -> NetworkConfig {
+pub(super) fn build_network(scenario: &Scenario, topology: &Topology) -> NetworkConfig {
     let general = &scenario.network;
     let everywhere = link_config(&LinkConfig::default(), general.link());
     let names: Vec<&str> = scenario.zones.keys().map(String::as_str).collect();
-    let mut zones = place(places, &names);
+    let mut zones = place(topology, &names);
     let mut pairs = zone_pairs(general, &names, &everywhere);
     let mut links = Vec::new();
     // Many entries may name the same large set, such as `all`.
     let mut known_ends = BTreeMap::new();
     for settings in &general.links {
-        // A later entry wins: once one names hosts, those that follow must come after it.
+        // Later entries win, and host links override zone pairs. So after the first entry that
+        // names hosts, all entries become host links.
         match zone_ends(settings, &names).filter(|_| links.is_empty()) {
             Some(ends) => overlay_zones(&mut pairs, &ends, settings, &everywhere),
             None => {
                 let [from, to] = [&settings.from, &settings.to].map(|targets| {
-                    let end = || Rc::new(LinkEnd::new(&places.fixed_targets(targets), &zones));
+                    let end = || Rc::new(LinkEnd::new(&topology.fixed_targets(targets), &zones));
                     known_ends.entry(&targets.0).or_insert_with(end).clone()
                 });
                 overlay_links(&mut links, &pairs, (&from, &to), settings, &everywhere);
@@ -42,22 +43,22 @@ pub(super) fn build_network(scenario: &Scenario, places: &Places) -> NetworkConf
     }
     zones.pairs = pairs.into_iter().map(|((from, to), class)| (from, to, class)).collect();
     let (checksum, addressee) = (general.checksum, general.addressee);
-    let ports = ports(scenario, places, names.len());
+    let ports = ports(scenario, topology, names.len());
     let transport = transport(general);
     NetworkConfig { everywhere, zones, links, transport, checksum, addressee, ports }
 }
 
-/// What hosts and zones as a whole carry.
-fn ports(scenario: &Scenario, places: &Places, zones: usize) -> PortsConfig {
+/// The total bandwidth of each host and zone.
+fn ports(scenario: &Scenario, topology: &Topology, zones: usize) -> PortsConfig {
     let rate = |bandwidth: Option<Bandwidth>| bandwidth.map(|rate| rate.0);
     let general = rate(scenario.network.port);
     let own = scenario.hosts.iter().filter(|settings| settings.port.is_some());
     let mut hosts = Vec::new();
     if general.is_some() || own.clone().next().is_some() {
-        hosts = vec![general; places.hosts.last().map_or(0, |host| host.index() + 1)];
+        hosts = vec![general; topology.hosts.last().map_or(0, |host| host.index() + 1)];
     }
     for settings in own {
-        for host in places.fixed_targets(&settings.select) {
+        for host in topology.fixed_targets(&settings.select) {
             hosts[host.index()] = rate(settings.port);
         }
     }
@@ -76,12 +77,12 @@ fn transport(network: &NetworkSettings) -> Transport {
     })
 }
 
-/// Who is in which zone, by the zones' numbers.
-fn place(places: &Places, names: &[&str]) -> ZonesConfig {
+/// Assigns hosts and clients to numbered zones.
+fn place(topology: &Topology, names: &[&str]) -> ZonesConfig {
     let mut config = ZonesConfig::default();
     for (number, name) in names.iter().enumerate() {
         let zone = Selector::Zone((*name).to_owned());
-        for node in places.fixed(&zone).unwrap_or_default() {
+        for node in topology.fixed(&zone).unwrap_or_default() {
             let list = if node.is_client() { &mut config.clients } else { &mut config.hosts };
             if list.len() <= node.index() {
                 list.resize(node.index() + 1, None);
@@ -92,8 +93,8 @@ fn place(places: &Places, names: &[&str]) -> ZonesConfig {
     config
 }
 
-/// What lies between which zones, each in its direction: what the file says, else what it says of
-/// the other direction, else what was measured.
+/// The latency between zones. The scenario's value has priority, then its value for the opposite
+/// direction, then the measured `wan` preset.
 fn zone_pairs(settings: &NetworkSettings, names: &[&str], everywhere: &LinkConfig) -> ZonePairs {
     let mut pairs = ZonePairs::new();
     let mut set = |from: &str, to: &str, latency: &Latency| {
@@ -119,7 +120,7 @@ fn zone_number(names: &[&str], name: &str) -> Option<u16> {
     u16::try_from(names.binary_search(&name).ok()?).ok()
 }
 
-/// The zones between which an entry lies, if it names nothing else.
+/// The source and destination zones of an entry, if it names only zones.
 fn zone_ends(settings: &LinkSettings, names: &[&str]) -> Option<(Vec<u16>, Vec<u16>)> {
     let zones = |targets: &Targets| -> Option<Vec<u16>> {
         let number = |selector: &Selector| match selector {
@@ -207,7 +208,7 @@ fn link_config(base: &LinkConfig, own: LinkFields<'_>) -> LinkConfig {
     }
 }
 
-/// What a link carries, where each field that is given replaces that of `base`.
+/// The capacity of a link. Each given argument overrides its field of `base`.
 pub(crate) fn capacity(
     base: Capacity,
     bandwidth: Option<Bandwidth>,

@@ -1,4 +1,4 @@
-//! What is kept of a run: one object, the same in `run --format json` and in `results.jsonl`.
+//! The record of a run, as written by `run --format json` and to `results.jsonl`.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize, Serializer};
@@ -20,14 +20,14 @@ pub struct RunRecord {
     pub scenario: String,
     /// The protocol that ran.
     pub protocol: String,
-    /// The seed; a string above 2^53, which JSON numbers may not carry exactly.
+    /// The seed. Above 2^53 it is written as a string, because JSON readers may round such numbers.
     #[serde(with = "super::seed")]
     pub seed: u64,
-    /// What the run says.
+    /// The verdict.
     pub verdict: Verdict,
     /// The property that was violated, or what made the run unknown or vacuous.
     pub property: Option<String>,
-    /// One sentence about it.
+    /// The explanation of the verdict.
     pub message: Option<String>,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
@@ -39,23 +39,23 @@ pub struct RunRecord {
     pub virtual_time_ns: u64,
     /// When each milestone was first reached; absent if never.
     pub milestones: VecMap<String, u64>,
-    /// How long after heal each milestone held: 0 if it held at heal, absent if never.
+    /// The time from the heal until each milestone held. 0 if it held at the heal, absent if never.
     pub milestones_after_heal: VecMap<String, u64>,
     /// Numbers that the protocol, the service or a checker measured.
     #[serde(serialize_with = "plain_numbers")]
     pub measures: VecMap<String, f64>,
-    /// Messages, and what became of them.
+    /// Message counters.
     pub messages: Messages,
-    /// How operations ended.
+    /// Operation counters.
     pub operations: Operations,
     /// How often each kind of fault took effect.
     pub faults: VecMap<String, u64>,
     /// The fault kinds that `swarm` switched off for this seed.
     pub swarm_off: Vec<String>,
-    /// From when on other seeds decided; a search may have asked for more than the scenario.
+    /// The seed changes during the run, including those added by novelty search.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeds: Vec<Reseed>,
-    /// What it looked like over time, if that was asked for.
+    /// Time series, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<Series>,
 }
@@ -89,8 +89,8 @@ impl RunRecord {
         self.verdict == Verdict::Fail && violated.any(|name| name == property)
     }
 
-    /// The number that scenarios judge under this name: a measure, or the time of a milestone in
-    /// nanoseconds, as `milestones.NAME` or `milestones_after_heal.NAME`.
+    /// Looks up a measure, or the time of a milestone in nanoseconds. Milestones are named
+    /// `milestones.NAME` or `milestones_after_heal.NAME`.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<f64> {
         let time = match name.split_once('.') {
@@ -102,7 +102,7 @@ impl RunRecord {
     }
 }
 
-/// Whole numbers without `.0`: times are integers, and so are counts.
+/// Writes whole numbers without `.0`, because times and counts are integers.
 fn plain_numbers<S: Serializer>(
     numbers: &VecMap<String, f64>,
     serializer: S,
@@ -114,14 +114,14 @@ fn plain_numbers<S: Serializer>(
     }))
 }
 
-/// What a run says. In order of precedence: fail, unknown, vacuous, pass.
+/// The verdict of a run. In order of precedence: fail, unknown, vacuous, pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     /// Every property held, and every fault that was reached took effect.
     #[default]
     Pass,
-    /// Every property held, but something that should have happened never did: it proves little.
+    /// Every property held, but a required fault never took effect, so the run proves little.
     Vacuous,
     /// A limit or a budget ran out before a verdict.
     Unknown,
@@ -129,50 +129,49 @@ pub enum Verdict {
     Fail,
 }
 
-/// Messages of a run. `sent + duplicated` is the sum of the fates.
+/// The message counters of a run. `sent + duplicated` equals the sum of all outcomes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Messages {
-    /// Left their host, client traffic included.
+    /// Messages sent, including client traffic.
     pub sent: u64,
     /// Copies that the network made.
     pub duplicated: u64,
     /// Handed to a handler.
     pub delivered: u64,
-    /// Lost on the way.
+    /// Lost in the network.
     pub lost: u64,
     /// Sent into a partition.
     pub cut: u64,
     /// Dropped from a full inbox.
     pub queue_dropped: u64,
-    /// Could not be decoded after corruption, or was refused: by its checksum, or by a host that
-    /// was not its addressee.
+    /// Rejected because of an invalid encoding, a wrong checksum or a wrong addressee.
     pub undecodable: u64,
-    /// Had bits flipped, whether it could still be decoded or not: no fate of its own.
+    /// Had bits flipped. These messages are also counted under their outcome.
     #[serde(default)]
     pub corrupted: u64,
-    /// Went to another host than it was sent to: no fate of its own.
+    /// Routed to the wrong host. These messages are also counted under their outcome.
     #[serde(default)]
     pub misdirected: u64,
-    /// Came to a host that was down.
+    /// Arrived at a host that was down.
     pub host_down: u64,
     /// Not handled when the run ended.
     pub in_flight_at_end: u64,
-    /// Bytes of all that were sent.
+    /// The total size of the sent messages.
     pub bytes: u64,
-    /// How many were sent of each kind; client traffic is `client-request` and `client-reply`.
+    /// Messages sent, by kind. Client traffic is `client-request` and `client-reply`.
     pub by_kind: VecMap<String, u64>,
 }
 
-/// How operations ended.
+/// The number of operations with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Operations {
-    /// Took place.
+    /// Succeeded.
     pub ok: u64,
-    /// Never took place.
+    /// Failed without taking effect.
     pub fail: u64,
-    /// Nobody knows.
+    /// May or may not have taken effect.
     pub info: u64,
 }
 
@@ -184,7 +183,7 @@ mod tests {
     fn measures_are_written_plainly_and_read_back_to_the_last_bit() {
         #[derive(Serialize, Deserialize)]
         struct Measured(#[serde(serialize_with = "plain_numbers")] VecMap<String, f64>);
-        // Numbers that a fast but careless reader of JSON gets wrong by one bit.
+        // A fast, inexact float parser gets these numbers wrong by one bit.
         let numbers = [9074.0, 21.533875338753386, 15.664772727272727, 26.363449691991786, 1e300];
         let names = ["a", "b", "c", "d", "e"].map(str::to_owned);
         let measures: VecMap<String, f64> = names.into_iter().zip(numbers).collect();

@@ -1,21 +1,20 @@
-//! What a traced run leaves behind: the story for people and exporters, and the digests for
-//! `replay`.
+//! The trace of a run, and its per-event digests for `replay`.
 
 use serde::{Deserialize, Serialize};
 
-/// How much a run writes down as it goes.
+/// The amount of detail that a run records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TraceLevel {
-    /// Nothing: digests and counters only.
+    /// Only the final digest and the counters.
     #[default]
     Off,
     /// The digest after each event.
     Digests,
-    /// Everything.
+    /// Digests and trace lines.
     Full,
 }
 
-/// What was written down.
+/// The recorded digests and trace of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Recording {
     /// The digest after each event: `digests[0]` is that of event 1.
@@ -24,17 +23,17 @@ pub struct Recording {
     pub lines: Vec<TraceLine>,
 }
 
-/// One thing that happened: a line of `run --trace FILE`, as JSON.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// One line of `run --trace FILE`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TraceLine {
-    /// The event in which it happened, from 1; 0 before the first.
+    /// The event number, from 1. It is 0 before the first event.
     pub event: u64,
-    /// When, in nanoseconds.
+    /// The virtual time, in nanoseconds.
     pub time_ns: u64,
-    /// The host or client (`n1`, `c1`); none for what happens to the world.
+    /// The host or client, such as `n1` or `c1`. `None` for global events.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub host: Option<String>,
-    /// What: `boot`, `sent`, `handled`, `timer-fired`, ...
+    /// The type of the line: `boot`, `sent`, `handled`, `timer-fired`, ...
     pub what: String,
     /// The message's kind, the milestone's or property's name, the fault's kind.
     #[serde(skip_serializing_if = "Option::is_none", default)]
@@ -48,4 +47,10 @@ pub struct TraceLine {
     /// The details.
     #[serde(skip_serializing_if = "String::is_empty", default)]
     pub text: String,
+    /// For a boot: the incarnation of the host, from 1.
+    #[serde(skip)]
+    pub incarnation: Option<u32>,
+    /// For a sent message: whether the network lost it.
+    #[serde(skip)]
+    pub is_lost: bool,
 }

@@ -1,4 +1,4 @@
-//! Seeds in JSON: numbers, but strings above 2^53, which not every reader of JSON carries exactly.
+//! Seeds in JSON. Seeds above 2^53 are strings, because some JSON readers round such numbers.
 
 use std::fmt;
 

@@ -1,50 +1,48 @@
-//! What a run looked like over time, for whoever asks (`sweep --series`): counts in bins of virtual
-//! time, latencies, when faults held, and when each host reached a milestone.
+//! The time series of a run (`--series`): traffic, latencies, fault intervals and milestone times.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::histogram::Histogram;
 
-/// How series are made.
+/// Options of time series.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesOptions {
-    /// How wide a bin is, in nanoseconds. Without, it is chosen such that a run has at most 200
-    /// bins: the narrowest of 1, 2, 10, 20, 100 ms and so on for the length that the scenario says;
-    /// a run of unknown length begins with 1 ms, and goes on to the next width whenever it has 200.
-    /// A chosen width grows in the same way, from 10,000 bins.
+    /// The bin width, in nanoseconds. The default is the smallest of 1, 2, 10, 20, 100 ms and so on
+    /// that gives fewer than 200 bins. Bins are widened whenever a run reaches 200 of them, or
+    /// 10,000 with an explicit width.
     pub bin_ns: Option<u64>,
 }
 
-/// A run over time. Bin number `i` covers the virtual time from `i * bin_ns` up to, but without,
-/// `(i + 1) * bin_ns`. Bins at the end in which nothing happened are left out.
+/// The time series of one run. Bin `i` covers `i * bin_ns..(i + 1) * bin_ns`. Trailing empty bins
+/// are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Series {
-    /// How wide a bin is, in nanoseconds.
+    /// The bin width, in nanoseconds.
     pub bin_ns: u64,
-    /// How many messages left their host in each bin, by kind; client traffic is `client-request`
-    /// and `client-reply`. Kinds that were never sent are left out.
+    /// Messages sent per bin, by kind. Client traffic is `client-request` and `client-reply`.
+    /// Unused kinds are omitted.
     pub sent: VecMap<String, Vec<u64>>,
-    /// The bytes of all of those.
+    /// Bytes sent per bin.
     pub bytes: Vec<u64>,
-    /// How many bytes hosts have moved in each bin, by what for, where the protocol tells. What a
-    /// host moved in the bin in which it crashed is not known.
+    /// Bytes per bin in each data flow that the protocol reports. A host's bytes are missing from
+    /// the bin in which it crashed.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub flows: VecMap<String, Vec<u64>>,
-    /// How many operations ended in each bin, by outcome: `ok`, `fail`, `info`.
+    /// Completed operations per bin, by outcome: `ok`, `fail`, `info`.
     pub operations: VecMap<String, Vec<u64>>,
-    /// How long operations took that ended `ok`, from their intended start, in nanoseconds; final
-    /// operations are not among them.
+    /// The latency of successful operations from their intended start, in nanoseconds. Final
+    /// operations are excluded.
     pub latency: Histogram,
-    /// The same by the bin in which they ended.
+    /// The same latencies, by bin of completion.
     pub latency_by_bin: LatencyByBin,
-    /// When faults held: from, until (in nanoseconds), and the kind. What repairs (`restart`,
-    /// `heal`, `unclog`) has no length; what holds when the run ends holds until then.
+    /// The start and end of each fault in nanoseconds, and its kind. Repairs (`restart`, `heal`,
+    /// `unclog`) have length zero. Faults that are still active end with the run.
     pub faults: Vec<(u64, u64, String)>,
     /// When each host first reached a milestone, in nanoseconds; hosts that never did are left out.
     pub host_milestones: VecMap<String, VecMap<String, u64>>,
-    /// How many hosts there are: of so many, those of `host_milestones` are a share.
+    /// The number of hosts, which is the denominator for `host_milestones`.
     pub hosts: u64,
 }
 
@@ -56,13 +54,12 @@ pub struct LatencyByBin {
     pub p50: Vec<u64>,
     /// The 99th percentile.
     pub p99: Vec<u64>,
-    /// The longest.
+    /// The maximum.
     pub max: Vec<u64>,
 }
 
-/// How many bins of a width are taken together when there are too many: 2 or 5, such that round
-/// widths stay round (1, 2, 10, 20, 100 ms; 30, 60, 300 ms). It depends on the width alone, so
-/// that all widths to which one width may grow divide each other.
+/// The factor by which bins are widened: 2 or 5, so that widths stay round (1, 2, 10, 20, 100 ms).
+/// It depends only on the width, so runs that start with the same width have compatible bins.
 #[must_use]
 pub fn bins_together(width_ns: u64) -> u64 {
     let mut digits = width_ns.max(1);
@@ -76,7 +73,6 @@ pub fn bins_together(width_ns: u64) -> u64 {
 mod tests {
     use super::*;
 
-    /// A wide bin is made of whole narrow ones, whatever a run began with.
     #[test]
     fn widths_grow_by_round_factors() {
         let widths = |first: u64| {

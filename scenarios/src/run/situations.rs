@@ -1,47 +1,47 @@
-//! In which situations a run is: what search by novelty goes by.
+//! Samples abstract cluster states for novelty search.
 //!
-//! Hosts are told apart only by what they are (`leader`, `down`) and roughly by how far each is
-//! behind the others, not by their names: a state that differs in nothing else is no new one.
+//! A state consists of the role of each host (`leader`, `down`) and its approximate lag behind the
+//! others. Host names are ignored, so symmetric states are equal.
 
 use seedbed_sim::SimTime;
 use seedbed_sim::rng::{hash_name, mix};
 
-/// How often somebody looks, in virtual nanoseconds.
+/// The sampling interval, in virtual nanoseconds.
 const PERIOD_NS: u64 = 50_000_000;
 
-/// A situation, and when a run first came into it.
+/// An abstract cluster state that a run reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Situation {
-    /// When.
+    /// The time of its first occurrence, in nanoseconds.
     pub at_ns: u64,
-    /// What tells it from others.
+    /// The hash that identifies the state.
     pub hash: u64,
 }
 
-/// What a host is in the middle of.
+/// The abstract state of one host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
-    /// What the protocol calls it now.
+pub(crate) struct HostState {
+    /// The protocol's selectors that match the host, or `down`.
     pub(crate) role: String,
-    /// [`seedbed_protocols::Protocol::standing`].
+    /// The protocol's progress counters, such as the term and the commit index.
     pub(crate) counters: Vec<u64>,
 }
 
-/// Looks at a run again and again, where no event is.
+/// Samples the cluster periodically, between events.
 #[derive(Debug, Default)]
-pub(crate) struct Lookout {
+pub(crate) struct StateSampler {
     looks: u64,
     pub(crate) seen: Vec<Situation>,
 }
 
-impl Lookout {
-    /// When it wants to look next.
+impl StateSampler {
+    /// The time of the next sample.
     pub(crate) fn next(&self) -> SimTime {
         SimTime::from_nanos((self.looks + 1) * PERIOD_NS)
     }
 
-    /// Notes the situation that the hosts are in, if it is a new one.
-    pub(crate) fn look(&mut self, hosts: &[Standing]) {
+    /// Records the current state if it is new.
+    pub(crate) fn look(&mut self, hosts: &[HostState]) {
         self.looks += 1;
         let hash = hash_of(hosts);
         if self.seen.iter().all(|known| known.hash != hash) {
@@ -50,16 +50,16 @@ impl Lookout {
     }
 }
 
-fn hash_of(hosts: &[Standing]) -> u64 {
+fn hash_of(hosts: &[HostState]) -> u64 {
     let count = hosts.iter().map(|host| host.counters.len()).max().unwrap_or(0);
-    let counter = |host: &Standing, index: usize| host.counters.get(index).copied();
+    let counter = |host: &HostState, index: usize| host.counters.get(index).copied();
     let highest: Vec<u64> = (0..count)
         .map(|index| hosts.iter().filter_map(|host| counter(host, index)).max().unwrap_or(0))
         .collect();
     let mut words: Vec<u64> = Vec::with_capacity(hosts.len());
     for host in hosts {
         let behind = host.counters.iter().zip(&highest).map(|(own, highest)| highest - own);
-        // Not at all, by one, by two or three, by four to seven, and so on.
+        // Logarithmic buckets: 0, 1, 2 to 3, 4 to 7, and so on.
         let steps = behind.map(|behind| u64::from(u64::BITS - behind.leading_zeros()));
         words.push(steps.fold(hash_name(&host.role), mix));
     }
@@ -71,19 +71,18 @@ fn hash_of(hosts: &[Standing]) -> u64 {
 mod tests {
     use super::*;
 
-    fn hosts(standings: &[(&str, &[u64])]) -> Vec<Standing> {
-        let host = |(role, counters): &(&str, &[u64])| Standing {
+    fn hosts(standings: &[(&str, &[u64])]) -> Vec<HostState> {
+        let host = |(role, counters): &(&str, &[u64])| HostState {
             role: (*role).to_owned(),
             counters: counters.to_vec(),
         };
         standings.iter().map(host).collect()
     }
 
-    /// How many situations these are.
-    fn count(all: &[Vec<Standing>]) -> usize {
-        let mut lookout = Lookout::default();
-        all.iter().for_each(|hosts| lookout.look(hosts));
-        lookout.seen.len()
+    fn count(all: &[Vec<HostState>]) -> usize {
+        let mut sampler = StateSampler::default();
+        all.iter().for_each(|hosts| sampler.look(hosts));
+        sampler.seen.len()
     }
 
     #[test]
@@ -110,11 +109,11 @@ mod tests {
     #[test]
     fn a_situation_is_noted_when_it_is_first_seen() {
         let (calm, split) = (hosts(&[("leader", &[1])]), hosts(&[("candidate", &[2])]));
-        let mut lookout = Lookout::default();
+        let mut sampler = StateSampler::default();
         for hosts in [&calm, &calm, &split, &calm] {
-            lookout.look(hosts);
+            sampler.look(hosts);
         }
-        let times: Vec<u64> = lookout.seen.iter().map(|seen| seen.at_ns).collect();
+        let times: Vec<u64> = sampler.seen.iter().map(|seen| seen.at_ns).collect();
         assert_eq!(times, [PERIOD_NS, 3 * PERIOD_NS]);
     }
 }

@@ -1,17 +1,15 @@
-//! Writes a run down: every line with the event that caused it, and the digest after each event.
+//! Records the trace lines of a run with their causes, and the digest after each event.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{Entry, NodeId, Tracer, What};
+use crate::text::{count_of, shorten_durations};
+use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer};
 
 use super::recording::{Recording, TraceLevel, TraceLine};
 
-/// The kind under which the runner reports what it found violated: `property: message`.
-pub(crate) const VIOLATION: &str = "violation";
-
-/// The lines with which something begins on a host. Most events have one.
+/// The line types that start an event on a host. Most events have one such line.
 const BEGINNINGS: [&str; 6] =
     ["boot", "handled", "disconnected", "timer-fired", "durable", "invoke"];
 
@@ -20,7 +18,7 @@ const BEGINNINGS: [&str; 6] =
 pub(crate) struct Recorder {
     level: TraceLevel,
     recording: Recording,
-    /// The event in which a message that is under way was sent.
+    /// The sending event of each message in flight.
     sent: BTreeMap<u32, u64>,
     /// The event in which a timer of a host was set.
     set: BTreeMap<(NodeId, u32), u64>,
@@ -32,7 +30,7 @@ pub(crate) struct Recorder {
 pub(crate) struct SharedRecorder(pub(crate) Rc<RefCell<Recorder>>);
 
 impl Tracer for SharedRecorder {
-    fn record(&mut self, entry: &Entry<'_>) {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
         self.0.borrow_mut().record(entry);
     }
 
@@ -46,13 +44,13 @@ impl Recorder {
         Recorder { level, ..Recorder::default() }
     }
 
-    fn record(&mut self, entry: &Entry<'_>) {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
         if self.level != TraceLevel::Full {
             return;
         }
-        let (what, kind, peer, more) = tell(&entry.what);
-        let text = entry.text.to_string();
-        let mut line = TraceLine {
+        let (what, kind, peer, more) = describe(&entry.what);
+        let text = shorten_durations(&entry.text.to_string());
+        let line = TraceLine {
             event: entry.event,
             time_ns: entry.time.nanos(),
             host: entry.host.map(|host| host.to_string()),
@@ -60,46 +58,44 @@ impl Recorder {
             kind: kind.map(str::to_owned),
             peer: peer.map(|peer| peer.to_string()),
             cause: self.cause(entry),
+            incarnation: match entry.what {
+                TraceEvent::Boot { incarnation } => Some(incarnation),
+                _ => None,
+            },
+            is_lost: matches!(entry.what, TraceEvent::Sent { fate: "lost", .. }),
             text: match more {
                 None => text,
                 Some(more) if text.is_empty() => more,
                 Some(more) => format!("{text} ({more})"),
             },
         };
-        // What the runner itself found: the kernel only passes it on.
-        if let What::Fault { kind: VIOLATION } = entry.what
-            && let Some((property, message)) = line.text.split_once(": ")
-        {
-            line.what = "violation".to_owned();
-            line.kind = Some(property.to_owned());
-            line.text = message.to_owned();
-        }
+
         if let Some(host) = entry.host.filter(|_| BEGINNINGS.contains(&what)) {
             self.hosts.entry(entry.event).or_insert(host);
         }
         self.recording.lines.push(line);
     }
 
-    /// Keeps the side tables of what is under way, and finds the cause of what arrives.
-    fn cause(&mut self, entry: &Entry<'_>) -> Option<u64> {
+    /// Tracks messages in flight and pending timers, and returns the event that caused `entry`.
+    fn cause(&mut self, entry: &TraceEntry<'_>) -> Option<u64> {
         match entry.what {
-            What::Sent { parcel, .. } | What::Copied { copy: parcel, .. } => {
-                self.sent.insert(parcel, entry.event);
+            TraceEvent::Sent { message_id, .. } | TraceEvent::Copied { copy: message_id, .. } => {
+                self.sent.insert(message_id, entry.event);
                 None
             }
-            What::Handled { parcel, .. } | What::Dropped { parcel, .. } => {
-                self.sent.remove(&parcel)
+            TraceEvent::Handled { message_id, .. } | TraceEvent::Dropped { message_id, .. } => {
+                self.sent.remove(&message_id)
             }
-            What::TimerSet { timer, .. } => {
+            TraceEvent::TimerSet { timer, .. } => {
                 self.set.insert((entry.host?, timer), entry.event);
                 None
             }
-            What::TimerFired { timer } => self.set.get(&(entry.host?, timer)).copied(),
+            TraceEvent::TimerFired { timer } => self.set.get(&(entry.host?, timer)).copied(),
             _ => None,
         }
     }
 
-    /// The host in the middle of an event.
+    /// The host that handled an event.
     pub(crate) fn host_of(&self, event: u64) -> Option<String> {
         self.hosts.get(&event).map(NodeId::to_string)
     }
@@ -109,41 +105,49 @@ impl Recorder {
     }
 }
 
-/// What a line says beside the kernel's own text: what happened, the kind, the other end, and more.
-fn tell<'a>(what: &What<'a>) -> (&'static str, Option<&'a str>, Option<NodeId>, Option<String>) {
+/// The type, kind, peer and extra text of a trace line.
+fn describe<'a>(
+    what: &TraceEvent<'a>,
+) -> (&'static str, Option<&'a str>, Option<NodeId>, Option<String>) {
     match *what {
-        What::Boot { incarnation } => ("boot", None, None, Some(format!("life {incarnation}"))),
-        What::Crash { operations_lost, bytes_lost } => {
-            let lost = format!("{operations_lost} disk operations, {bytes_lost} bytes lost");
+        TraceEvent::Boot { incarnation } => {
+            ("boot", None, None, Some(format!("incarnation {incarnation}")))
+        }
+        TraceEvent::Crash { operations_lost, bytes_lost } => {
+            let lost = format!(
+                "{}, {} lost",
+                count_of(operations_lost, "disk operation"),
+                count_of(bytes_lost, "byte")
+            );
             ("crash", None, None, Some(lost))
         }
-        What::Stopped => ("stopped", None, None, None),
-        What::Pause => ("pause", None, None, None),
-        What::Resume => ("resume", None, None, None),
-        What::Sent { to, kind, fate, .. } => {
+        TraceEvent::Stopped => ("stopped", None, None, None),
+        TraceEvent::Pause => ("pause", None, None, None),
+        TraceEvent::Resume => ("resume", None, None, None),
+        TraceEvent::Sent { to, kind, fate, .. } => {
             ("sent", Some(kind), Some(to), (fate != "arrives").then(|| fate.to_owned()))
         }
-        What::Copied { .. } => ("copied", None, None, None),
-        What::Corrupted { .. } => ("corrupted", None, None, None),
-        What::Misdirected { meant, to, .. } => {
+        TraceEvent::Copied { .. } => ("copied", None, None, None),
+        TraceEvent::Corrupted { .. } => ("corrupted", None, None, None),
+        TraceEvent::Misdirected { meant, to, .. } => {
             ("misdirected", None, Some(to), Some(format!("meant for {meant}")))
         }
-        What::Handled { from, kind, .. } => ("handled", Some(kind), Some(from), None),
-        What::Dropped { from, kind, why, .. } => {
+        TraceEvent::Handled { from, kind, .. } => ("handled", Some(kind), Some(from), None),
+        TraceEvent::Dropped { from, kind, why, .. } => {
             ("dropped", Some(kind), Some(from), Some(why.to_owned()))
         }
-        What::Disconnected { peer } => ("disconnected", None, Some(peer), None),
-        What::TimerSet { at, .. } => ("timer-set", None, None, Some(format!("for {at}"))),
-        What::TimerFired { .. } => ("timer-fired", None, None, None),
-        What::Durable => ("durable", None, None, None),
-        What::Note => ("note", None, None, None),
-        What::Milestone { name } => ("milestone", Some(name), None, None),
-        What::Fault { kind } => ("fault", Some(kind), None, None),
-        What::Invoke => ("invoke", None, None, None),
-        What::Ended { outcome } => ("ended", Some(outcome), None, None),
-        What::Delivered => ("delivered", None, None, None),
-        What::Violation { property } => ("violation", Some(property), None, None),
-        // The kernel may learn to say more.
+        TraceEvent::Disconnected { peer } => ("disconnected", None, Some(peer), None),
+        TraceEvent::TimerSet { at, .. } => ("timer-set", None, None, Some(format!("for {at}"))),
+        TraceEvent::TimerFired { .. } => ("timer-fired", None, None, None),
+        TraceEvent::Durable => ("durable", None, None, None),
+        TraceEvent::Note => ("note", None, None, None),
+        TraceEvent::Milestone { name } => ("milestone", Some(name), None, None),
+        TraceEvent::Fault { kind } => ("fault", Some(kind), None, None),
+        TraceEvent::Invoke => ("invoke", None, None, None),
+        TraceEvent::Ended { outcome } => ("ended", Some(outcome), None, None),
+        TraceEvent::Delivered => ("delivered", None, None, None),
+        TraceEvent::Violation { property } => ("violation", Some(property), None, None),
+        // The enum is non-exhaustive.
         _ => ("other", None, None, None),
     }
 }

@@ -1,4 +1,4 @@
-//! The simulation as the director and the script see it: a kernel, and what needs its protocol.
+//! The simulation as the director and the script use it: a kernel and its type-erased protocol.
 
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
@@ -8,41 +8,41 @@ use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
     NodeSet, SimTime, Stop,
 };
-use seedbed_terms::{Amends, AnyProtocol, AnyRun, AnyService};
+use seedbed_terms::{AnyProtocol, AnyRun, AnyService, CleanupOps};
 use serde_json::Value;
 
-use super::build::{Built, read_params};
+use super::build::{RunSetup, read_params};
 use super::meter::Meter;
-use super::places::distinct;
-use super::situations::{Lookout, Standing};
+use super::situations::{HostState, StateSampler};
+use super::topology::distinct;
 use crate::format::Scenario;
 
-/// What a host has answered to an operation that the script submitted.
+/// A host's reply to an operation of the script.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Reply {
-    /// It took place and returned this.
+    /// The operation succeeded with this result.
     Returned(Value),
-    /// The host does not take it; another one may.
+    /// The host refused the operation, and may suggest another host.
     Refused(Option<NodeId>),
-    /// The host may carry it out, and will not say so.
+    /// The outcome is unknown.
     Lost,
 }
 
-/// A simulation, with the names that its protocol gives to hosts.
+/// A running simulation and its protocol.
 pub(crate) struct World {
     pub(crate) run: Box<dyn AnyRun>,
     pub(crate) service: &'static dyn AnyService,
-    /// How long hosts are given after heal to agree, before clients ask for the last time.
+    /// The time between the heal and the final operations, in which hosts must converge.
     pub(crate) convergence: Duration,
-    /// Counts in bins, if somebody wants them.
+    /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
-    /// Notes situations, if somebody wants them.
-    pub(crate) lookout: Option<Lookout>,
+    /// Samples cluster states, if requested.
+    pub(crate) sampler: Option<StateSampler>,
     protocol: &'static dyn AnyProtocol,
     selectors: Vec<&'static str>,
-    /// For each workload, what clients do after heal to undo what it has done.
-    amends: Vec<Amends>,
-    /// The params of each host that the scenario gives it, over which faults put theirs.
+    /// The cleanup operations of each workload, which clients run after the heal.
+    cleanup: Vec<CleanupOps>,
+    /// The params of each host in the scenario. Faults override fields of these.
     params: Vec<Rc<Value>>,
     /// Whether params are keyed by protocol.
     keyed: bool,
@@ -66,25 +66,24 @@ impl World {
     pub(crate) fn new(
         protocol: &'static dyn AnyProtocol,
         run: Box<dyn AnyRun>,
-        built: Built,
+        built: RunSetup,
         keyed: bool,
     ) -> World {
         World {
             run,
             service: protocol.service(),
-            convergence: built.params.convergence_bound(built.places.members.len()),
+            convergence: built.params.convergence_bound(built.topology.members.len()),
             meter: None,
-            lookout: None,
+            sampler: None,
             protocol,
             selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
-            amends: built.workloads.into_iter().map(|plan| plan.amends).collect(),
+            cleanup: built.workloads.into_iter().map(|plan| plan.cleanup).collect(),
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
             keyed,
         }
     }
 
-    /// Runs until something wants attention, at most through `until`. Stops on the way for those
-    /// who look at the run where no event is.
+    /// Runs until the kernel stops, at most through `until`. Pauses between events to take samples.
     pub(crate) fn run(&mut self, until: SimTime) -> Stop {
         while let Some(pause) = self.next_look().filter(|pause| *pause < until) {
             match self.run.kernel_mut().run(pause) {
@@ -97,22 +96,22 @@ impl World {
 
     fn next_look(&self) -> Option<SimTime> {
         let bin = self.meter.as_ref().map(|meter| meter.bins.last());
-        bin.into_iter().chain(self.lookout.as_ref().map(Lookout::next)).min()
+        bin.into_iter().chain(self.sampler.as_ref().map(StateSampler::next)).min()
     }
 
     fn look(&mut self, now: SimTime) {
         if let Some(meter) = self.meter.as_mut().filter(|meter| meter.bins.last() == now) {
             meter.close_bin(&*self.run);
         }
-        if self.lookout.as_ref().is_some_and(|lookout| lookout.next() == now) {
+        if self.sampler.as_ref().is_some_and(|sampler| sampler.next() == now) {
             let selected = self.selected();
-            let standing = |host: &NodeId| Standing {
+            let standing = |host: &NodeId| HostState {
                 role: self.role_among(*host, &selected),
                 counters: self.run.standing(*host),
             };
-            let hosts: Vec<Standing> = self.members().iter().map(standing).collect();
-            if let Some(lookout) = &mut self.lookout {
-                lookout.look(&hosts);
+            let hosts: Vec<HostState> = self.members().iter().map(standing).collect();
+            if let Some(sampler) = &mut self.sampler {
+                sampler.look(&hosts);
             }
         }
     }
@@ -133,31 +132,30 @@ impl World {
         matching.map(|(name, _)| *name).collect::<Vec<_>>().join(",")
     }
 
-    /// Puts fields over the scenario's params of a host, from its next boot on.
+    /// Overrides params of a host, starting with its next boot.
     pub(crate) fn set_params(&mut self, host: NodeId, over: &Value) {
         let mut params = Value::clone(&self.params[host.index()]);
         Scenario::merge_keyed_params(self.protocol.name(), self.keyed, &mut params, over);
         match read_params(self.protocol, "params", &params) {
             Ok(typed) => self.run.set_params(host, &*typed, &params.to_string()),
-            Err(error) => panic!("{error}: params are looked at before the run"),
+            Err(error) => panic!("{error}: params are validated before the run"),
         }
     }
 
-    /// The files that a disk durably has, with their lengths.
+    /// The durable files of a host, with their lengths.
     pub(crate) fn durable_files(&self, host: NodeId) -> Vec<(String, u64)> {
         let disk = self.disk(host).durable();
         disk.list("").map(|name| (name.to_owned(), disk.len(name).unwrap_or(0))).collect()
     }
 
-    /// Clients issue nothing new, and repeat the service's final operations on these hosts until
-    /// they are ok.
+    /// Stops the workloads. Clients then retry the final operations on `hosts` until they succeed.
     pub(crate) fn finish_clients(&mut self, hosts: &[NodeId]) {
-        // A host that has left does not answer, and one whose disk is rotten may refuse to work.
+        // A host that has left does not reply, and a host with bit rot may refuse to start.
         let mut asked = hosts.to_vec();
-        asked.retain(|host| !self.has_left(*host) && !self.disk(*host).is_rotten());
-        let amends = self.amends.iter().flat_map(|of_workload| of_workload(&asked)).collect();
+        asked.retain(|host| !self.has_left(*host) && !self.disk(*host).has_bit_rot());
+        let cleanup = self.cleanup.iter().flat_map(|of_workload| of_workload(&asked)).collect();
         let (wait, finals) = (self.convergence, self.service.finals(&asked));
-        self.run.kernel_mut().finish_clients(amends, wait, finals);
+        self.run.kernel_mut().finish_clients(cleanup, wait, finals);
     }
 
     pub(crate) fn kind_index(&self, name: &str) -> Option<u16> {
@@ -168,17 +166,16 @@ impl World {
         }
     }
 
-    /// The hosts that a selector of the protocol finds now, the preferred one first.
+    /// The hosts that a protocol's selector matches now, the preferred one first.
     pub(crate) fn select(&self, name: &str) -> Vec<NodeId> {
         distinct(self.run.select(name))
     }
 
-    /// The term (or view) that the node on `host` is in, if it has such.
     pub(crate) fn term(&self, host: NodeId) -> Option<u64> {
-        find_term(&self.run.node(host)?)
+        self.run.term(host)
     }
 
-    /// What the last host has answered to the submission of a number, if it has.
+    /// The latest reply to a submission, if any.
     pub(crate) fn reply(&self, number: u64) -> Option<Reply> {
         Some(match self.submission(number).answer.as_ref()? {
             Answer::Done(ret) | Answer::Once(ret) => Reply::Returned(self.service.ret_json(ret)),
@@ -187,16 +184,4 @@ impl World {
             Answer::Unknown => Reply::Lost,
         })
     }
-}
-
-/// The fields in which nodes keep what orders their leaders.
-const TERM_FIELDS: &[&str] = &["term", "current_term", "view", "ballot", "epoch"];
-
-/// Looks for a term in a serialized node, and one level further down for nested protocols.
-fn find_term(node: &Value) -> Option<u64> {
-    let own = |fields: &serde_json::Map<String, Value>| {
-        TERM_FIELDS.iter().find_map(|name| fields.get(*name)?.as_u64())
-    };
-    let fields = node.as_object()?;
-    own(fields).or_else(|| fields.values().find_map(|inner| own(inner.as_object()?)))
 }

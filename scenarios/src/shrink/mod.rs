@@ -1,29 +1,28 @@
-//! From a failure that a machine found to a scenario that a person would write.
+//! Shrinks a failing scenario to a small one that fails the same way.
 //!
-//! What happens in a failing run has a hundred causes, of which few matter. Shrinking leaves things
-//! out and makes the rest simpler, one change at a time, and keeps every change after which the
-//! same property is still violated. (Delta debugging: Zeller, Hildebrandt, IEEE TSE 2002.)
+//! Shrinking removes or simplifies one part at a time, and keeps the change if the same property is
+//! still violated. This is delta debugging (Zeller and Hildebrandt, IEEE TSE 2002).
 //!
 //! ```text
-//! reductions.rs  what may be left out, or said more simply: faults, clients, hosts, settings
-//! values.rs      simpler numbers and times
-//! fates.rs       random loss as single messages that are lost, by name
-//! bench.rs       makes runs of scenarios that are at hand as JSON
-//! trials.rs      tries many changes at once, and takes the first that still fails
+//! reductions.rs  removes or simplifies faults, clients, hosts and settings
+//! values.rs      simplifies numbers and times
+//! losses.rs      replaces random loss by explicit faults
+//! loader.rs      loads and runs scenarios from JSON values
+//! trials.rs      runs candidates in parallel
 //! ```
 //!
-//! A run is cheap, and so is another seed: what does not fail with the old one is tried with a few
-//! others. So the result is a scenario *and* a seed, the lowest that shows it.
+//! Runs are cheap, so a candidate that passes with the current seed is also tried with other seeds.
+//! The result is a scenario and the lowest failing seed that was found.
 
-mod bench;
-mod fates;
+mod loader;
+mod losses;
 mod reductions;
 mod trials;
 mod values;
 
 use serde_json::{Value, json};
 
-pub use bench::{Bench, Workbench};
+pub use loader::{RegistryRunner, ScenarioLoader};
 
 use self::reductions::REDUCTIONS;
 use self::trials::Trials;
@@ -31,26 +30,26 @@ use crate::failure::Failure;
 use crate::reference::pretty;
 use crate::run::{Decision, RunRecord};
 
-/// How many other seeds a change is tried with: more and more, while there is time.
+/// The number of extra seeds per candidate, in each successive pass.
 const SEEDS: [u64; 3] = [0, 12, 100];
-/// A story with more lost messages than this is told better by how often they are lost.
+/// With more lost messages than this, a loss rate is easier to read than explicit faults.
 const NAMED_MAX: usize = 12;
-/// How many seeds are looked through for the lowest one that fails.
+/// The number of seeds searched for the lowest failing one.
 const LOWEST_MAX: u64 = 500;
 
-/// What a file begins with, and what comes after it.
+/// The order of fields in a written scenario.
 const ORDER: &str = "$schema format_version extends name about protocol params nodes spare zones \
                      hosts network boot_spread contract inputs workloads script faults end checks \
                      sometimes measures limits swarm reseeds seeds expect";
 
-/// How much effort shrinking may be.
+/// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkOptions {
-    /// How many seconds it may take.
+    /// The time limit, in seconds.
     pub seconds: f64,
-    /// How many runs it may make, more or less, for results that depend on no clock.
+    /// The approximate limit on runs, for results that do not depend on real time.
     pub runs: u64,
-    /// How many runs are made at once.
+    /// The number of threads.
     pub jobs: usize,
 }
 
@@ -61,15 +60,15 @@ pub struct Case {
     pub scenario: Value,
     /// The seed.
     pub seed: u64,
-    /// What came of it.
+    /// The record of the run.
     pub record: RunRecord,
     /// When the property was violated, in nanoseconds.
     pub violated_ns: u64,
-    /// What was drawn.
+    /// The random faults of the run.
     pub(crate) decisions: Vec<Decision>,
 }
 
-/// What a person has to read, and what a run has to do.
+/// The size of a failing scenario and its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Extent {
     /// Events until the violation.
@@ -87,7 +86,7 @@ pub struct Extent {
 }
 
 impl Case {
-    /// How large it is.
+    /// Measures the size of the case.
     #[must_use]
     pub fn extent(&self) -> Extent {
         let record = &self.record;
@@ -108,41 +107,43 @@ impl Case {
     }
 }
 
-/// What came of shrinking.
+/// The result of shrinking.
 #[derive(Clone, Debug)]
-pub struct Shrunk {
-    /// The failure as it was.
+pub struct ShrinkOutcome {
+    /// The original failure.
     pub before: Case,
-    /// As small as it has become.
+    /// The smallest failure found.
     pub after: Case,
-    /// How many runs it took.
+    /// The number of runs used.
     pub runs: u64,
-    /// Whether there was nothing left to try; else the time was up.
+    /// Whether shrinking finished within its budget.
     pub is_done: bool,
 }
 
-/// Shrinks a failure. `from` is a step that an earlier call had come to, a scenario and its seed:
-/// if that still fails, shrinking goes on from there. `watch` is shown each step, from the first:
-/// whoever keeps it loses nothing when the process is killed. None if the run does not fail any
-/// more.
+/// Shrinks a failure. Returns `None` if the original run no longer fails.
+///
+/// `watch` receives every improvement, so that the caller can save progress. To resume, pass a
+/// saved scenario and seed as `from`. It is ignored if it no longer fails.
 pub fn shrink(
-    bench: &dyn Bench,
+    loader: &dyn ScenarioLoader,
     failure: &Failure,
     from: Option<(Value, u64)>,
     options: ShrinkOptions,
     watch: &mut dyn FnMut(&Case),
-) -> Option<Shrunk> {
-    let trials = Trials::new(bench, failure, options);
+) -> Option<ShrinkOutcome> {
+    let trials = Trials::new(loader, failure, options);
     let own = single_protocol(&failure.scenario, &failure.protocol);
     let before = trials.beginning(&own, failure.seed)?;
-    let bare = || trials.first(vec![bared(&before.scenario, &failure.property)], &[before.seed]);
+    let bare = || {
+        trials.first(vec![strip_sweep_fields(&before.scenario, &failure.property)], &[before.seed])
+    };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
     let case = step.or_else(bare).unwrap_or_else(|| before.clone());
     let mut shrinker = Shrinker { trials, case, watch };
     shrinker.work();
     let Shrinker { trials, case, .. } = shrinker;
     let after = Case { scenario: titled(&case, failure), ..case };
-    Some(Shrunk { before, after, runs: trials.runs(), is_done: !trials.is_over() })
+    Some(ShrinkOutcome { before, after, runs: trials.runs(), is_done: !trials.is_over() })
 }
 
 struct Shrinker<'a> {
@@ -153,11 +154,11 @@ struct Shrinker<'a> {
 
 impl Shrinker<'_> {
     fn work(&mut self) {
-        // What fails with the very same seed fails for the same reason, so that comes first.
+        // Start without extra seeds: a failure with the same seed most likely has the same cause.
         for seeds in SEEDS {
             while self.reduce(seeds) {}
             if seeds > 0 {
-                self.name_fates();
+                self.make_losses_explicit();
             }
         }
         let lower: Vec<u64> = (0..self.case.seed.min(LOWEST_MAX)).collect();
@@ -166,13 +167,13 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tells which messages are lost, if that comes down to a few.
-    fn name_fates(&mut self) {
-        let Some(mut case) = fates::named(&self.case, &self.trials) else { return };
+    /// Replaces random loss by explicit faults, if only a few are needed.
+    fn make_losses_explicit(&mut self) {
+        let Some(mut case) = losses::named(&self.case, &self.trials) else { return };
         while let Some(fewer) = self.trials.first(reductions::fewer_faults(&case), &[case.seed]) {
             case = fewer;
         }
-        if fates::count(&case.scenario) <= NAMED_MAX {
+        if losses::count(&case.scenario) <= NAMED_MAX {
             self.accept(case);
             while self.reduce(0) {}
         }
@@ -213,8 +214,8 @@ fn single_protocol(scenario: &Value, protocol: &str) -> Value {
     scenario
 }
 
-/// Without what only a sweep judges, and what only reports show.
-fn bared(scenario: &Value, property: &str) -> Value {
+/// Removes the fields that only sweeps and reports use.
+fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
     let mut bare = scenario.clone();
     if let Some(fields) = bare.as_object_mut() {
         for name in ["$schema", "about", "sometimes", "measures", "seeds", "extends"] {
@@ -225,7 +226,7 @@ fn bared(scenario: &Value, property: &str) -> Value {
     bare
 }
 
-/// With a name, and a sentence about what goes wrong.
+/// Sets `name`, `about` and `expect` of the shrunk scenario.
 fn titled(case: &Case, failure: &Failure) -> Value {
     let mut scenario = case.scenario.clone();
     let message = case.record.message.as_deref().unwrap_or_default();
@@ -244,7 +245,7 @@ fn titled(case: &Case, failure: &Failure) -> Value {
     scenario
 }
 
-/// The text of a scenario file, its fields in the order in which people write them.
+/// Formats a scenario file, with its fields in the conventional order.
 #[must_use]
 pub fn text_of(scenario: &Value) -> String {
     let Some(fields) = scenario.as_object() else { return format!("{scenario}\n") };

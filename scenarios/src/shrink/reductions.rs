@@ -1,7 +1,7 @@
-//! What may be left out of a scenario, or said more simply.
+//! Reductions, which remove or simplify parts of a scenario.
 //!
-//! A reduction proposes scenarios, the boldest first. It need not know which of them make sense:
-//! one that does not is refused by the format, and one that hides the failure does not fail.
+//! A reduction proposes candidates, largest change first. It does not have to check them: invalid
+//! and passing candidates are discarded later.
 
 use std::ops::Range;
 
@@ -19,33 +19,31 @@ pub(super) const REDUCTIONS: &[Reduction] = &[
     fewer_faults,
     fewer_draws,
     |case| shorter_lists(&case.scenario, "/workloads"),
-    placed_by_hand,
-    once_each,
+    make_explicit,
+    unroll_repeats,
     fewer_faults,
     |case| smaller(&case.scenario),
     simpler_parts,
     |case| rounded(&case.scenario),
 ];
 
-/// A repeated fault is written out up to so many times.
+/// The maximum number of firings into which a repeated fault is unrolled.
 const FIRINGS_MAX: u64 = 30;
 
-/// What the format needs in any case, or what says which failure this is.
+/// Fields that the format requires, or that identify the failure.
 const NEEDED: [&str; 7] = ["format_version", "name", "protocol", "nodes", "expect", "bug", "only"];
 
-/// The faults of a scenario.
 pub(super) fn fault_entries(scenario: &Value) -> &[Value] {
     scenario["faults"].as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The scenario with other faults.
 pub(super) fn with_faults(scenario: &Value, faults: Vec<Value>) -> Value {
     let mut scenario = scenario.clone();
     scenario["faults"] = Value::Array(faults);
     scenario
 }
 
-/// All of so many, each half, each quarter, and so on down to single ones.
+/// Yields the whole range, then its halves, its quarters, and so on down to single items.
 fn chunks(count: usize) -> impl Iterator<Item = Range<usize>> {
     let sizes = std::iter::successors((count > 0).then_some(count), |size| {
         (*size > 1).then(|| size.div_ceil(2))
@@ -55,7 +53,7 @@ fn chunks(count: usize) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// The scenario without some items of the list at a place, and without the list if none is left.
+/// Removes `range` from the list at a JSON pointer. Removes the list too if it becomes empty.
 fn without(scenario: &Value, place: &str, range: Range<usize>) -> Option<Value> {
     let mut scenario = scenario.clone();
     let list = scenario.pointer_mut(place)?.as_array_mut()?;
@@ -76,28 +74,28 @@ pub(super) fn fewer_faults(case: &Case) -> Vec<Value> {
     shorter_lists(&case.scenario, "/faults")
 }
 
-/// The draws of the `random` at a place that have struck.
-fn struck(case: &Case, fault: usize) -> Vec<u32> {
+/// The numbers of the faults that one `random` entry injected.
+fn injected(case: &Case, fault: usize) -> Vec<u32> {
     let decisions = case.decisions.iter().filter(|decision| decision.fault == fault);
     decisions.map(|decision| decision.number).collect()
 }
 
-/// The same draws, but only some of them.
+/// Restricts each `random` entry to subsets of its faults.
 fn fewer_draws(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
     for (index, fault) in fault_entries(&case.scenario).iter().enumerate() {
         let Some(random) = fault.get("random") else { continue };
-        let struck = struck(case, index);
+        let injected = injected(case, index);
         let with_only = |numbers: &[u32]| {
             let mut scenario = case.scenario.clone();
             scenario["faults"][index]["random"]["only"] = json!(numbers);
             scenario
         };
-        if random.get("only").and_then(Value::as_array).map(Vec::len) != Some(struck.len()) {
-            proposed.push(with_only(&struck));
+        if random.get("only").and_then(Value::as_array).map(Vec::len) != Some(injected.len()) {
+            proposed.push(with_only(&injected));
         }
-        for range in chunks(struck.len()).filter(|range| range.len() < struck.len()) {
-            let mut rest = struck.clone();
+        for range in chunks(injected.len()).filter(|range| range.len() < injected.len()) {
+            let mut rest = injected.clone();
             rest.drain(range);
             proposed.push(with_only(&rest));
         }
@@ -105,8 +103,8 @@ fn fewer_draws(case: &Case) -> Vec<Value> {
     proposed
 }
 
-/// Drawn faults as a person would place them: all of them, or one.
-fn placed_by_hand(case: &Case) -> Vec<Value> {
+/// Replaces random faults by explicit ones: first all at once, then one at a time.
+fn make_explicit(case: &Case) -> Vec<Value> {
     let faults = fault_entries(&case.scenario);
     let is_random = |decision: &&crate::run::Decision| {
         faults.get(decision.fault).is_some_and(|fault| fault.get("random").is_some())
@@ -120,7 +118,7 @@ fn placed_by_hand(case: &Case) -> Vec<Value> {
         proposed.push(with_faults(&case.scenario, placed));
     }
     for decision in decisions {
-        let mut others = struck(case, decision.fault);
+        let mut others = injected(case, decision.fault);
         others.retain(|number| *number != decision.number);
         for placed in &decision.placed {
             let mut faults = faults.to_vec();
@@ -136,8 +134,8 @@ fn placed_by_hand(case: &Case) -> Vec<Value> {
     proposed
 }
 
-/// A repeated fault as single ones, so that some of them can be left out.
-fn once_each(case: &Case) -> Vec<Value> {
+/// Unrolls repeated faults, so that single firings can be removed.
+fn unroll_repeats(case: &Case) -> Vec<Value> {
     let faults = fault_entries(&case.scenario);
     let written_out = faults.iter().enumerate().filter_map(|(index, fault)| {
         let (kind, body) = fault.as_object()?.iter().next()?;
@@ -163,7 +161,7 @@ fn once_each(case: &Case) -> Vec<Value> {
     written_out.collect()
 }
 
-/// Without any part that is not needed, wherever it stands: a setting, a step, a check.
+/// Removes one optional field or some list items, at any depth.
 fn simpler_parts(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
     for place in places(&case.scenario) {
@@ -185,7 +183,7 @@ fn simpler_parts(case: &Case) -> Vec<Value> {
     proposed
 }
 
-/// Where the lists and objects of a scenario are, the outer ones first. What is expected stays.
+/// JSON pointers to all lists and objects except `expect`, outermost first.
 fn places(scenario: &Value) -> Vec<String> {
     let mut found = Vec::new();
     collect(scenario, String::new(), &|_| true, true, &mut found);

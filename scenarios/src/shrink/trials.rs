@@ -1,5 +1,5 @@
-//! Tries changes, many at once.
-#![expect(clippy::disallowed_types, reason = "shrinking may take so long and no longer")]
+//! Runs shrinking candidates in parallel.
+#![expect(clippy::disallowed_types, reason = "shrinking has a real-time limit")]
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,41 +9,40 @@ use seedbed_sim::VecSet;
 use serde_json::Value;
 
 use super::reductions::with_faults;
-use super::{Bench, Case, ShrinkOptions};
+use super::{Case, ScenarioLoader, ShrinkOptions};
 use crate::canonical;
 use crate::failure::Failure;
 use crate::run::{CLIENTS_FINISHED, RunOptions, RunOutput, TraceLevel, Verdict};
-use crate::threads::share;
+use crate::threads::parallel_for;
 
-/// Runs candidates, and knows which of them fail in the same way.
+/// Runs candidates and checks whether they fail the same way.
 pub(super) struct Trials<'a> {
-    bench: &'a dyn Bench,
+    loader: &'a dyn ScenarioLoader,
     failure: &'a Failure,
     options: ShrinkOptions,
     begun: Instant,
     runs: AtomicU64,
-    /// What did not fail, or was taken already, by its hash and its seed: it need not be tried
-    /// again.
+    /// The hash and seed of each candidate that has passed or was already accepted.
     known: Mutex<VecSet<(u64, u64)>>,
-    /// Whether clients do get done where there are no faults.
-    ends_in_peace: bool,
+    /// Whether the failure is a liveness violation that disappears without faults.
+    needs_faults: bool,
 }
 
-/// One run to make: a scenario and a seed.
-type Task<'a> = (&'a Value, u64);
+/// A scenario and a seed.
+type Trial<'a> = (&'a Value, u64);
 
 impl<'a> Trials<'a> {
     pub(super) fn new(
-        bench: &'a dyn Bench,
+        loader: &'a dyn ScenarioLoader,
         failure: &'a Failure,
         options: ShrinkOptions,
     ) -> Trials<'a> {
         let (begun, runs, known) = (Instant::now(), AtomicU64::new(0), Mutex::default());
         let mut trials =
-            Trials { bench, failure, options, begun, runs, known, ends_in_peace: false };
+            Trials { loader, failure, options, begun, runs, known, needs_faults: false };
         let own = (&failure.scenario, failure.seed);
-        trials.ends_in_peace =
-            failure.property == CLIENTS_FINISHED && trials.made_in_peace(own).is_none();
+        trials.needs_faults =
+            failure.property == CLIENTS_FINISHED && trials.run_without_faults(own).is_none();
         trials
     }
 
@@ -51,89 +50,85 @@ impl<'a> Trials<'a> {
         self.runs.load(Ordering::Relaxed)
     }
 
-    /// Whether the time is up.
+    /// Whether the budget is exhausted.
     pub(super) fn is_over(&self) -> bool {
         self.runs() >= self.options.runs
             || self.begun.elapsed().as_secs_f64() >= self.options.seconds
     }
 
-    /// What shrinking begins with, if it fails: tried even if the time is up, or else what earlier
-    /// sittings have come to would be lost.
+    /// Runs the starting point. This ignores the budget, so that saved progress is never lost.
     pub(super) fn beginning(&self, scenario: &Value, seed: u64) -> Option<Case> {
         let case = self.fails((scenario, seed))?;
-        self.know((canonical::hash_value(scenario), seed));
+        self.mark_tried((canonical::hash_value(scenario), seed));
         Some(case)
     }
 
-    /// The first of these scenarios that still fails, with the first seed if that is possible for
-    /// any of them, else with one of the others.
+    /// The first scenario that still fails. All are tried with the first seed before any other
+    /// seed.
     pub(super) fn first(&self, scenarios: Vec<Value>, seeds: &[u64]) -> Option<Case> {
         let (own, others) = seeds.split_first()?;
-        let tasks: Vec<Task<'_>> = scenarios.iter().map(|scenario| (scenario, *own)).collect();
+        let tasks: Vec<Trial<'_>> = scenarios.iter().map(|scenario| (scenario, *own)).collect();
         let with_others = || {
             let task = |scenario| others.iter().map(move |seed| (scenario, *seed));
-            self.first_of(&scenarios.iter().flat_map(task).collect::<Vec<Task<'_>>>())
+            self.first_of(&scenarios.iter().flat_map(task).collect::<Vec<Trial<'_>>>())
         };
         self.first_of(&tasks).or_else(with_others)
     }
 
-    /// The first that fails, whatever finishes first: the result does not depend on how many runs
-    /// are made at once.
-    fn first_of(&self, tasks: &[Task<'_>]) -> Option<Case> {
+    /// The first failing trial in list order, so the result does not depend on the thread count.
+    fn first_of(&self, tasks: &[Trial<'_>]) -> Option<Case> {
         let best: Mutex<Option<(usize, Case)>> = Mutex::new(None);
         let is_late = |index: usize| {
-            let best = best.lock().expect("no run panics outside of its hosts");
+            let best = best.lock().expect("the lock is not poisoned");
             best.as_ref().is_some_and(|(found, _)| *found < index)
         };
-        share(self.options.jobs, tasks.len(), &|index| {
+        parallel_for(self.options.jobs, tasks.len(), &|index| {
             if self.is_over() || is_late(index) {
                 return false;
             }
             if let Some(case) = self.fails(tasks[index]) {
-                let mut best = best.lock().expect("no run panics outside of its hosts");
+                let mut best = best.lock().expect("the lock is not poisoned");
                 if best.as_ref().is_none_or(|(found, _)| index < *found) {
                     *best = Some((index, case));
                 }
             }
             true
         });
-        let found = best.into_inner().expect("all have finished").map(|(_, case)| case);
+        let found = best.into_inner().expect("the lock is not poisoned").map(|(_, case)| case);
         if let Some(case) = &found {
-            self.know((canonical::hash_value(&case.scenario), case.seed));
+            self.mark_tried((canonical::hash_value(&case.scenario), case.seed));
         }
         found
     }
 
-    fn know(&self, run: (u64, u64)) {
-        self.known.lock().expect("nobody panics with it").insert(run);
+    fn mark_tried(&self, run: (u64, u64)) {
+        self.known.lock().expect("the lock is not poisoned").insert(run);
     }
 
-    fn fails(&self, task @ (scenario, seed): Task<'_>) -> Option<Case> {
+    fn fails(&self, task @ (scenario, seed): Trial<'_>) -> Option<Case> {
         let run = (canonical::hash_value(scenario), seed);
-        if self.known.lock().expect("nobody panics with it").contains(&run) {
+        if self.known.lock().expect("the lock is not poisoned").contains(&run) {
             return None;
         }
-        let mut case = self.made(task);
-        // Clients do not get done either where nobody is left to answer them: that is another
-        // failure.
-        if self.ends_in_peace && case.is_some() && self.made_in_peace(task).is_some() {
+        let mut case = self.run_trial(task);
+        // If clients now hang even without faults, the candidate shows a different failure.
+        if self.needs_faults && case.is_some() && self.run_without_faults(task).is_some() {
             case = None;
         }
         if case.is_none() {
-            self.know(run);
+            self.mark_tried(run);
         }
         case
     }
 
-    /// The same without faults.
-    fn made_in_peace(&self, (scenario, seed): Task<'_>) -> Option<Case> {
-        self.made((&with_faults(scenario, Vec::new()), seed))
+    fn run_without_faults(&self, (scenario, seed): Trial<'_>) -> Option<Case> {
+        self.run_trial((&with_faults(scenario, Vec::new()), seed))
     }
 
-    fn made(&self, (scenario, seed): Task<'_>) -> Option<Case> {
-        let unit = self.bench.prepare(scenario, &self.failure.protocol)?;
+    fn run_trial(&self, (scenario, seed): Trial<'_>) -> Option<Case> {
+        let unit = self.loader.prepare(scenario, &self.failure.protocol)?;
         self.runs.fetch_add(1, Ordering::Relaxed);
-        let output = self.bench.run(&unit, seed, &RunOptions::default());
+        let output = self.loader.run(&unit, seed, &RunOptions::default());
         self.is_the_same(&output).then(|| Case {
             scenario: scenario.clone(),
             seed,
@@ -143,14 +138,14 @@ impl<'a> Trials<'a> {
         })
     }
 
-    /// The run of a case, with all that can be written down of it.
+    /// Runs a case with a full trace.
     pub(super) fn traced(&self, case: &Case) -> Option<RunOutput> {
         let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
-        let unit = self.bench.prepare(&case.scenario, &self.failure.protocol)?;
-        Some(self.bench.run(&unit, case.seed, &options))
+        let unit = self.loader.prepare(&case.scenario, &self.failure.protocol)?;
+        Some(self.loader.run(&unit, case.seed, &options))
     }
 
-    /// The same property, and of two panics the same one.
+    /// Whether the same property is violated. Panic messages must also match, except for digits.
     fn is_the_same(&self, output: &RunOutput) -> bool {
         let record = &output.record;
         let words = |message: &str| -> String {

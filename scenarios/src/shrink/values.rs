@@ -4,18 +4,18 @@ use serde_json::{Value, json};
 
 use crate::format::Nanos;
 
-/// What is better small: how long a run is, how many take part, how much load there is.
+/// Fields to minimize: the length of the run, the size of the cluster, and the load.
 const SMALL: [&str; 8] =
     ["nodes", "heal_at", "settle", "clients", "rate", "keys", "times", "at_most"];
-/// Counts and rates that people write.
+/// Round counts and rates.
 const COUNTS: [u64; 14] = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 50, 100, 200, 500];
-/// Times that people write, in milliseconds.
+/// Round times, in milliseconds.
 const TIMES: [u64; 19] = [
     1, 10, 100, 200, 500, 1_000, 2_000, 3_000, 4_000, 5_000, 7_000, 10_000, 15_000, 20_000, 30_000,
     45_000, 60_000, 90_000, 120_000,
 ];
 
-/// With one number less than it was, the least first.
+/// Candidates with one number reduced, smallest first.
 pub(super) fn smaller(scenario: &Value) -> Vec<Value> {
     let names = |name: &str| SMALL.contains(&name);
     replaced(scenario, &names, &|value| match value {
@@ -39,7 +39,7 @@ pub(super) fn smaller(scenario: &Value) -> Vec<Value> {
     })
 }
 
-/// With one time rounded, the roundest first, or a range of times as one time.
+/// Candidates with one time rounded, coarsest first, or with one time range made constant.
 pub(super) fn rounded(scenario: &Value) -> Vec<Value> {
     replaced(scenario, &|_| true, &|value| match value {
         Value::String(_) => {
@@ -54,7 +54,7 @@ pub(super) fn rounded(scenario: &Value) -> Vec<Value> {
             let is_shorter = |it: &Value| it.to_string().len() < value.to_string().len();
             rounder.filter(is_shorter).collect()
         }
-        // A distribution of latencies, or anything else that can be constant.
+        // Replace a uniform distribution by a constant.
         Value::Object(fields) if fields.len() == 1 && fields.contains_key("uniform") => {
             [1, 5, 10, 50].map(|time| json!(Nanos::from_millis(time))).to_vec()
         }
@@ -66,8 +66,7 @@ fn time_of(value: &Value) -> Option<Nanos> {
     serde_json::from_value(value.clone()).ok()
 }
 
-/// The scenario with one value replaced, for each value of a field of such a name and each proposal
-/// for it.
+/// One candidate for each proposed value of each field that matches `names`.
 fn replaced(
     scenario: &Value,
     names: &dyn Fn(&str) -> bool,
@@ -89,7 +88,7 @@ fn replaced(
     proposed
 }
 
-/// The places of the values in fields of such a name, and in lists there.
+/// Collects JSON pointers to the fields that match `names`, and to their list items.
 pub(super) fn collect(
     value: &Value,
     place: String,

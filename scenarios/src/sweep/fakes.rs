@@ -1,10 +1,10 @@
-//! Runs that never happened, for tests: what a sweep does with them is what matters.
+//! Fake runs for tests of sweeps.
 
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use seedbed_sim::VecMap;
+use seedbed_sim::{Subject, VecMap};
 use serde_json::{Value, json};
 
 use super::*;
@@ -21,12 +21,12 @@ pub(super) type Ending = dyn Fn(&Unit, u64) -> (Verdict, &'static str) + Sync;
 /// Runs whose outcome is a function of unit and seed.
 pub(super) struct Fake {
     pub(super) ending: Box<Ending>,
-    /// Every run that was made, in the order of their starts.
+    /// The seed of every run, in start order.
     pub(super) made: Mutex<Vec<u64>>,
-    /// Set once so many runs were made, as Ctrl-C would.
+    /// Sets `stop` after this many runs, like Ctrl-C.
     pub(super) stop_after: u64,
     pub(super) stop: AtomicBool,
-    /// Whether a run depends on how many were made before.
+    /// Makes runs non-deterministic.
     pub(super) drifts: bool,
     pub(super) count: AtomicU64,
 }
@@ -45,7 +45,7 @@ impl Fake {
         }
     }
 
-    /// How many different seeds ran, counting one that failed and was studied once.
+    /// The distinct seeds that ran.
     pub(super) fn seeds(&self) -> Vec<u64> {
         let mut seeds = self.made.lock().unwrap().clone();
         seeds.sort();
@@ -54,7 +54,7 @@ impl Fake {
     }
 }
 
-impl Runs for Fake {
+impl Runner for Fake {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         let before = self.count.fetch_add(1, Ordering::Relaxed);
         if before + 1 >= self.stop_after {
@@ -72,8 +72,12 @@ impl Runs for Fake {
         let mut output = output_of(unit, seed, verdict, (!property.is_empty()).then_some(property));
         output.record.events = events;
         output.record.digest = crate::canonical::hex(digest);
-        output.violation =
-            failed.then(|| ViolationPoint { event: events, time_ns: 7, host: Some("n1".into()) });
+        output.violation = failed.then(|| ViolationPoint {
+            event: events,
+            time_ns: 7,
+            host: Some("n1".into()),
+            subject: Subject::default(),
+        });
         output.recording =
             (options.trace != TraceLevel::Off).then(|| Recording { digests, lines: Vec::new() });
         output
@@ -108,12 +112,12 @@ pub(super) fn output_of(
     RunOutput { record, ..RunOutput::default() }
 }
 
-/// A scenario with some fields of its own.
-pub(super) fn scenario(name: &str, fields: Value) -> AtPoints {
+/// A minimal scenario, overridden by `fields`.
+pub(super) fn scenario(name: &str, fields: Value) -> ScenarioGrid {
     at_points(name, fields, &[Point::new()])
 }
 
-pub(super) fn at_points(name: &str, fields: Value, points: &[Point]) -> AtPoints {
+pub(super) fn at_points(name: &str, fields: Value, points: &[Point]) -> ScenarioGrid {
     let mut json = json!({
         "format_version": 1, "name": name, "protocol": "flood", "nodes": 3,
         "end": {"heal_at": "1s", "settle": "1s"},
@@ -134,7 +138,7 @@ pub(super) fn build() -> Build {
     }
 }
 
-/// A folder that is gone after the test.
+/// A temporary folder.
 pub(super) struct Folder(pub(super) PathBuf);
 
 impl Folder {
@@ -149,7 +153,7 @@ impl Folder {
         &self.0
     }
 
-    /// Every file below, with its text; `summary.json` holds times and is left out.
+    /// The content of every file except `summary.json`, which contains real times.
     pub(super) fn contents(&self) -> VecMap<String, String> {
         let mut found = VecMap::new();
         let mut folders = vec![self.0.clone()];
@@ -174,10 +178,10 @@ impl Drop for Folder {
     }
 }
 
-pub(super) struct Nobody;
+pub(super) struct NoObserver;
 
-impl Watch for Nobody {
+impl SweepObserver for NoObserver {
     fn finished(&self, _: Progress) {}
 
-    fn stuck(&self, _: &Plan, _: &Running) {}
+    fn stuck(&self, _: &SweepPlan, _: &ActiveRun) {}
 }

@@ -1,4 +1,4 @@
-//! The points of a sweep: what `--set` fixes and `--vary` lists, in every combination.
+//! The points of a sweep: all combinations of the values of `--set` and `--vary`.
 
 use seedbed_sim::{VecMap, VecSet};
 use serde::Deserialize;
@@ -9,31 +9,31 @@ use crate::format::Path;
 /// The values of `--set` and `--vary`, by path.
 pub type Point = VecMap<String, Value>;
 
-/// One `--vary path=a,b,c`; in the header of results a list of path and values.
+/// One `--vary path=a,b,c`. The results header stores it as `[path, values]`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct Vary {
-    /// What is varied, as it was written.
+    /// The path of the varied field, as the user wrote it.
     pub path: String,
-    /// Over which values, in their order.
+    /// The values, in order.
     pub values: Vec<Value>,
 }
 
 /// The greatest number of points. A sweep keeps a scenario for each.
 const POINTS_MAX: usize = 100_000;
 
-/// Fields that judge a scenario as a whole: varied, they would judge every point differently.
+/// Fields that apply to the scenario as a whole, and so must be equal at all points.
 const FIXED_FIELDS: [&str; 6] = ["name", "seeds", "expect", "sometimes", "measures", "protocol"];
 
 impl Vary {
-    /// Reads `network.loss=1%,2%`: the inside of a JSON array, bare words allowed.
+    /// Parses `network.loss=1%,2%`. Values are JSON, but strings need no quotes.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the syntax, the path or the values are invalid.
     pub fn parse(text: &str) -> Result<Vary, String> {
         let wrong = |why: &str| format!("in `--vary {text}`: {why}");
         let (path, list) = text
             .split_once('=')
-            .ok_or_else(|| wrong("there is no `=`: write `--vary network.loss=1%,2%`"))?;
+            .ok_or_else(|| wrong("missing `=`: write `--vary network.loss=1%,2%`"))?;
         let items = split_list(list).ok_or_else(|| wrong("a bracket or a quote is not closed"))?;
         if items.iter().any(|item| item.trim().is_empty()) {
             return Err(wrong("a value is empty"));
@@ -42,22 +42,22 @@ impl Vary {
         Vary::new(path, values).map_err(|why| wrong(&why))
     }
 
-    /// A path and its values.
+    /// Validates a path and its values.
     ///
     /// # Errors
-    /// Why these cannot be varied.
+    /// Fails if the field cannot be varied, or if the list is empty or has duplicates.
     pub fn new(path: &str, values: Vec<Value>) -> Result<Vary, String> {
         let path = path.trim();
         let top = Path::parse(path)?.to_string();
         if FIXED_FIELDS.contains(&top.split(['.', '[']).next().unwrap_or_default()) {
-            return Err(format!("`{path}` cannot be varied: it is what points share"));
+            return Err(format!("`{path}` cannot be varied: all points must share it"));
         }
         if values.is_empty() {
             return Err(format!("`{path}` has no values"));
         }
         for (index, value) in values.iter().enumerate() {
             if values[..index].contains(value) {
-                return Err(format!("{value} stands there twice"));
+                return Err(format!("{value} is listed twice"));
             }
         }
         Ok(Vary { path: path.to_owned(), values })

@@ -1,53 +1,54 @@
-//! What a sweep says about a scenario as a whole: `expect`, `sometimes` and `measures`.
+//! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::plan::Slot;
-use super::tally::{UnitTally, Unproven};
+use super::plan::UnitInfo;
+use super::tally::{InconclusiveRun, UnitTally};
 use crate::format::{Chance, Expect, Measure, Scenario, Statistic};
 use crate::run::RUN_PANICKED;
-use crate::run::judge::describe;
+use crate::run::judge::describe_miss;
+use crate::text::count_of;
 
-/// What a scenario as a whole must show. It stands in the header of results, so that shards can be
-/// judged together without the scenario's file.
+/// The pass criteria of a scenario. They are stored in the results header, so that `merge` does not
+/// need the scenario file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Standard {
-    /// How many seeds it wants; with fewer, `sometimes` and `measures` are not judged.
+pub struct Criteria {
+    /// The required number of seeds. With fewer, `sometimes` and `measures` are not checked.
     pub seeds: u64,
-    /// What a sweep must find.
+    /// The expected result.
     pub expect: Expect,
     /// Milestones that must be reached in a share of the seeds.
     pub sometimes: VecMap<String, Chance>,
-    /// Numbers that must lie somewhere.
+    /// Bounds on statistics of measures.
     pub measures: Vec<Measure>,
-    /// Whether a bug is planted: `sometimes` says nothing then.
+    /// Whether a bug is planted. If so, `sometimes` is not checked.
     pub planted: bool,
 }
 
-/// How one unit of a sweep turned out.
+/// The result of one unit of a sweep.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Judgement {
-    /// Which unit.
-    pub slot: Slot,
-    /// How many runs were made.
+    /// The unit.
+    pub slot: UnitInfo,
+    /// The number of runs.
     pub runs: u64,
-    /// Everything that is not as it should be.
+    /// The unmet criteria.
     pub findings: Vec<Finding>,
-    /// Whether all is as expected; `None` where a shard leaves that to `merge`.
+    /// Whether all criteria are met. `None` if too few runs are available, as in a shard.
     pub as_expected: Option<bool>,
-    /// For an expected violation: how many seeds showed it, and the first that did.
+    /// For an expected violation: the number of seeds that found it, and the first such seed.
     pub shown: Option<(u64, u64)>,
 }
 
-/// Something that is not as it should be.
+/// An unmet criterion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// What, in a line.
+    /// A one-line description.
     pub text: String,
-    /// Whether something is violated, rather than merely not shown.
+    /// True for a violation, false for missing evidence.
     pub is_violation: bool,
 }
 
@@ -59,11 +60,11 @@ fn not_shown(text: String) -> Finding {
     Finding { text, is_violation: false }
 }
 
-impl Standard {
-    /// What a scenario must show.
+impl Criteria {
+    /// The criteria of a scenario.
     #[must_use]
-    pub fn of(scenario: &Scenario) -> Standard {
-        Standard {
+    pub fn of(scenario: &Scenario) -> Criteria {
+        Criteria {
             seeds: scenario.seeds,
             expect: scenario.expect.clone(),
             sometimes: scenario.sometimes.clone(),
@@ -72,7 +73,7 @@ impl Standard {
         }
     }
 
-    /// How many seeds run when the command line does not say.
+    /// The default number of seeds.
     #[must_use]
     pub fn own_seeds(&self) -> u64 {
         match &self.expect {
@@ -81,7 +82,7 @@ impl Standard {
         }
     }
 
-    /// Whether failing runs are what the scenario is for.
+    /// Whether the scenario is expected to fail.
     #[must_use]
     pub fn expects_violation(&self) -> bool {
         self.expect != Expect::Pass
@@ -107,9 +108,9 @@ fn point_plants_bug(point: &VecMap<String, Value>) -> bool {
     })
 }
 
-/// Judges one unit. A shard sees only some of the seeds: what is said of all of them is left open.
+/// Checks one unit. Criteria that need all seeds are skipped unless `whole` is set.
 #[must_use]
-pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
+pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
     let standard = &*slot.standard;
     let mut findings = Vec::new();
     let mut shown = None;
@@ -120,19 +121,21 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
             let panic = tally.first_panic.as_ref().filter(|_| expected.property != RUN_PANICKED);
             findings.extend(panic.map(|it| violated(format!("seed {}: {}", it.seed, it.why))));
             let (property, ran) = (&expected.property, tally.early);
-            let seeds = count(expected.within_seeds, "seed");
+            let seeds = count_of(expected.within_seeds, "seed");
             if whole && shown.is_none() {
-                findings.push(if let Some(Unproven { seed, why, .. }) = &tally.first_unknown {
-                    not_shown(format!(
-                        "`{property}` was not violated; seed {seed} is unknown: {why}"
-                    ))
-                } else if ran >= expected.within_seeds {
-                    let what = "expected-violation-missing";
-                    violated(format!("{what}: `{property}` was not violated in {seeds}"))
-                } else {
-                    let what = format!("`{property}` should be violated within {seeds}");
-                    not_shown(format!("{what}; {ran} ran, and none did"))
-                });
+                findings.push(
+                    if let Some(InconclusiveRun { seed, why, .. }) = &tally.first_unknown {
+                        not_shown(format!(
+                            "`{property}` was not violated; seed {seed} is unknown: {why}"
+                        ))
+                    } else if ran >= expected.within_seeds {
+                        let what = "expected-violation-missing";
+                        violated(format!("{what}: `{property}` was not violated in {seeds}"))
+                    } else {
+                        let what = format!("`{property}` should be violated within {seeds}");
+                        not_shown(format!("{what}, but only {ran} ran"))
+                    },
+                );
             }
         }
     }
@@ -146,7 +149,7 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
             judge_sometimes(standard, tally, &mut findings);
         }
     }
-    // A unit of which nothing ran says nothing, unless it should have shown something.
+    // A unit without runs and without findings stays undecided.
     let decided =
         !findings.is_empty() || (tally.runs > 0 && (whole || !standard.expects_violation()));
     Judgement {
@@ -160,20 +163,20 @@ pub fn judge(slot: &Slot, tally: &UnitTally, whole: bool) -> Judgement {
 
 fn judge_runs(tally: &UnitTally, findings: &mut Vec<Finding>) {
     if tally.fail > 0 {
-        findings.push(violated(format!("{} failed", count(tally.fail, "run"))));
+        findings.push(violated(format!("{} failed", count_of(tally.fail, "run"))));
     }
     let unproven = [
-        ("came to no verdict (unknown)", tally.unknown, &tally.first_unknown),
+        ("reached no verdict (unknown)", tally.unknown, &tally.first_unknown),
         ("proved nothing (vacuous)", tally.vacuous, &tally.first_vacuous),
     ];
     for (what, runs, first) in unproven.into_iter().filter(|(_, runs, _)| *runs > 0) {
         let first = first.as_ref().map(|first| format!("; seed {}: {}", first.seed, first.why));
-        let runs = count(runs, "run");
+        let runs = count_of(runs, "run");
         findings.push(not_shown(format!("{runs} {what}{}", first.unwrap_or_default())));
     }
 }
 
-fn judge_measures(standard: &Standard, tally: &UnitTally, findings: &mut Vec<Finding>) {
+fn judge_measures(standard: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
     for measure in &standard.measures {
         let name = &measure.name;
         let Some(values) = tally.values.get(name).filter(|values| !values.is_empty()) else {
@@ -181,14 +184,12 @@ fn judge_measures(standard: &Standard, tally: &UnitTally, findings: &mut Vec<Fin
             continue;
         };
         let mut sorted = values.clone();
-        // Sorted also for the mean: a sum of floats depends on the order, and the order in which
-        // runs finish must not matter.
+        // Sort for the mean too: a float sum must not depend on the order in which runs finish.
         sorted.sort_by(f64::total_cmp);
         for (statistic, band) in measure.bounds() {
             let (title, value) = statistic_of(statistic, &sorted);
             if !band.contains(value) {
-                let band = describe(band);
-                let text = format!("the {title} of `{name}` is {value}, and should be {band}");
+                let text = format!("the {title} of {}", describe_miss(name, value, band));
                 findings.push(violated(text));
             }
         }
@@ -206,22 +207,18 @@ fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
     }
 }
 
-fn judge_sometimes(standard: &Standard, tally: &UnitTally, findings: &mut Vec<Finding>) {
+fn judge_sometimes(standard: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
     for (name, wanted) in &standard.sometimes {
         let reached = tally.reached(name);
-        // Chances are rounded to 2^-32: 30 % of ten seeds are three, and not three and a bit.
+        // Probabilities are rounded to 2^-32. The tolerance keeps 30 % of 10 seeds at 3, not 4.
         let needed = (wanted.ratio() * tally.runs as f64 - 1e-6).ceil();
         if (reached as f64) < needed {
             findings.push(not_shown(format!(
-                "`{name}` was reached in {reached} of {} ({:.1} %), wanted {:.1} %",
-                count(tally.runs, "seed"),
+                "`{name}` was reached in {reached} of {} ({:.1} %), expected at least {:.1} %",
+                count_of(tally.runs, "seed"),
                 reached as f64 * 100.0 / tally.runs.max(1) as f64,
                 wanted.ratio() * 100.0
             )));
         }
     }
-}
-
-fn count(number: u64, what: &str) -> String {
-    if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
 }

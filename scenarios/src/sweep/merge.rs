@@ -1,50 +1,49 @@
-//! Shards of one sweep, made one again: the same bytes as if it had never been divided, but for how
-//! long it took.
+//! Merges the shards of a sweep. Except for timings, the files equal those of an unsharded sweep.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::failures::ShortestFailures;
 use super::judge::Judgement;
 use super::outcome::{HostSummary, Summary, judge_all, write_summary};
-use super::plan::{Job, Slot};
+use super::plan::{Job, UnitInfo};
 use super::seeds::Seeds;
-use super::shelf::Shelf;
 use super::store::{
     Header, Locator, PartStore, StoreError, holds_results, peek_header, results_of,
 };
-use super::workers::Collected;
+use super::workers::SweepState;
 use crate::failure::Failure;
 
-/// What came of it.
+/// The result of a merge.
 #[derive(Debug)]
-pub struct Merged {
+pub struct MergeOutcome {
     /// The counts.
     pub summary: Summary,
-    /// What is said about each unit.
+    /// The result of each unit.
     pub judgements: Vec<Judgement>,
-    /// The failure files, the best of each signature first.
+    /// The failure files, the shortest run of each signature first.
     pub failures: Vec<PathBuf>,
-    /// How many runs the shards do not have, and the first of them: of which unit, and its seed.
-    pub missing: Option<(u64, Slot, u64)>,
-    /// Failures without a file, which a sweep writes when it ends: of which unit, and the seed.
-    pub without_file: Vec<(Slot, u64)>,
+    /// The number of missing runs, with the unit and seed of the first.
+    pub missing: Option<(u64, UnitInfo, u64)>,
+    /// The unit and seed of each failure without a file. A sweep only writes the files at its end.
+    pub without_file: Vec<(UnitInfo, u64)>,
     /// How many scenario files the shards could not read.
     pub invalid_files: u64,
 }
 
-/// Makes one result of those in `shards`, in the folder `out`. A run that several of them have
-/// counts once. What an earlier merge has put there counts as one more shard.
+/// Merges `shards` into the folder `out`. Duplicate runs count once. Existing results in `out`
+/// count as another shard.
 ///
 /// # Errors
-/// Why they do not go together, or what cannot be read or written.
-pub fn merge(shards: &[PathBuf], out: &Path) -> Result<Merged, StoreError> {
+/// Fails if the shards belong to different sweeps, or on an I/O error.
+pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError> {
     let own = out.canonicalize().ok();
     if own.is_some() && shards.iter().any(|shard| shard.canonicalize().ok() == own) {
         let folder = out.display();
         return Err(StoreError::Refused(format!(
-            "`{folder}` is one of the shards: take another folder for --out"
+            "`{folder}` is one of the shards: choose another folder for --out"
         )));
     }
     let mut shards = shards.to_vec();
@@ -54,16 +53,16 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<Merged, StoreError> {
     let header = common_header(&shards)?;
     let damaged = || {
         let folder = shards[0].display();
-        StoreError::Damaged(format!("{folder}:1: the header does not say what was swept"))
+        StoreError::Damaged(format!("{folder}:1: the header does not list the scenarios and seeds"))
     };
     let (slots, seeds) = header.slots().zip(header.seeds()).ok_or_else(damaged)?;
-    let mut collected = Collected::new(&slots);
+    let mut collected = SweepState::new(&slots);
     let locator = Locator::new(&slots, &seeds);
     let files = shards.iter().flat_map(|folder| results_of(folder));
     let store = PartStore::gather(out, &header, &locator, files, |job, row| {
-        collected.take_up(&slots[job.unit].standard, job, row)
+        collected.resume(&slots[job.unit].standard, job, row)
     })?;
-    let (failures, without_file) = copy_failures(&shards, out, &slots, collected.shelf)?;
+    let (failures, without_file) = copy_failures(&shards, out, &slots, collected.failures)?;
     store.publish_part()?;
     store.finish(&header)?;
     let judgements = judge_all(&slots, &collected.tally, true, false);
@@ -71,13 +70,13 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<Merged, StoreError> {
     write_summary(out, &summary)?;
     let missing = missing(&slots, &seeds, &collected.known);
     let invalid_files = header.0["invalid_files"].as_u64().unwrap_or(0);
-    Ok(Merged { summary, invalid_files, judgements, failures, missing, without_file })
+    Ok(MergeOutcome { summary, invalid_files, judgements, failures, missing, without_file })
 }
 
-/// What all shards say of their sweep.
+/// The header that all shards must share.
 fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
     let no_results =
-        |folder: &str| StoreError::Damaged(format!("`{folder}` has no results of a sweep"));
+        |folder: &str| StoreError::Damaged(format!("`{folder}` contains no sweep results"));
     let mut common: Option<Header> = None;
     for folder in shards {
         let header = results_of(folder).find_map(|path| peek_header(&path));
@@ -85,27 +84,27 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
         if let Some(what) = common.get_or_insert_with(|| header.clone()).difference(&header) {
             let (first, other) = (shards[0].display(), folder.display());
             return Err(StoreError::Refused(format!(
-                "`{other}` is no other shard of the sweep in `{first}`: it was made with {what}"
+                "`{other}` is not a shard of the sweep in `{first}`: it was made with {what}"
             )));
         }
     }
     common.ok_or_else(|| no_results(""))
 }
 
-/// The failures that have a file now, and those of which no shard has one.
-type Filed = (Vec<PathBuf>, Vec<(Slot, u64)>);
+/// The copied failure files, and the failures for which no shard has a file.
+type CopiedFailures = (Vec<PathBuf>, Vec<(UnitInfo, u64)>);
 
-/// Copies those failure files that an undivided sweep would have written. Each of them is among the
-/// best of its own shard.
+/// Copies the failure files that an unsharded sweep would have written. A failure that is among the
+/// shortest overall is also among the shortest of its shard.
 fn copy_failures(
     shards: &[PathBuf],
     out: &Path,
-    slots: &[Slot],
-    shelf: Shelf,
-) -> Result<Filed, StoreError> {
+    slots: &[UnitInfo],
+    failures: ShortestFailures,
+) -> Result<CopiedFailures, StoreError> {
     let own = out.join("failures");
-    let wanted: Vec<(&Slot, u64)> =
-        shelf.best().map(|(job, _)| (&slots[job.unit], job.seed)).collect();
+    let wanted: Vec<(&UnitInfo, u64)> =
+        failures.best().map(|(job, _)| (&slots[job.unit], job.seed)).collect();
     let mut found: Vec<Option<PathBuf>> = vec![None; wanted.len()];
     for folder in shards.iter().map(|shard| shard.join("failures")).filter(|it| it.is_dir()) {
         let mut paths: Vec<PathBuf> =
@@ -114,7 +113,7 @@ fn copy_failures(
         for path in paths {
             let failure = Failure::read(&path)
                 .map_err(|error| StoreError::Damaged(format!("{}: {error}", path.display())))?;
-            let is_it = |(slot, seed): &(&Slot, u64)| {
+            let is_it = |(slot, seed): &(&UnitInfo, u64)| {
                 *seed == failure.seed
                     && slot.protocol == failure.protocol
                     && slot.point == failure.point
@@ -130,7 +129,7 @@ fn copy_failures(
                     }
                     found[place] = Some(copy);
                 }
-                // Of an earlier merge, and no longer among the best.
+                // This file is from an earlier merge, and shorter failures have replaced it.
                 None if folder == own => fs::remove_file(&path)?,
                 _ => {}
             }
@@ -141,9 +140,12 @@ fn copy_failures(
     Ok((found.into_iter().flatten().collect(), unfiled))
 }
 
-/// How many runs nobody made, and the first of them. A sweep that went round until its time was up
-/// has no number of runs.
-fn missing(slots: &[Slot], seeds: &Seeds, known: &BTreeSet<Job>) -> Option<(u64, Slot, u64)> {
+/// The number of missing runs, and the first of them. A sweep without a seed count misses none.
+fn missing(
+    slots: &[UnitInfo],
+    seeds: &Seeds,
+    known: &BTreeSet<Job>,
+) -> Option<(u64, UnitInfo, u64)> {
     let mut count = 0_u64;
     let mut first = None;
     for (unit, slot) in slots.iter().enumerate() {

@@ -1,25 +1,26 @@
-//! Many seeds of many scenarios: the plan, the threads, the files, the judgement.
+//! Runs many seeds of many scenarios in parallel, and stores and checks the results.
 //!
 //! ```text
-//! plan.rs     which runs there are, and in which order they start
-//! explorer.rs ways to look for failures
-//! grid.rs     the points that `--set` and `--vary` span
-//! seeds.rs    which seeds, and which of them are this shard's
-//! workers.rs  the threads that make them, and one that sees whether they end
-//! store.rs    results.part.jsonl while it runs, results.jsonl at the end
-//! shelf.rs    the failures worth a file
-//! tally.rs    counts that judgement and summary need
-//! judge.rs    expect, sometimes and measures, over all seeds
-//! outcome.rs  a whole sweep, and summary.json
-//! merge.rs    shards of one sweep, made one again
-//! spread.rs   its histograms
-//! over_time.rs, timeline.rs   what runs with series did, summed
+//! plan.rs       the runs and their order
+//! strategy.rs   search strategies
+//! grid.rs       the points of `--set` and `--vary`
+//! seeds.rs      seed ranges
+//! shard.rs      shards
+//! workers.rs    worker threads and the watchdog
+//! store.rs      results.part.jsonl and results.jsonl
+//! failures.rs   the shortest failures and their files
+//! tally.rs      running totals
+//! judge.rs      `expect`, `sometimes` and `measures`
+//! outcome.rs    the entry point, and summary.json
+//! merge.rs      merging of shards
+//! spread.rs     the histograms of the summary
+//! over_time.rs, timeline.rs   aggregated time series
 //! ```
 //!
-//! Runs are independent, and nothing that is written depends on the order in which they finish:
-//! the results of one job and of sixteen are the same bytes.
+//! Runs are independent, and the results do not depend on the order in which they finish. So any
+//! number of threads writes the same bytes.
 
-mod explorer;
+mod failures;
 mod grid;
 mod judge;
 mod merge;
@@ -28,31 +29,34 @@ mod over_time;
 mod plan;
 mod seeds;
 mod shard;
-mod shelf;
 mod spread;
 mod stopwatch;
 mod store;
+mod strategy;
 mod tally;
 mod timeline;
 mod workers;
 
-pub use explorer::{Explorer, HUNT, Strategy};
+pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Point, Vary, grid_points};
-pub use judge::{Finding, Judgement, Standard, judge};
-pub use merge::{Merged, merge};
-pub use outcome::{Broken, Ended, HostSummary, SignatureSummary, Summary, SweepOutcome, run_sweep};
+pub use judge::{Criteria, Finding, Judgement, judge};
+pub use merge::{MergeOutcome, merge};
+pub use outcome::{
+    DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
+};
 pub use over_time::{OverTime, Reach};
-pub use plan::{AtPoints, Job, Plan, Runs, Slot, Unit, plan_units};
+pub use plan::{Job, Runner, ScenarioGrid, SweepPlan, Unit, UnitInfo, plan_units};
 pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use shard::Shard;
-pub use shelf::{FAILURES_PER_SIGNATURE, Written, study, write_failure};
 pub use spread::{MeasureSpread, Spread, ViolationSpread, parts_of};
 pub use store::{
-    Header, Made, Row, StoreError, header_of, holds_results, peek_header, read_header, read_rows,
+    Header, Row, StoreError, SweepSettings, header_of, holds_results, peek_header, read_header,
+    read_rows,
 };
-pub use tally::{FaultTally, Tally, Totals, UnitTally, Unproven};
+pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
+pub use tally::{FaultTally, InconclusiveRun, Tally, Totals, UnitTally};
 pub use timeline::Timeline;
-pub use workers::{Progress, Running, SweepOptions, Watch};
+pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]
 mod fakes;

@@ -1,4 +1,4 @@
-//! A whole sweep: from a plan to files and a verdict.
+//! Executes a sweep and writes its summary.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,44 +11,44 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::failures::{WrittenFailure, remove_displaced};
 use super::judge::{Judgement, judge};
-use super::plan::{Job, Plan, Runs, Slot};
-use super::shelf::{Written, remove_displaced};
+use super::plan::{Job, Runner, SweepPlan, UnitInfo};
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
 use super::store::{
-    Header, Locator, PartStore, StoreError, claim, holds_results, peek_header, results_of,
+    Header, Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
 };
 use super::tally::{FaultTally, Tally, Totals, UnitTally};
-use super::workers::{Collected, SweepOptions, Watch, Work};
+use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
 use crate::failure::Build;
 
-/// What came of a sweep.
+/// The result of a sweep.
 #[derive(Debug)]
 pub struct SweepOutcome {
     /// The counts.
     pub summary: Summary,
-    /// What is said about each unit.
+    /// The result of each unit.
     pub judgements: Vec<Judgement>,
-    /// What the runs of each unit did.
+    /// The counters of each unit.
     pub totals: Vec<Totals>,
-    /// How many seconds the runs of each unit took now, on the thread that made them.
+    /// The thread time of each unit, in seconds. Resumed runs do not count.
     pub seconds: Vec<f64>,
     /// The failure files.
-    pub written: Vec<Written>,
-    /// Runs that were not the same twice.
-    pub broken: Vec<Broken>,
-    /// Why it is over.
-    pub ended: Ended,
-    /// The digest of every run, if they are to be compared.
+    pub written: Vec<WrittenFailure>,
+    /// Non-deterministic runs.
+    pub broken: Vec<DigestMismatch>,
+    /// The reason why the sweep ended.
+    pub ended: SweepEnd,
+    /// The digest of every run, if requested.
     pub digests: Option<Vec<(Job, String)>>,
 }
 
-/// A run that was not the same twice.
+/// A run that gave a different digest when it was repeated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broken {
-    /// The place of the unit in the plan.
+pub struct DigestMismatch {
+    /// The index of the unit in the plan.
     pub unit: usize,
     /// The seed.
     pub seed: u64,
@@ -58,38 +58,38 @@ pub struct Broken {
     pub event: Option<u64>,
 }
 
-/// Why a sweep is over.
+/// The reason why a sweep ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum SweepEnd {
     /// Everything ran.
     Complete,
-    /// The time was up.
+    /// The time limit was reached.
     TimeUp,
-    /// A run failed, and that was enough.
+    /// The limit of `--fail-fast` was reached.
     FailFast,
-    /// Somebody pressed Ctrl-C.
+    /// The user pressed Ctrl-C.
     Interrupted,
 }
 
-/// Makes the runs of a plan, writes what comes of them, and judges it.
+/// Executes a plan, writes the results, and checks them.
 ///
 /// # Errors
-/// What kept it from being written. Nothing has run if the folder was refused.
+/// Fails if the results cannot be written. An unusable folder is rejected before any run starts.
 pub fn run_sweep(
-    plan: &Plan,
+    plan: &SweepPlan,
     header: &Header,
     build: &Build,
-    runs: &dyn Runs,
+    runs: &dyn Runner,
     options: &SweepOptions<'_>,
-    watch: &dyn Watch,
+    watch: &dyn SweepObserver,
     keep_digests: bool,
 ) -> Result<SweepOutcome, StoreError> {
     let slots = plan.slots();
-    let mut collected = Collected::new(&slots);
+    let mut collected = SweepState::new(&slots);
     collected.digests = keep_digests.then(Vec::new);
-    // Until the last file is written.
-    let _claim = options.out.as_deref().map(claim).transpose()?;
-    let resumed = take_up(plan, &slots, header, options, &mut collected)?;
+    // The lock is held until the last file is written.
+    let _claim = options.out.as_deref().map(lock_folder).transpose()?;
+    let resumed = resume(plan, &slots, header, options, &mut collected)?;
     let (events_before, runs_before) = (collected.tally.events, collected.tally.runs());
     let begun = Stopwatch::start();
     let collected = Mutex::new(collected);
@@ -110,15 +110,15 @@ pub fn run_sweep(
         return Err(StoreError::Stopped(Box::new(error)));
     }
     let ended = ending(plan, &collected, options);
-    let Collected { tally, shelf, store, seconds, broken, digests, .. } = collected;
+    let SweepState { tally, failures, store, seconds, broken, digests, .. } = collected;
     let (runs_now, events_now) = (tally.runs() - runs_before, tally.events - events_before);
     let host = HostSummary::new(took, runs_now, events_now, options.jobs);
-    let written = shelf.write(&options.failures, plan, runs, build)?;
+    let written = failures.write(&options.failures, plan, runs, build)?;
     remove_displaced(&options.failures, plan, &resumed, &written)?;
     if let Some(store) = store {
         store.finish(header)?;
     }
-    let judgements = judge_all(&slots, &tally, plan.shard.is_whole(), ended != Ended::Complete);
+    let judgements = judge_all(&slots, &tally, plan.shard.is_whole(), ended != SweepEnd::Complete);
     let summary = Summary::new(&tally, &judgements, host);
     if let Some(out) = &options.out {
         write_summary(out, &summary)?;
@@ -127,24 +127,24 @@ pub fn run_sweep(
     Ok(SweepOutcome { summary, judgements, totals, seconds, written, broken, ended, digests })
 }
 
-/// Opens the folder of results; returns the failing runs that it already held.
-fn take_up(
-    plan: &Plan,
-    slots: &[Slot],
+/// Opens the results folder. Returns the failing runs that it already contains.
+fn resume(
+    plan: &SweepPlan,
+    slots: &[UnitInfo],
     header: &Header,
     options: &SweepOptions<'_>,
-    collected: &mut Collected,
+    collected: &mut SweepState,
 ) -> Result<BTreeSet<Job>, StoreError> {
     let mut resumed = BTreeSet::new();
     let Some(out) = &options.out else { return Ok(resumed) };
     if holds_results(out) && !options.resume {
         let folder = out.display();
         return Err(StoreError::Refused(format!(
-            "`{folder}` has results: take another folder, or add --resume to complete them"
+            "`{folder}` has results: choose another folder, or add --resume to complete them"
         )));
     }
     for path in results_of(out) {
-        // A header of another sweep explains rows of another sweep.
+        // Check the header first, because that gives a clearer error than a mismatched row.
         if let Some(what) = peek_header(&path).and_then(|other| header.difference(&other)) {
             let folder = out.display();
             return Err(StoreError::Refused(format!(
@@ -157,35 +157,35 @@ fn take_up(
         if row.signature.is_some() {
             resumed.insert(job);
         }
-        collected.take_up(&slots[job.unit].standard, job, row)
+        collected.resume(&slots[job.unit].standard, job, row)
     })?;
     store.publish_part()?;
     collected.store = Some(store);
     Ok(resumed)
 }
 
-fn ending(plan: &Plan, collected: &Collected, options: &SweepOptions<'_>) -> Ended {
-    // Resumed runs of other shards may make it more than this shard's total.
+fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) -> SweepEnd {
+    // Resumed runs of other shards can raise the count above this shard's total.
     if plan.total.is_some_and(|total| collected.tally.runs() >= total) {
-        Ended::Complete
+        SweepEnd::Complete
     } else if options.stop.load(Ordering::Relaxed) {
-        Ended::Interrupted
+        SweepEnd::Interrupted
     } else if options.has_failed_enough(collected.failed) {
-        Ended::FailFast
+        SweepEnd::FailFast
     } else {
-        Ended::TimeUp
+        SweepEnd::TimeUp
     }
 }
 
 /// Judges every unit. If the sweep has stopped early, an expected violation stays open until it
 /// is found or all of its seeds have run.
 pub(super) fn judge_all(
-    slots: &[Slot],
+    slots: &[UnitInfo],
     tally: &Tally,
     whole: bool,
     stopped_early: bool,
 ) -> Vec<Judgement> {
-    let judge = |(slot, tally): (&Slot, &UnitTally)| {
+    let judge = |(slot, tally): (&UnitInfo, &UnitTally)| {
         let is_open = tally.shown.is_none() && tally.runs < slot.standard.own_seeds();
         judge(slot, tally, whole && !(stopped_early && is_open))
     };
@@ -200,34 +200,33 @@ pub(super) fn write_summary(folder: &Path, summary: &Summary) -> Result<(), Stor
     fs::rename(&new, &path).map_err(StoreError::io(&path))
 }
 
-/// What a sweep found.
+/// The content of `summary.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Summary {
-    /// How many runs were made.
+    /// The number of runs.
     pub seeds: u64,
-    /// Of which passed.
+    /// Runs that passed.
     pub pass: u64,
-    /// Of which failed.
+    /// Runs that failed.
     pub fail: u64,
-    /// Of which came to no verdict.
+    /// Runs with an unknown verdict.
     pub unknown: u64,
-    /// Of which proved nothing.
+    /// Vacuous runs.
     pub vacuous: u64,
-    /// Whether each scenario turned out as expected; what a shard cannot say is left out.
+    /// Whether each scenario met its criteria. Undecided scenarios are omitted.
     pub as_expected: VecMap<String, bool>,
     /// Events of all runs.
     pub events: u64,
     /// Failures by signature, the most frequent first.
     pub signatures: Vec<SignatureSummary>,
-    /// In how many runs each milestone of `sometimes` was reached.
+    /// The number of runs that reached each milestone of `sometimes`.
     pub sometimes: VecMap<String, u64>,
-    /// In how many runs each kind of fault took effect, and how often.
+    /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
-    /// How widely what was measured is spread: by scenario, protocol and point, in the order of
-    /// results.
+    /// The histograms of each unit, in the order of the results.
     pub histograms: Vec<Spread>,
-    /// What depends on the machine.
+    /// Timings, which depend on the machine.
     pub host: HostSummary,
 }
 
@@ -239,32 +238,32 @@ pub struct SignatureSummary {
     pub property: String,
     /// The signature.
     pub signature: String,
-    /// How many runs.
+    /// The number of runs.
     pub seeds: u64,
     /// The lowest seed.
     #[serde(with = "crate::run::seed")]
     pub first_seed: u64,
 }
 
-/// What depends on the machine, and on nothing that a scenario says.
+/// The performance of a sweep on this machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HostSummary {
     /// Seconds that the sweep took.
     pub wall_s: f64,
-    /// Runs a second.
+    /// Runs per second.
     pub seeds_per_s: f64,
-    /// Events a second.
+    /// Events per second.
     pub events_per_s: f64,
     /// Threads.
     pub jobs: u64,
 }
 
 impl HostSummary {
-    /// Rates from what was done in this sitting: resumed runs do not count.
+    /// Computes the rates. `runs` and `events` must exclude resumed runs.
     #[must_use]
     pub fn new(wall_s: f64, runs: u64, events: u64, jobs: usize) -> HostSummary {
-        // Rounded to milliseconds: a file for people.
+        // Three decimals keep the file readable.
         let round = |number: f64| (number * 1000.0).round() / 1000.0;
         let seconds = wall_s.max(1e-9);
         HostSummary {
@@ -299,7 +298,7 @@ impl Summary {
             }
         }
         let mut signatures: Vec<SignatureSummary> = tally.signatures.values().cloned().collect();
-        // Those of the same frequency stay in the order of their names.
+        // The sort is stable, so ties stay ordered by name.
         signatures.sort_by_key(|signature| Reverse(signature.seeds));
         let sum = |count: fn(&UnitTally) -> u64| tally.units.iter().map(count).sum();
         Summary {

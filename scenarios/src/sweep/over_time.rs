@@ -1,4 +1,4 @@
-//! What runs with `--series` did over time, all together: enough to draw a million of them.
+//! Aggregates the time series of many runs in bounded memory.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -13,17 +13,17 @@ use crate::run::Series;
 pub struct OverTime {
     /// How many runs have series.
     pub runs: u64,
-    /// How long operations took, from their intended start, in nanoseconds: of all runs together;
-    /// final operations are not among them.
+    /// The latencies of all runs from the intended start, in nanoseconds. Final operations are
+    /// excluded.
     pub latency: Histogram,
-    /// When hosts reached each milestone of theirs.
+    /// The times at which hosts reached each per-host milestone.
     pub reached: VecMap<String, Reach>,
     /// Counts over virtual time, summed.
     pub timeline: Timeline,
 }
 
 impl OverTime {
-    /// Takes in a run that ended at `until_ns`.
+    /// Adds a run that ended at `until_ns`.
     pub fn add(&mut self, series: &Series, until_ns: u64) {
         self.runs += 1;
         self.latency.merge(&series.latency);
@@ -34,7 +34,7 @@ impl OverTime {
         self.timeline.add(series, until_ns);
     }
 
-    /// Takes in everything that another one has.
+    /// Adds all runs of `other`.
     pub fn merge(&mut self, other: &OverTime) {
         self.runs = self.runs.saturating_add(other.runs);
         self.latency.merge(&other.latency);
@@ -45,14 +45,14 @@ impl OverTime {
     }
 }
 
-/// With more hosts than this, only each twentieth part of them has a histogram.
+/// Larger clusters get one histogram per 5 % of the hosts, instead of one per host.
 const LEVELS_MAX: u64 = 20;
 
-/// For each level (one host, two hosts, ...; a twentieth, two twentieths, ... of many) when it was
-/// reached, in nanoseconds, run by run; runs that never got so far are not counted.
+/// Histograms of the time until a share of the hosts reached a milestone, in nanoseconds. Each
+/// share is a *level*. A run only counts for the levels that it reached.
 ///
-/// Runs may have different numbers of hosts: each number of levels has its own histograms, so that
-/// the order in which runs are taken in does not matter.
+/// Runs can differ in their number of hosts. Each number of levels has separate histograms, so the
+/// order of runs does not matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Reach {
@@ -60,7 +60,7 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// Takes in a run of `hosts` hosts, some of which reached the milestone at `times`.
+    /// Adds a run of `hosts` hosts, some of which reached the milestone at `times`.
     pub fn add(&mut self, hosts: u64, times: impl Iterator<Item = u64>) {
         let mut times: Vec<u64> = times.collect();
         times.sort_unstable();
@@ -69,14 +69,14 @@ impl Reach {
         let histograms = self.by_levels.entry(levels).or_default();
         histograms.resize(levels as usize, Histogram::default());
         for (level, histogram) in (1_u64..).zip(histograms) {
-            // The first host with which a share of `level / levels` is reached.
+            // The number of hosts needed for a share of `level / levels`.
             let host = (u128::from(level) * u128::from(hosts)).div_ceil(u128::from(levels));
             let Some(time) = times.get(host as usize - 1) else { break };
             histogram.record(*time);
         }
     }
 
-    /// Takes in everything that another one has.
+    /// Adds all runs of `other`.
     pub fn merge(&mut self, other: &Reach) {
         for (levels, theirs) in &other.by_levels {
             let ours = self.by_levels.entry(*levels).or_default();
@@ -85,8 +85,8 @@ impl Reach {
         }
     }
 
-    /// The shares of hosts, in ascending order, each with when runs reached it. Runs with fewer
-    /// levels than others count with the level that is at least as high.
+    /// Each share of hosts with its histogram, in ascending order. For runs with fewer levels, the
+    /// share is rounded up to their next level.
     #[must_use]
     pub fn shares(&self) -> Vec<(f64, Histogram)> {
         let most = self.by_levels.keys().copied().max().unwrap_or(0).min(LEVELS_MAX);

@@ -1,4 +1,4 @@
-//! Which runs a sweep makes, and in which order they start.
+//! The runs of a sweep and their order.
 
 use std::sync::Arc;
 
@@ -6,45 +6,45 @@ use seedbed_sim::VecMap;
 use serde_json::Value;
 
 use super::grid::Point;
-use super::judge::Standard;
+use super::judge::Criteria;
 use super::seeds::Seeds;
 use super::shard::Shard;
 use crate::canonical;
 use crate::format::Scenario;
 use crate::run::{RunOptions, RunOutput};
 
-/// One scenario as one protocol at one point of the grid.
+/// A combination of a scenario, a protocol and a point of the grid.
 #[derive(Clone, Debug)]
 pub struct Unit {
     /// The scenario, with the point's values set.
     pub scenario: Arc<Scenario>,
-    /// The same as JSON, self-contained: what failure files hold.
+    /// The scenario as self-contained JSON, for failure files.
     pub json: Arc<Value>,
-    /// Which of its protocols runs.
+    /// The protocol.
     pub protocol: String,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// What the scenario as a whole must show.
-    pub standard: Arc<Standard>,
-    /// The name of its failure files, without seed and ending.
+    /// The pass criteria.
+    pub standard: Arc<Criteria>,
+    /// The name of its failure files, without seed and extension.
     pub file_stem: String,
 }
 
-/// What results say of a unit: enough to judge its runs without its scenario.
+/// A unit as stored in results. This is enough to check its runs without the scenario.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Slot {
+pub struct UnitInfo {
     /// The scenario's name.
     pub scenario: String,
-    /// Which of its protocols ran.
+    /// The protocol.
     pub protocol: String,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// What the scenario as a whole must show.
-    pub standard: Arc<Standard>,
+    /// The pass criteria.
+    pub standard: Arc<Criteria>,
 }
 
-/// What makes runs. The laboratory has one; tests have others, that fail or take their time.
-pub trait Runs: Sync {
+/// Executes runs. Tests substitute fake implementations.
+pub trait Runner: Sync {
     /// Runs a unit with a seed.
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput;
 }
@@ -52,9 +52,9 @@ pub trait Runs: Sync {
 /// One run of the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Job {
-    /// The place of the unit in the plan.
+    /// The index of the unit in the plan.
     pub unit: usize,
-    /// The place of the seed among the unit's seeds, whatever the shard.
+    /// The index of the seed among the unit's seeds, across all shards.
     pub position: u64,
     /// The seed.
     pub seed: u64,
@@ -62,28 +62,28 @@ pub struct Job {
 
 /// All runs of a sweep, numbered in the order in which they start.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct SweepPlan {
     /// Ordered by scenario name, protocol and point, as results are.
     pub units: Vec<Unit>,
-    /// The seeds of each.
+    /// The seeds of each unit.
     pub seeds: Seeds,
-    /// Which part of them runs here.
+    /// The shard that this process runs.
     pub shard: Shard,
-    /// How many runs of each unit this shard makes; `u64::MAX` if the sweep is endless.
+    /// The number of runs of each unit in this shard. `u64::MAX` if unbounded.
     pub counts: Vec<u64>,
-    /// How many runs there are; `None` if the sweep is endless.
+    /// The total number of runs in this shard. `None` if unbounded.
     pub total: Option<u64>,
 }
 
 /// A scenario at every point of the grid, in the order of the grid.
-pub type AtPoints = Vec<(Point, Scenario, Value)>;
+pub type ScenarioGrid = Vec<(Point, Scenario, Value)>;
 
 /// The units of scenarios: ordered by name, protocol and point.
 ///
 /// # Errors
-/// Two scenarios whose names (or whose failure files) would be the same.
-pub fn plan_units(scenarios: Vec<AtPoints>) -> Result<Vec<Unit>, String> {
-    let mut named: VecMap<String, AtPoints> = VecMap::new();
+/// Fails if two scenarios, or their failure files, would have the same name.
+pub fn plan_units(scenarios: Vec<ScenarioGrid>) -> Result<Vec<Unit>, String> {
+    let mut named: VecMap<String, ScenarioGrid> = VecMap::new();
     let mut stems: VecMap<String, String> = VecMap::new();
     for points in scenarios {
         let Some((_, first, _)) = points.first() else { continue };
@@ -92,7 +92,7 @@ pub fn plan_units(scenarios: Vec<AtPoints>) -> Result<Vec<Unit>, String> {
             return Err(if other == name {
                 format!("two scenario files are named `{name}`")
             } else {
-                format!("`{other}` and `{name}` would have failure files of one name")
+                format!("the failure files of `{other}` and `{name}` would collide: rename one")
             });
         }
         named.insert(name, points);
@@ -100,9 +100,9 @@ pub fn plan_units(scenarios: Vec<AtPoints>) -> Result<Vec<Unit>, String> {
     Ok(named.into_values().flat_map(units_of).collect())
 }
 
-fn units_of(points: AtPoints) -> Vec<Unit> {
+fn units_of(points: ScenarioGrid) -> Vec<Unit> {
     let Some((_, first, _)) = points.first() else { return Vec::new() };
-    let standard = Arc::new(Standard::of(first));
+    let standard = Arc::new(Criteria::of(first));
     let mut protocols: Vec<String> = first.protocol.names().map(str::to_owned).collect();
     protocols.sort();
     let (many_protocols, many_points) = (protocols.len() > 1, points.len() > 1);
@@ -134,10 +134,10 @@ fn units_of(points: AtPoints) -> Vec<Unit> {
     units
 }
 
-impl Plan {
-    /// Lays out the runs of `units`.
+impl SweepPlan {
+    /// Plans the runs of `units`.
     #[must_use]
-    pub fn new(units: Vec<Unit>, seeds: Seeds, shard: Shard) -> Plan {
+    pub fn new(units: Vec<Unit>, seeds: Seeds, shard: Shard) -> SweepPlan {
         let mut counts = Vec::with_capacity(units.len());
         let mut total = Some(0_u64);
         for (index, unit) in units.iter().enumerate() {
@@ -146,13 +146,13 @@ impl Plan {
             counts.push(count.unwrap_or(u64::MAX));
             total = total.zip(count).map(|(total, count)| total.saturating_add(count));
         }
-        Plan { units, seeds, shard, counts, total }
+        SweepPlan { units, seeds, shard, counts, total }
     }
 
-    /// What results say of the units.
+    /// The units as stored in results.
     #[must_use]
-    pub fn slots(&self) -> Vec<Slot> {
-        let slot_of = |unit: &Unit| Slot {
+    pub fn slots(&self) -> Vec<UnitInfo> {
+        let slot_of = |unit: &Unit| UnitInfo {
             scenario: unit.scenario.name.clone(),
             protocol: unit.protocol.clone(),
             point: unit.point.clone(),

@@ -1,4 +1,4 @@
-//! Which seeds a sweep runs.
+//! The seeds of a sweep.
 
 use seedbed_sim::VecMap;
 use seedbed_sim::rng::mix;
@@ -10,19 +10,19 @@ use crate::canonical;
 /// The greatest number of random seeds. A sweep keeps a table of them.
 pub(super) const RANDOM_MAX: u64 = 10_000_000;
 
-/// What `--seeds` says.
+/// The value of `--seeds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SeedRange {
-    /// `200`: so many, from the first seed on.
+    /// `200`: this many consecutive seeds.
     Count(u64),
-    /// `5..10`: without 10.
+    /// `5..10`: a half-open range.
     Span {
-        /// The first one.
+        /// The first seed.
         from: u64,
-        /// The one after the last.
+        /// The exclusive end.
         until: u64,
     },
-    /// `random:50`: so many that nobody has chosen.
+    /// `random:50`: this many random seeds.
     Random(u64),
 }
 
@@ -30,31 +30,31 @@ pub enum SeedRange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Seeds {
-    /// As many as each scenario says.
+    /// Each scenario's own number of seeds.
     Own {
-        /// The first one.
+        /// The first seed.
         from: u64,
     },
-    /// The same for all.
+    /// The same range for all units.
     Range {
-        /// The first one.
+        /// The first seed.
         from: u64,
-        /// How many.
+        /// The number of seeds.
         count: u64,
     },
-    /// Drawn from a base, so that the base is enough to draw them again.
+    /// Pseudo-random seeds, reproducible from their base.
     Random {
-        /// What they are drawn from.
+        /// The value from which the seeds are derived.
         base: u64,
-        /// How many.
+        /// The number of seeds.
         count: u64,
     },
-    /// Round and round all scenarios until the time is up.
+    /// Consecutive seeds until the time limit.
     Rounds {
-        /// The first one.
+        /// The first seed.
         from: u64,
     },
-    /// Picked ones, by the place of the unit in the plan.
+    /// Explicit seeds, by unit index.
     Picked(VecMap<usize, Vec<u64>>),
 }
 
@@ -62,7 +62,7 @@ impl SeedRange {
     /// Reads `200`, `5..10` or `random:50`.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the text is not a valid count or range.
     pub fn parse(text: &str) -> Result<SeedRange, String> {
         if let Some(count) = text.strip_prefix("random:") {
             return match number(count)? {
@@ -87,21 +87,20 @@ impl SeedRange {
 pub(super) fn number(text: &str) -> Result<u64, String> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| is_plain).ok_or_else(|| {
-        format!("`{text}` is no number of seeds: write `200`, `5..10` or `random:50`")
+        format!("invalid number of seeds `{text}`: write `200`, `5..10` or `random:50`")
     })
 }
 
-/// The first seed that a text (a commit's hash, a date) stands for.
+/// Derives a first seed from a text, such as a commit hash or a date.
 ///
-/// It leaves room above: the seeds that count on from it stay numbers in JSON.
+/// The result is below 2^52, so the following seeds are still exact as JSON numbers.
 #[must_use]
 pub fn first_seed_of(text: &str) -> u64 {
     canonical::hash_bytes(text.as_bytes()) >> 12
 }
 
 impl Seeds {
-    /// The seed at a position of a unit, which by itself would run `own` seeds; `None` past the
-    /// last.
+    /// The seed at `position`, or `None` past the end. `own` is the unit's default number of seeds.
     #[must_use]
     pub fn at(&self, unit: usize, own: u64, position: u64) -> Option<u64> {
         let inside = self.count(unit, own).is_none_or(|count| position < count);
@@ -115,7 +114,7 @@ impl Seeds {
         }
     }
 
-    /// How many seeds a unit has; `None` if there is no end.
+    /// The number of seeds of a unit. `None` if unbounded.
     #[must_use]
     pub fn count(&self, unit: usize, own: u64) -> Option<u64> {
         match self {
@@ -126,10 +125,10 @@ impl Seeds {
         }
     }
 
-    /// For the header of the results; not for picked seeds the units' names.
+    /// Serializes the seeds for the results header.
     #[must_use]
     pub fn to_json(&self) -> Value {
-        // Strings, because any of these may lie above 2^53.
+        // Numbers become strings, because they may exceed 2^53.
         each_leaf(json!(self), &|number| json!(number.to_string()))
     }
 
@@ -141,7 +140,7 @@ impl Seeds {
     }
 }
 
-/// The value with every number and text in it replaced.
+/// Applies `change` to every scalar in `value`.
 fn each_leaf(value: Value, change: &dyn Fn(Value) -> Value) -> Value {
     match value {
         Value::Array(items) => items.into_iter().map(|item| each_leaf(item, change)).collect(),

@@ -1,4 +1,4 @@
-//! Which part of a sweep runs here: as somebody says, or the service does that started many of us.
+//! The shard of a sweep, from the command line or from the environment of a CI job.
 
 use super::seeds::number;
 
@@ -9,13 +9,12 @@ pub struct Shard {
     parts: u64,
 }
 
-/// The value of an environment variable.
+/// Looks up an environment variable.
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Services that tell each of their jobs which one it is, and mean just that: the name, the
-/// variable with the job's index, the index of the first job, and the variable with their number.
+/// Supported job schedulers, as `(name, index variable, first index, total variable)`.
 const SERVICES: [(&str, &str, u64, &str); 5] = [
-    // What `srun` says to each of its tasks. A batch script is told of as many, and is alone.
+    // Only `srun` sets this total. `SLURM_NTASKS` is also set in a batch script that runs alone.
     ("Slurm", "SLURM_PROCID", 0, "SLURM_STEP_NUM_TASKS"),
     ("GitLab", "CI_NODE_INDEX", 1, "CI_NODE_TOTAL"),
     ("CircleCI", "CIRCLE_NODE_INDEX", 0, "CIRCLE_NODE_TOTAL"),
@@ -23,17 +22,16 @@ const SERVICES: [(&str, &str, u64, &str); 5] = [
     ("Bitbucket", "BITBUCKET_PARALLEL_STEP", 0, "BITBUCKET_PARALLEL_STEP_COUNT"),
 ];
 
-/// What helps whoever cannot be told which shard it is.
-const INSTEAD: &str = "say it yourself, as in `--shard 2/5`";
+const INSTEAD: &str = "pass it explicitly, as in `--shard 2/5`";
 
 impl Shard {
-    /// All of it: the only part of one.
+    /// The whole sweep: shard 1/1.
     pub const WHOLE: Shard = Shard { part: 1, parts: 1 };
 
     /// Reads `2/5`.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the text is not a valid shard.
     pub fn parse(text: &str) -> Result<Shard, String> {
         let wrong = || format!("invalid shard `{text}`: write `2/5` for the second of five");
         let (part, parts) = text.split_once('/').ok_or_else(wrong)?;
@@ -45,11 +43,11 @@ impl Shard {
         Ok(Shard { part, parts })
     }
 
-    /// What the environment says, with the name of who says it. Whatever is not clear is refused: a
-    /// job that runs everything, or a part that another one runs as well, looks just as green.
+    /// Detects the shard from the environment, and returns it with the name of its source. It never
+    /// guesses, because a job that runs the wrong shard would pass unnoticed.
     ///
     /// # Errors
-    /// What is not clear.
+    /// Fails if the variables are missing, invalid or ambiguous.
     pub fn of_environment(variable: Environment<'_>) -> Result<(Shard, &'static str), String> {
         if let Some(text) = variable("SEEDBED_SHARD") {
             return Ok((Shard::parse(&text)?, "SEEDBED_SHARD"));
@@ -57,7 +55,7 @@ impl Shard {
         let tasks = variable("SLURM_STEP_NUM_TASKS").filter(|tasks| tasks != "1");
         if variable("SLURM_ARRAY_TASK_ID").is_some() && tasks.is_some() {
             return Err(format!(
-                "this is one of several tasks of a task of a Slurm array: {INSTEAD}"
+                "cannot detect the shard in a Slurm array job with several tasks: {INSTEAD}"
             ));
         }
         if variable("SLURM_ARRAY_TASK_ID").is_some() {
@@ -66,7 +64,7 @@ impl Shard {
         if variable("JOB_COMPLETION_INDEX").is_some() {
             let index = read(variable, "JOB_COMPLETION_INDEX")?;
             let total = read(variable, "SEEDBED_SHARD_TOTAL").map_err(|why| {
-                format!("{why}: Kubernetes does not say how many completions there are")
+                format!("{why}: on Kubernetes, set it to the number of completions")
             })?;
             return Ok((Shard::numbered(index, 0, total, "Kubernetes")?, "Kubernetes"));
         }
@@ -77,11 +75,11 @@ impl Shard {
                 return Ok((Shard::numbered(index, first, total, name)?, name));
             }
         }
-        Err(format!("nobody here says which shard this is: {INSTEAD}"))
+        Err(format!("cannot detect the shard: {INSTEAD}"))
     }
 
-    /// A task of a job array. Where some tasks were left out, or only one is run again, its numbers
-    /// are not those of the array that the other results are from.
+    /// The shard of a Slurm array task. Arrays with gaps or a single task are rejected: they are
+    /// usually partial reruns, whose numbering differs from the original array.
     fn of_slurm_array(variable: Environment<'_>) -> Result<Shard, String> {
         let of = |name: &str| read(variable, &format!("SLURM_ARRAY_TASK_{name}"));
         let (id, count, min, max) = (of("ID")?, of("COUNT")?, of("MIN")?, of("MAX")?);
@@ -91,8 +89,7 @@ impl Shard {
             && Some(max) == (count - 1).checked_mul(step).and_then(|it| it.checked_add(min));
         if !is_whole || id < min || !(id - min).is_multiple_of(step) {
             return Err(format!(
-                "this Slurm array has {count} of its tasks, so they do not say which shard this \
-                 is: {INSTEAD}"
+                "cannot detect the shard in a partial Slurm array of size {count}: {INSTEAD}"
             ));
         }
         Shard::numbered((id - min) / step, 0, count, "Slurm")
@@ -101,16 +98,16 @@ impl Shard {
     fn numbered(index: u64, first: u64, total: u64, who: &str) -> Result<Shard, String> {
         if total == 1 {
             return Err(format!(
-                "{who} says that this is the only job: start several, or leave --shard out"
+                "{who} reports that this is the only job: start several, or omit --shard"
             ));
         }
         match index.checked_sub(first) {
             Some(before) if before < total => Ok(Shard { part: before + 1, parts: total }),
-            _ => Err(format!("{who} says that this is job {index} of {total}: {INSTEAD}")),
+            _ => Err(format!("{who} reports an invalid shard, job {index} of {total}: {INSTEAD}")),
         }
     }
 
-    /// Whether this is all there is.
+    /// Whether the sweep has only this shard.
     #[must_use]
     pub fn is_whole(self) -> bool {
         self.parts == 1
@@ -138,7 +135,7 @@ impl std::fmt::Display for Shard {
 
 fn read(variable: Environment<'_>, name: &str) -> Result<u64, String> {
     let text = variable(name).ok_or_else(|| format!("{name} is not set"))?;
-    number(text.trim()).map_err(|_| format!("{name} is `{text}`, which is no number"))
+    number(text.trim()).map_err(|_| format!("{name} must be a number, found `{text}`"))
 }
 
 #[cfg(test)]

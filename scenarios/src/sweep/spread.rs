@@ -1,5 +1,4 @@
-//! How widely what runs measured is spread: the histograms of `summary.json`, by scenario, protocol
-//! and point, from which a million seeds can be drawn without their records.
+//! The histograms of `summary.json`. Reports can plot a million runs from them without the records.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use super::over_time::OverTime;
 use crate::histogram::Histogram;
 use crate::run::{RunRecord, Verdict};
 
-/// What the runs of one scenario, as one protocol, at one point of the grid measured.
+/// The histograms of one scenario, protocol and point.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Spread {
@@ -19,19 +18,19 @@ pub struct Spread {
     pub protocol: String,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// How many runs: those that a histogram of milestone times lacks never reached it.
+    /// The number of runs. Runs that are missing from a milestone's histogram never reached it.
     pub runs: u64,
     /// When each milestone was first reached, in nanoseconds.
     pub milestones: VecMap<String, Histogram>,
-    /// How long after heal each milestone held, in nanoseconds.
+    /// The time from the heal until each milestone held, in nanoseconds.
     pub milestones_after_heal: VecMap<String, Histogram>,
-    /// What each measure was.
+    /// The distribution of each measure.
     pub measures: VecMap<String, MeasureSpread>,
-    /// What was violated, by property.
+    /// The violations, by property.
     pub violations: VecMap<String, ViolationSpread>,
     /// How many messages of each kind were sent in a run; runs that sent none are not counted.
     pub messages: VecMap<String, Histogram>,
-    /// What they did over time. Only with `--series`.
+    /// The aggregated time series. Only with `--series`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<OverTime>,
 }
@@ -40,10 +39,10 @@ pub struct Spread {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MeasureSpread {
-    /// Histograms hold whole numbers: what they hold is the measure times this, rounded. 1 for
-    /// nanoseconds and counts, else 1000.
+    /// The scale factor applied before rounding to integers: 1 for nanoseconds and counts, else
+    /// 1000.
     pub parts: u64,
-    /// The measure of each run that has it, in such parts.
+    /// The scaled value of each run that has the measure.
     pub histogram: Histogram,
 }
 
@@ -51,25 +50,23 @@ pub struct MeasureSpread {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ViolationSpread {
-    /// How many runs of this point come before the first of them, in the order of seeds: with
-    /// that many seeds fewer the violation would not have been found.
+    /// The number of runs before the first violating run, in seed order.
     pub first_position: u64,
     /// The seed of that run.
     #[serde(with = "crate::run::seed")]
     pub first_seed: u64,
-    /// How many events it took, run by run.
+    /// The number of events in each violating run.
     pub events: Histogram,
 }
 
-/// How fine the histogram of a measure is: whole nanoseconds, operations and bytes, thousandths of
-/// everything else.
+/// The scale factor for a measure's histogram. See [`MeasureSpread::parts`].
 #[must_use]
 pub fn parts_of(measure: &str) -> u64 {
     if ["_ns", "_sent", "_ok"].iter().any(|ending| measure.ends_with(ending)) { 1 } else { 1000 }
 }
 
 impl Spread {
-    /// Takes in a run, made as number `position` of its point.
+    /// Adds a run. `position` is its index among the unit's seeds.
     pub fn add(&mut self, position: u64, record: &RunRecord) {
         self.runs += 1;
         add_numbers(&mut self.messages, &record.messages.by_kind);
@@ -78,7 +75,7 @@ impl Spread {
         for (name, number) in &record.measures {
             let spread = self.measures.entry(name.clone()).or_default();
             spread.parts = parts_of(name);
-            // Casts from floats saturate: what is below nothing counts as nothing.
+            // The cast saturates, so negative values count as 0.
             spread.histogram.record((number * spread.parts as f64).round() as u64);
         }
         if let (Verdict::Fail, Some(property)) = (record.verdict, &record.property) {
@@ -91,7 +88,7 @@ impl Spread {
         }
     }
 
-    /// Takes in what other runs of the same scenario, protocol and point measured.
+    /// Adds other runs of the same scenario, protocol and point.
     pub fn merge(&mut self, other: &Spread) {
         self.runs = self.runs.saturating_add(other.runs);
         merge_all(&mut self.milestones, &other.milestones);
@@ -136,7 +133,7 @@ fn merge_all(histograms: &mut VecMap<String, Histogram>, other: &VecMap<String, 
 
 #[cfg(test)]
 mod tests {
-    use super::super::fakes::{Fake, Folder, Nobody, at_points, build};
+    use super::super::fakes::{Fake, Folder, NoObserver, at_points, build};
     use super::super::*;
     use super::*;
     use crate::canonical;
@@ -146,7 +143,6 @@ mod tests {
         rows.iter().filter_map(|row| of(&row.record).get(name).copied()).collect()
     }
 
-    /// Each histogram of the summary, computed again from the rows.
     #[test]
     fn the_summary_holds_what_the_rows_do() {
         let points: Vec<Point> =
@@ -156,7 +152,7 @@ mod tests {
             _ => (Verdict::Pass, ""),
         });
         let units = plan_units(vec![at_points("a", serde_json::json!({}), &points)]).unwrap();
-        let plan = Plan::new(units, Seeds::Range { from: 5, count: 40 }, Shard::WHOLE);
+        let plan = SweepPlan::new(units, Seeds::Range { from: 5, count: 40 }, Shard::WHOLE);
         let folder = Folder::new("spread");
         let options = SweepOptions {
             jobs: 2,
@@ -169,8 +165,9 @@ mod tests {
             stop: &fake.stop,
             patience: std::time::Duration::from_secs(600),
         };
-        let header = header_of(&plan, &build(), &Made::default());
-        let outcome = run_sweep(&plan, &header, &build(), &fake, &options, &Nobody, false).unwrap();
+        let header = header_of(&plan, &build(), &SweepSettings::default());
+        let outcome =
+            run_sweep(&plan, &header, &build(), &fake, &options, &NoObserver, false).unwrap();
         assert_eq!(outcome.summary.histograms.len(), 2);
         for spread in &outcome.summary.histograms {
             let mut rows = Vec::new();
@@ -215,7 +212,6 @@ mod tests {
         record
     }
 
-    /// Shards together measure what the whole does.
     #[test]
     fn a_merge_is_the_spread_of_all_runs() {
         let spread_of = |seeds: &[u64]| {

@@ -1,4 +1,4 @@
-//! How long a sweep takes, which no run ever sees.
+//! Measures the real time of a sweep. Runs cannot observe it.
 #![expect(clippy::disallowed_types, reason = "for `--for` and the rates of the summary only")]
 
 use std::time::Instant;

@@ -1,8 +1,8 @@
 //! `results.part.jsonl` while a sweep runs, and `results.jsonl` at its end.
 //!
-//! Rows are appended as runs finish, one write each, so that whatever ends the process leaves whole
-//! lines. At the end they are copied in order into a new file that is then renamed: a file named
-//! `results.jsonl` is always complete. Memory holds the places of rows, not the rows.
+//! Each finished run appends its row with a single write. At the end, the rows are sorted into a
+//! new file, which is then renamed. So `results.jsonl` is never half-written. Only the offsets of
+//! the rows are kept in memory.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -13,11 +13,11 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::explorer::Strategy;
 use super::grid::{Point, Vary, grid_points};
-use super::judge::Standard;
-use super::plan::{Job, Plan, Slot};
+use super::judge::Criteria;
+use super::plan::{Job, SweepPlan, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
+use super::strategy::Strategy;
 use crate::canonical;
 use crate::failure::Build;
 use crate::format::{Study, open_regular};
@@ -28,30 +28,30 @@ const RESULTS_VERSION: u32 = 1;
 const RESULTS: &str = "results.jsonl";
 const PART: &str = "results.part.jsonl";
 
-/// The first line of results: everything that decides what the rows are, and nothing else.
+/// The first line of a results file. It contains exactly the settings that determine the rows.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Header(pub Value);
 
-/// One run, as results hold it.
+/// One run in a results file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
     /// The run.
     pub record: RunRecord,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// For a failing run.
+    /// The signature, if the run failed.
     pub signature: Option<String>,
 }
 
-/// Why results cannot be written or read.
+/// An error in reading or writing results.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The disk said no.
+    /// An I/O error on a results file.
     #[error("{path}: {error}")]
     Io {
-        /// Which file.
+        /// The path of the file.
         path: String,
-        /// Why.
+        /// The cause.
         error: io::Error,
     },
     /// A failure file cannot be written or read, or a thread cannot be started.
@@ -60,10 +60,10 @@ pub enum StoreError {
     /// A row could not be written, so the sweep has stopped.
     #[error("{0}. Earlier runs are saved: fix this, and repeat the command with --resume")]
     Stopped(Box<StoreError>),
-    /// A file is not what a sweep writes, or a folder has none.
+    /// A results file is invalid or missing.
     #[error("{0}")]
     Damaged(String),
-    /// What was asked for does not go with a folder.
+    /// The folder cannot be used for this command.
     #[error("{0}")]
     Refused(String),
 }
@@ -75,24 +75,24 @@ impl StoreError {
     }
 }
 
-/// What was asked for beside scenarios and seeds.
+/// The settings of a sweep, other than scenarios and seeds.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Made<'a> {
+pub struct SweepSettings<'a> {
     /// The values of `--set`.
     pub set: &'a [(String, Value)],
     /// The values of `--vary`.
     pub vary: &'a [Vary],
-    /// Whether rows hold series, and which.
+    /// The series options, if rows contain series.
     pub series: Option<SeriesOptions>,
-    /// The study that asks for all this.
+    /// The study, if the sweep runs one.
     pub study: Option<&'a Study>,
-    /// How failures are looked for.
+    /// The search strategy.
     pub strategy: Strategy,
 }
 
 /// The header of a plan's results.
 #[must_use]
-pub fn header_of(plan: &Plan, build: &Build, made: &Made<'_>) -> Header {
+pub fn header_of(plan: &SweepPlan, build: &Build, made: &SweepSettings<'_>) -> Header {
     let mut scenarios: BTreeMap<&str, Value> = BTreeMap::new();
     for unit in &plan.units {
         let mut protocols: Vec<&str> = unit.scenario.protocol.names().collect();
@@ -115,11 +115,11 @@ pub fn header_of(plan: &Plan, build: &Build, made: &Made<'_>) -> Header {
         "seeds": plan.seeds.to_json(),
         "grid": { "set": plain(made.set), "vary": vary },
     });
-    // Without them, results are what they would be if nobody had thought of them.
+    // Unused options are omitted, so they do not change the header.
     if let Some(series) = made.series {
         header["series"] = json!({ "bin_ns": series.bin_ns });
     }
-    // What others do stands in `set`.
+    // The other strategies appear in `set`.
     if made.strategy == Strategy::Novelty {
         header["strategy"] = json!(made.strategy.name());
     }
@@ -130,7 +130,7 @@ pub fn header_of(plan: &Plan, build: &Build, made: &Made<'_>) -> Header {
 }
 
 fn plain<T: Serialize + ?Sized>(data: &T) -> Value {
-    // Only types without maps of odd keys come here; they always have a JSON form.
+    // This cannot fail, because all map keys of these types are valid in JSON.
     serde_json::to_value(data).unwrap_or(Value::Null)
 }
 
@@ -147,9 +147,9 @@ impl Header {
         serde_json::from_value(self.0.get("study")?.clone()).ok()
     }
 
-    /// The units that the rows are of, in their order; `None` if the header does not say it.
+    /// The units, in row order. `None` if the header is incomplete.
     #[must_use]
-    pub fn slots(&self) -> Option<Vec<Slot>> {
+    pub fn slots(&self) -> Option<Vec<UnitInfo>> {
         let grid = self.0.get("grid")?;
         let set: Vec<(String, Value)> = serde_json::from_value(grid.get("set")?.clone()).ok()?;
         let vary: Vec<Vary> = serde_json::from_value(grid.get("vary")?.clone()).ok()?;
@@ -158,10 +158,10 @@ impl Header {
         for scenario in self.0.get("scenarios")?.as_array()? {
             let name = scenario.get("name")?.as_str()?;
             let standard = serde_json::from_value(scenario.get("standard")?.clone()).ok()?;
-            let standard: Arc<Standard> = Arc::new(standard);
+            let standard: Arc<Criteria> = Arc::new(standard);
             for protocol in scenario.get("protocols")?.as_array()? {
                 let protocol = protocol.as_str()?.to_owned();
-                slots.extend(points.iter().map(|point| Slot {
+                slots.extend(points.iter().map(|point| UnitInfo {
                     scenario: name.to_owned(),
                     protocol: protocol.clone(),
                     point: point.clone(),
@@ -172,13 +172,13 @@ impl Header {
         Some(slots)
     }
 
-    /// The seeds that the rows are of.
+    /// The seeds of the sweep.
     #[must_use]
     pub fn seeds(&self) -> Option<Seeds> {
         Seeds::from_json(self.0.get("seeds")?)
     }
 
-    /// What is not the same in another header, in words; `None` if nothing is.
+    /// Describes the first difference from another header, if any.
     #[must_use]
     pub fn difference(&self, other: &Header) -> Option<&'static str> {
         let parts = [
@@ -189,6 +189,7 @@ impl Header {
             ("grid", "other values of --set or --vary"),
             ("series", "another --series or --bin"),
             ("study", "another study file"),
+            ("strategy", "another --strategy"),
         ];
         let differs = |name: &str| self.0.get(name) != other.0.get(name);
         parts.into_iter().find(|(name, _)| differs(name)).map(|(_, words)| words)
@@ -206,9 +207,9 @@ impl Row {
     }
 
     fn parse(mut value: Value) -> Result<Row, String> {
-        let fields = value.as_object_mut().ok_or("a row is a JSON object")?;
-        let point = fields.remove("point").ok_or("there is no `point`")?;
-        let signature = fields.remove("signature").ok_or("there is no `signature`")?;
+        let fields = value.as_object_mut().ok_or("a row must be a JSON object")?;
+        let point = fields.remove("point").ok_or("missing field `point`")?;
+        let signature = fields.remove("signature").ok_or("missing field `signature`")?;
         let point = serde_json::from_value(point).map_err(|error| format!("point: {error}"))?;
         let signature =
             serde_json::from_value(signature).map_err(|error| format!("signature: {error}"))?;
@@ -217,7 +218,7 @@ impl Row {
     }
 }
 
-/// The files of a folder's results: of a sweep that is complete, and of one that is not.
+/// The results files in a folder: the final one and the partial one, if they exist.
 pub(super) fn results_of(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     [RESULTS, PART].map(|name| folder.join(name)).into_iter().filter(|path| path.exists())
 }
@@ -231,7 +232,7 @@ pub fn holds_results(folder: &Path) -> bool {
 /// Reads a file of results: its header, and its rows one by one.
 ///
 /// # Errors
-/// Why the file is none.
+/// Fails if the file is unreadable or invalid.
 pub fn read_rows(
     path: &Path,
     mut take: impl FnMut(Row) -> Result<(), String>,
@@ -246,19 +247,19 @@ pub fn read_rows(
     let header =
         header.filter(Value::is_object).ok_or_else(|| damaged(1, "there is no header".into()))?;
     if header.get("format_version").and_then(Value::as_u64) != Some(u64::from(RESULTS_VERSION)) {
-        let problem = format!("these are no results of format_version {RESULTS_VERSION}");
+        let problem = format!("expected results of format_version {RESULTS_VERSION}");
         return Err(damaged(1, problem));
     }
     for number in 2.. {
         line.clear();
         reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;
-        // A process that was killed may leave a piece of a last line: that run is made again.
+        // A killed process may leave an incomplete last line. That run is repeated.
         if !line.ends_with(b"\n") {
             break;
         }
         let row = match serde_json::from_slice(&line) {
             Ok(value) => Row::parse(value),
-            // A full disk or a power failure tears rows anywhere. Those runs are made again, too.
+            // A full disk or a power failure can tear any row. Those runs are repeated too.
             Err(_) if path.ends_with(PART) => continue,
             Err(error) => Err(error.to_string()),
         };
@@ -270,20 +271,20 @@ pub fn read_rows(
 /// The header of a folder's results, if it has any.
 ///
 /// # Errors
-/// Why the files are no results.
+/// Fails if the results are unreadable or invalid.
 pub fn read_header(folder: &Path) -> Result<Option<Header>, StoreError> {
     results_of(folder).last().map(|path| read_rows(&path, |_| Ok(()))).transpose()
 }
 
-/// Keeps other sweeps out of a folder, for as long as the value lives, or the process. Where
-/// folders cannot be locked (on other systems, on some networks) nobody is kept out.
-pub(super) fn claim(folder: &Path) -> Result<Option<File>, StoreError> {
+/// Locks a folder against other sweeps until the file is dropped. Returns `None` if the platform or
+/// the file system cannot lock folders.
+pub(super) fn lock_folder(folder: &Path) -> Result<Option<File>, StoreError> {
     fs::create_dir_all(folder).map_err(StoreError::io(folder))?;
     let Ok(file) = File::open(folder) else { return Ok(None) };
     match file.try_lock() {
         Ok(()) => Ok(Some(file)),
         Err(TryLockError::WouldBlock) => Err(StoreError::Refused(format!(
-            "another sweep is writing to `{}`: take another folder, or wait for it",
+            "another sweep is writing to `{}`: choose another folder, or wait for it",
             folder.display()
         ))),
         Err(TryLockError::Error(_)) => Ok(None),
@@ -297,14 +298,14 @@ pub(super) struct PartStore {
     file: File,
     length: u64,
     /// The lock on a folder that had to be created again.
-    claim: Option<File>,
-    /// Of each row its unit and seed, where it starts in the file, and its length.
+    lock: Option<File>,
+    /// The unit, seed, offset and length of each row.
     places: Vec<(usize, u64, u64, usize)>,
 }
 
 impl PartStore {
-    /// Begins the results of a folder with the rows of some files. `take` gets each row, and says
-    /// whether it is new: of the same run only one row is kept.
+    /// Starts a part file with the rows of `files`. `take` sees each row, and returns false for a
+    /// duplicate, which is dropped.
     pub(super) fn gather(
         folder: &Path,
         header: &Header,
@@ -317,7 +318,7 @@ impl PartStore {
             folder: folder.to_owned(),
             file,
             length: 0,
-            claim: None,
+            lock: None,
             places: Vec::new(),
         };
         store.write_line(&header.line())?;
@@ -335,7 +336,7 @@ impl PartStore {
         Ok(store)
     }
 
-    /// The new file takes the old one's name only when it holds all that the old one did.
+    /// Replaces the old part file. Call this only after all its rows have been copied.
     pub(super) fn publish_part(&self) -> Result<(), StoreError> {
         let path = self.folder.join(PART);
         fs::rename(self.folder.join(format!("{PART}.new")), &path).map_err(StoreError::io(&path))
@@ -348,7 +349,7 @@ impl PartStore {
             return Ok(());
         }
         if !self.folder.exists() {
-            self.claim = claim(&self.folder)?;
+            self.lock = lock_folder(&self.folder)?;
         }
         let mut file = create_part(&self.folder)?;
         self.file
@@ -359,7 +360,6 @@ impl PartStore {
         self.publish_part()
     }
 
-    /// Writes down a run.
     pub(super) fn append(&mut self, job: Job, line: &str) -> Result<(), StoreError> {
         let start = self.length;
         self.write_line(line)?;
@@ -411,7 +411,7 @@ fn create_part(folder: &Path) -> Result<File, StoreError> {
     file.map_err(StoreError::io(&path))
 }
 
-/// The header of a file of results, without a look at its rows; `None` if there is none.
+/// Reads only the header of a results file. Returns `None` if it is unreadable.
 #[must_use]
 pub fn peek_header(path: &Path) -> Option<Header> {
     let mut line = String::new();
@@ -422,15 +422,15 @@ pub fn peek_header(path: &Path) -> Option<Header> {
 /// Finds the job of a row.
 #[derive(Debug)]
 pub(super) struct Locator<'a> {
-    slots: &'a [Slot],
+    slots: &'a [UnitInfo],
     seeds: &'a Seeds,
     units: BTreeMap<(&'a str, &'a str, String), usize>,
-    /// Positions of drawn seeds, which cannot be computed.
+    /// The position of each random seed, which cannot be computed from the seed.
     drawn: BTreeMap<u64, u64>,
 }
 
 impl<'a> Locator<'a> {
-    pub(super) fn new(slots: &'a [Slot], seeds: &'a Seeds) -> Locator<'a> {
+    pub(super) fn new(slots: &'a [UnitInfo], seeds: &'a Seeds) -> Locator<'a> {
         let units = (0..).zip(slots).map(|(index, slot)| {
             let point = canonical::line(&plain(&slot.point));
             ((slot.scenario.as_str(), slot.protocol.as_str(), point), index)

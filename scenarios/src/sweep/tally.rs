@@ -1,11 +1,11 @@
-//! Counts over the runs of a sweep: all that judgement and summary need, in little memory.
+//! Running totals of a sweep, for its criteria and its summary.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::judge::Standard;
+use super::judge::Criteria;
 use super::outcome::SignatureSummary;
-use super::plan::{Job, Slot};
+use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
 use super::store::Row;
 use crate::format::Expect;
@@ -15,101 +15,101 @@ use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, RunRecord, Verdict};
 /// Counts over the runs of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UnitTally {
-    /// How many runs.
+    /// The number of runs.
     pub runs: u64,
-    /// Of which passed.
+    /// Runs that passed.
     pub pass: u64,
-    /// Of which were vacuous.
+    /// Vacuous runs.
     pub vacuous: u64,
-    /// Of which were unknown.
+    /// Runs with an unknown verdict.
     pub unknown: u64,
-    /// Of which failed.
+    /// Runs that failed.
     pub fail: u64,
-    /// How many of the seeds in which an expected violation must be found ran.
+    /// The number of runs among the first `within_seeds` seeds of an expected violation.
     pub early: u64,
-    /// The first of those that showed it: its position, and its seed.
+    /// The position and seed of the first such run that found the violation.
     pub shown: Option<(u64, u64)>,
-    /// How many of those showed it.
+    /// The number of such runs that found the violation.
     pub shown_count: u64,
     /// The first run without a verdict.
-    pub first_unknown: Option<Unproven>,
+    pub first_unknown: Option<InconclusiveRun>,
     /// The first run that panicked outside a handler.
-    pub first_panic: Option<Unproven>,
-    /// The first run that proved nothing.
-    pub first_vacuous: Option<Unproven>,
-    /// What they did, in all.
+    pub first_panic: Option<InconclusiveRun>,
+    /// The first vacuous run.
+    pub first_vacuous: Option<InconclusiveRun>,
+    /// The summed counters.
     pub totals: Totals,
-    /// How widely what was measured is spread.
+    /// The histograms.
     pub spread: Spread,
     /// The values of each measure that is judged.
     pub values: VecMap<String, Vec<f64>>,
 }
 
-/// What runs did, in all: of a single run, what it did.
+/// Counters summed over runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// How much virtual time passed.
+    /// The virtual time, in nanoseconds.
     pub virtual_time_ns: u64,
-    /// How many messages were sent, client traffic included.
+    /// Messages sent, including client traffic.
     pub messages: u64,
-    /// The bytes of those.
+    /// Bytes sent.
     pub bytes: u64,
-    /// How many operations hosts agreed on for a script, or else ended `ok` for clients.
+    /// Committed operations if there is a script, otherwise successful client operations.
     pub operations: u64,
 }
 
-/// A run that says nothing, and why.
+/// An inconclusive run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unproven {
-    /// Its place among the unit's runs.
+pub struct InconclusiveRun {
+    /// Its index among the unit's runs.
     pub position: u64,
     /// Its seed.
     pub seed: u64,
-    /// What it says about itself.
+    /// Its property and message.
     pub why: String,
 }
 
-/// Notes a run that says nothing, if it is the first of its sort.
-fn keep_first(first: &mut Option<Unproven>, position: u64, record: &RunRecord) {
+/// Keeps the inconclusive run with the lowest position.
+fn keep_first(first: &mut Option<InconclusiveRun>, position: u64, record: &RunRecord) {
     if first.as_ref().is_none_or(|first| position < first.position) {
         let property = record.property.as_deref().unwrap_or_default();
         let message = record.message.as_ref().map(|message| format!(": {message}"));
         let why = property.to_owned() + &message.unwrap_or_default();
-        *first = Some(Unproven { position, seed: record.seed, why });
+        *first = Some(InconclusiveRun { position, seed: record.seed, why });
     }
 }
 
 /// Counts over all runs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Tally {
-    /// By the place of the unit in the plan.
+    /// The counts of each unit, in plan order.
     pub units: Vec<UnitTally>,
     /// Events of all runs.
     pub events: u64,
-    /// What each kind of fault did.
+    /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
     /// Failures by signature.
     pub signatures: VecMap<String, SignatureSummary>,
 }
 
-/// In how many runs a kind of fault took effect, and how often in all.
+/// The counters of one fault kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FaultTally {
-    /// In how many runs at least once.
+    /// The number of runs in which it took effect.
     pub seeds: u64,
-    /// How often in all of them.
+    /// The total number of times it took effect.
     pub times: u64,
 }
 
 impl UnitTally {
-    /// In how many runs a milestone was reached.
+    /// The number of runs that reached a milestone.
     #[must_use]
     pub fn reached(&self, milestone: &str) -> u64 {
         self.spread.milestones.get(milestone).map_or(0, Histogram::count)
     }
 
-    fn add(&mut self, standard: &Standard, position: u64, record: &RunRecord) {
+    fn add(&mut self, standard: &Criteria, position: u64, record: &RunRecord) {
         self.runs += 1;
         self.totals.virtual_time_ns =
             self.totals.virtual_time_ns.saturating_add(record.virtual_time_ns);
@@ -156,19 +156,19 @@ impl UnitTally {
 }
 
 impl Tally {
-    /// Nothing yet, of these units.
+    /// Creates an empty tally.
     #[must_use]
-    pub fn new(slots: &[Slot]) -> Tally {
-        let tally_of = |slot: &Slot| {
-            let Slot { scenario, protocol, point, .. } = slot.clone();
+    pub fn new(slots: &[UnitInfo]) -> Tally {
+        let tally_of = |slot: &UnitInfo| {
+            let UnitInfo { scenario, protocol, point, .. } = slot.clone();
             let spread = Spread { scenario, protocol, point, ..Spread::default() };
             UnitTally { spread, ..UnitTally::default() }
         };
         Tally { units: slots.iter().map(tally_of).collect(), ..Tally::default() }
     }
 
-    /// Takes in a run.
-    pub fn add(&mut self, standard: &Standard, job: Job, row: &Row) {
+    /// Adds a run.
+    pub fn add(&mut self, standard: &Criteria, job: Job, row: &Row) {
         let record = &row.record;
         self.units[job.unit].add(standard, job.position, record);
         self.events = self.events.saturating_add(record.events);
@@ -188,7 +188,7 @@ impl Tally {
         entry.first_seed = entry.first_seed.min(record.seed);
     }
 
-    /// How many runs there are in all.
+    /// The total number of runs.
     #[must_use]
     pub fn runs(&self) -> u64 {
         self.units.iter().map(|unit| unit.runs).sum()

@@ -1,11 +1,11 @@
-//! Sweeps of runs that never happened.
+//! Tests of sweeps, with fake runs.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::fakes::{Fake, Folder, Nobody, at_points, build, scenario};
+use super::fakes::{Fake, Folder, NoObserver, at_points, build, scenario};
 use super::*;
 use crate::failure::Build;
 use crate::run::Verdict;
@@ -24,14 +24,18 @@ fn options<'a>(fake: &'a Fake, folder: &Folder, jobs: usize) -> SweepOptions<'a>
     }
 }
 
-fn sweep(plan: &Plan, fake: &Fake, options: &SweepOptions<'_>) -> Result<SweepOutcome, StoreError> {
-    let header = header_of(plan, &build(), &Made::default());
-    run_sweep(plan, &header, &build(), fake, options, &Nobody, true)
+fn sweep(
+    plan: &SweepPlan,
+    fake: &Fake,
+    options: &SweepOptions<'_>,
+) -> Result<SweepOutcome, StoreError> {
+    let header = header_of(plan, &build(), &SweepSettings::default());
+    run_sweep(plan, &header, &build(), fake, options, &NoObserver, true)
 }
 
-fn plan_of(scenarios: Vec<AtPoints>, count: u64) -> Plan {
+fn plan_of(scenarios: Vec<ScenarioGrid>, count: u64) -> SweepPlan {
     let units = plan_units(scenarios).unwrap();
-    Plan::new(units, Seeds::Range { from: 0, count }, Shard::WHOLE)
+    SweepPlan::new(units, Seeds::Range { from: 0, count }, Shard::WHOLE)
 }
 
 /// Every fifth seed breaks one property or the other.
@@ -43,7 +47,7 @@ fn every_fifth() -> Fake {
     })
 }
 
-fn two_scenarios() -> Plan {
+fn two_scenarios() -> SweepPlan {
     let points: Vec<Point> =
         [1, 2].iter().map(|k| Point::from([("params.k".to_owned(), json!(k))])).collect();
     plan_of(
@@ -103,12 +107,12 @@ fn an_interrupted_sweep_resumes_to_the_same_bytes() {
         let folder = Folder::new(&format!("resumed-{stop_after}"));
         let stopped = Fake { stop_after, ..every_fifth() };
         let outcome = sweep(&plan, &stopped, &options(&stopped, &folder, 2)).unwrap();
-        assert_eq!(outcome.ended, Ended::Interrupted);
+        assert_eq!(outcome.ended, SweepEnd::Interrupted);
         assert!(outcome.summary.seeds < 300 && outcome.summary.seeds > 0);
         let again = every_fifth();
         let resumed = SweepOptions { resume: true, ..options(&again, &folder, 2) };
         let outcome = sweep(&plan, &again, &resumed).unwrap();
-        assert_eq!(outcome.ended, Ended::Complete);
+        assert_eq!(outcome.ended, SweepEnd::Complete);
         assert_eq!(folder.contents(), whole.contents());
     }
 }
@@ -150,7 +154,7 @@ fn a_folder_with_other_results_is_refused() {
     let plan = plan_of(vec![scenario("a", json!({}))], 10);
     sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
     let before = folder.contents();
-    let refused = |plan: &Plan, resume: bool| {
+    let refused = |plan: &SweepPlan, resume: bool| {
         let options = SweepOptions { resume, ..options(&fake, &folder, 1) };
         sweep(plan, &fake, &options).unwrap_err().to_string()
     };
@@ -160,18 +164,19 @@ fn a_folder_with_other_results_is_refused() {
     let changed = plan_of(vec![scenario("a", json!({"nodes": 5}))], 10);
     assert!(refused(&changed, true).contains("scenario files have changed"));
     let other_build = Build { commit: "def".into(), ..build() };
-    let header = header_of(&plan, &other_build, &Made::default());
+    let header = header_of(&plan, &other_build, &SweepSettings::default());
     let resumed = SweepOptions { resume: true, ..options(&fake, &folder, 1) };
-    let error = run_sweep(&plan, &header, &other_build, &fake, &resumed, &Nobody, false);
+    let error = run_sweep(&plan, &header, &other_build, &fake, &resumed, &NoObserver, false);
     assert!(error.unwrap_err().to_string().contains("another build"));
     let set = [("nodes".to_owned(), json!(3))];
-    let header = header_of(&plan, &build(), &Made { set: &set, ..Made::default() });
-    let error = run_sweep(&plan, &header, &build(), &fake, &resumed, &Nobody, false);
+    let header =
+        header_of(&plan, &build(), &SweepSettings { set: &set, ..SweepSettings::default() });
+    let error = run_sweep(&plan, &header, &build(), &fake, &resumed, &NoObserver, false);
     assert!(error.unwrap_err().to_string().contains("--set or --vary"));
     assert_eq!(folder.contents(), before, "a refusal touches nothing");
 }
 
-/// One crash in every third seed, two in every third, none in the others.
+/// A fake run has `seed % 3` crashes.
 #[test]
 fn a_summary_counts_the_seeds_in_which_a_fault_took_effect() {
     let fake = Fake::new(|_, _| (Verdict::Pass, ""));
@@ -189,7 +194,7 @@ fn of_each_signature_the_ten_shortest_failures_get_files() {
     let plan = plan_of(vec![scenario("raft/split", json!({}))], 100);
     let folder = Folder::new("ten");
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 2)).unwrap();
-    // Odd and even seeds have different messages in their past: two signatures.
+    // Odd and even seeds have different messages, and so different signatures.
     assert_eq!(outcome.summary.signatures.len(), 2);
     assert_eq!(outcome.written.len(), 20);
     // A fake run has 20 + seed % 7 events.
@@ -206,7 +211,8 @@ fn of_each_signature_the_ten_shortest_failures_get_files() {
 fn failure_files_name_protocol_and_point_only_where_there_are_more() {
     let folder = Folder::new("names");
     let fake = Fake::new(|_, _| (Verdict::Fail, "safe"));
-    let plan = Plan::new(two_scenarios().units, Seeds::Range { from: 3, count: 1 }, Shard::WHOLE);
+    let plan =
+        SweepPlan::new(two_scenarios().units, Seeds::Range { from: 3, count: 1 }, Shard::WHOLE);
     sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
     let names: Vec<String> = folder.contents().keys().cloned().collect();
     let hash = |k: u64| {
@@ -250,7 +256,7 @@ fn fail_fast_starts_nothing_new_after_a_failure() {
     let folder = Folder::new("fail-fast");
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
-    assert_eq!((outcome.ended, outcome.summary.seeds), (Ended::FailFast, 8));
+    assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::FailFast, 8));
 }
 
 #[test]
@@ -258,11 +264,11 @@ fn an_expected_violation_stops_nothing() {
     let expect = json!({"expect": {"violation": {"property": "safe", "within_seeds": 50}}});
     let fake = Fake::new(|_, _| (Verdict::Fail, "safe"));
     let units = plan_units(vec![scenario("bug", expect)]).unwrap();
-    let plan = Plan::new(units, Seeds::Own { from: 0 }, Shard::WHOLE);
+    let plan = SweepPlan::new(units, Seeds::Own { from: 0 }, Shard::WHOLE);
     let folder = Folder::new("expected");
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 2) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
-    assert_eq!((outcome.ended, outcome.summary.seeds), (Ended::Complete, 50));
+    assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::Complete, 50));
     assert_eq!(outcome.judgements[0].shown, Some((50, 0)));
     assert!(outcome.summary.as_expected["bug"]);
 }
@@ -270,7 +276,7 @@ fn an_expected_violation_stops_nothing() {
 #[test]
 fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
     let units = plan_units(vec![scenario("a", json!({})), scenario("b", json!({}))]).unwrap();
-    let plan = Plan::new(units, Seeds::Rounds { from: 5 }, Shard::WHOLE);
+    let plan = SweepPlan::new(units, Seeds::Rounds { from: 5 }, Shard::WHOLE);
     assert_eq!(plan.total, None);
     let jobs: Vec<(usize, u64)> = plan.jobs().take(5).map(|job| (job.unit, job.seed)).collect();
     assert_eq!(jobs, [(0, 5), (1, 5), (0, 6), (1, 6), (0, 7)]);
@@ -278,18 +284,18 @@ fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
     let folder = Folder::new("rounds");
     let timed = SweepOptions { time_max: Some(Duration::ZERO), ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &timed).unwrap();
-    assert_eq!((outcome.ended, outcome.summary.seeds), (Ended::TimeUp, 0));
+    assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::TimeUp, 0));
     assert!(!fake.stop.load(Ordering::Relaxed));
 }
 
 #[test]
 fn shards_together_are_the_whole() {
     let whole = two_scenarios();
-    let all = |plan: &Plan| -> Vec<Job> { plan.jobs().collect() };
+    let all = |plan: &SweepPlan| -> Vec<Job> { plan.jobs().collect() };
     let mut shared: Vec<Job> = Vec::new();
     for part in 1..=3 {
         let shard = Shard::parse(&format!("{part}/3")).unwrap();
-        let plan = Plan::new(whole.units.clone(), whole.seeds.clone(), shard);
+        let plan = SweepPlan::new(whole.units.clone(), whole.seeds.clone(), shard);
         let jobs = all(&plan);
         assert_eq!(jobs.len() as u64, plan.total.unwrap());
         shared.extend(jobs);
@@ -320,13 +326,13 @@ fn a_missing_violation_is_a_failure_only_once_all_its_seeds_ran() {
     );
     assert_eq!(
         findings(bug(), 7, pass),
-        ["`safe` should be violated within 8 seeds; 7 ran, and none did"]
+        ["`safe` should be violated within 8 seeds, but only 7 ran"]
     );
     // The wrong property, and the right one too late.
     assert_eq!(findings(bug(), 20, |_| (Verdict::Fail, "live")).len(), 1);
     let late = |seed| if seed == 8 { (Verdict::Fail, "safe") } else { (Verdict::Pass, "") };
     assert_eq!(findings(bug(), 20, late).len(), 1);
-    // In time, even if other runs say other things.
+    // Once the violation is found in time, other verdicts do not matter.
     let found = |seed| match seed {
         7 => (Verdict::Fail, "safe"),
         3 => (Verdict::Fail, "live"),
@@ -342,7 +348,7 @@ fn sometimes_is_judged_over_enough_seeds() {
     assert!(findings(often("50%", 10), 10, pass).is_empty());
     assert_eq!(
         findings(often("60%", 10), 10, pass),
-        ["`even` was reached in 5 of 10 seeds (50.0 %), wanted 60.0 %"]
+        ["`even` was reached in 5 of 10 seeds (50.0 %), expected at least 60.0 %"]
     );
     assert!(findings(often("60%", 11), 10, pass).is_empty(), "too few seeds to say");
     let mut planted = often("60%", 10);
@@ -353,7 +359,7 @@ fn sometimes_is_judged_over_enough_seeds() {
 #[test]
 fn measures_are_judged_by_mean_and_quantile() {
     let pass: fn(u64) -> (Verdict, &'static str) = |_| (Verdict::Pass, "");
-    // The fake load is seed / 3: of ten seeds 0 to 3, mean 1.5.
+    // The fake load is seed / 3. Over ten seeds it ranges from 0 to 3, with mean 1.5.
     let load = |bound: Value| {
         let mut measure = json!({"name": "load"});
         measure.as_object_mut().unwrap().extend(bound.as_object().unwrap().clone());
@@ -363,7 +369,7 @@ fn measures_are_judged_by_mean_and_quantile() {
     assert!(findings(load(json!({"max": {"at_most": 3}})), 10, pass).is_empty());
     assert!(findings(load(json!({"p50": {"between": [1.3, 1.4]}})), 10, pass).is_empty());
     let missed = findings(load(json!({"mean": {"at_most": 1}})), 10, pass);
-    assert_eq!(missed, ["the mean of `load` is 1.5, and should be at most 1"]);
+    assert_eq!(missed, ["the mean of `load` is 1.5, but must be at most 1"]);
     assert!(findings(load(json!({"mean": {"at_most": 1}})), 9, pass).is_empty());
     // The fake milestone is reached after 5 ns, by even seeds.
     let reached = |time: u64| {
@@ -372,7 +378,7 @@ fn measures_are_judged_by_mean_and_quantile() {
     };
     assert!(findings(reached(5), 2, pass).is_empty());
     let missed = findings(reached(4), 2, pass);
-    assert_eq!(missed, ["the mean of `milestones.even` is 5, and should be at most 4"]);
+    assert_eq!(missed, ["the mean of `milestones.even` is 5ns, but must be at most 4ns"]);
     let absent = json!({"measures": [{"name": "nothing", "max": {"at_most": 1}}], "seeds": 2});
     assert_eq!(findings(absent, 2, pass), ["no run measured `nothing`"]);
 }
@@ -387,7 +393,7 @@ fn runs_without_a_verdict_are_findings_of_a_scenario_that_should_pass() {
     assert_eq!(
         findings(json!({}), 10, mixed),
         [
-            "1 run came to no verdict (unknown); seed 0: linearizable: linearizable in even 0",
+            "1 run reached no verdict (unknown); seed 0: linearizable: linearizable in even 0",
             "2 runs proved nothing (vacuous); seed 1: partition: partition in odd 1"
         ]
     );

@@ -1,30 +1,29 @@
-//! Counts over virtual time, summed over runs. Everything here adds up, so that runs with bins of
-//! different widths can be taken together, in any order: the widest wins.
+//! Time series summed over runs. Runs can be added in any order, and narrow bins are merged to
+//! match the widest.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::run::{Series, bins_together};
 
-/// There are at most so many bins: when there would be more, they are made wider.
+/// Bins are widened to stay within this number.
 const BINS_MAX: u64 = 200;
 
-/// What runs did over time. Bin number `i` covers the virtual time from `i * bin_ns` up to, but
-/// without, `(i + 1) * bin_ns`.
+/// The summed time series of many runs. Bin `i` covers `i * bin_ns..(i + 1) * bin_ns`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Timeline {
-    /// How wide a bin is, in nanoseconds; 0 before the first run.
+    /// The bin width, in nanoseconds. It is 0 before the first run.
     pub bin_ns: u64,
     /// When the longest run ended, in nanoseconds.
     pub until_ns: u64,
-    /// How much time of all runs lies in each bin, in nanoseconds: what rates divide by.
+    /// The total run time in each bin, in nanoseconds. This is the denominator of rates.
     pub covered_ns: Vec<u64>,
-    /// Messages that left, by kind.
+    /// Messages sent, by kind.
     pub sent: VecMap<String, Vec<u64>>,
-    /// Bytes that left.
+    /// Bytes sent.
     pub bytes: Vec<u64>,
-    /// Bytes that hosts moved, by what for.
+    /// Bytes transferred, by data flow.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub flows: VecMap<String, Vec<u64>>,
     /// Operations that ended, by outcome.
@@ -33,19 +32,18 @@ pub struct Timeline {
     pub p50_sum: Vec<u64>,
     /// The sum of the runs' 99th percentiles, in nanoseconds.
     pub p99_sum: Vec<u64>,
-    /// How many medians and percentiles those sums have.
+    /// The number of terms in `p50_sum` and `p99_sum`.
     pub latencies: Vec<u64>,
     /// The longest latency of all runs, in nanoseconds.
     pub longest: Vec<u64>,
-    /// How long each kind of fault held in each bin, in nanoseconds, over all runs.
+    /// The total active time of each fault kind per bin, in nanoseconds.
     pub faults: VecMap<String, Vec<u64>>,
-    /// In how many runs each kind of fault that takes no time (`heal`, `restart`) took effect in
-    /// each bin.
+    /// The number of runs per bin with each instantaneous fault, such as `heal` or `restart`.
     pub instants: VecMap<String, Vec<u64>>,
 }
 
 impl Timeline {
-    /// Takes in a run that ended at `until_ns`.
+    /// Adds a run that ended at `until_ns`.
     pub fn add(&mut self, series: &Series, until_ns: u64) {
         let ratio = self.make_room(series.bin_ns, until_ns);
         add_span(&mut self.covered_ns, self.bin_ns, 0, until_ns);
@@ -64,7 +62,7 @@ impl Timeline {
         self.add_faults(series, until_ns);
     }
 
-    /// Takes in everything that another one has.
+    /// Adds all runs of `other`.
     pub fn merge(&mut self, other: &Timeline) {
         if other.bin_ns == 0 {
             return;
@@ -73,7 +71,7 @@ impl Timeline {
         self.add_bins_of(other, ratio);
     }
 
-    /// Takes in the bins of another one, `ratio` of them as one.
+    /// Adds the bins of `other`, merging every `ratio` bins into one.
     fn add_bins_of(&mut self, other: &Timeline, ratio: usize) {
         add_rows(&mut self.sent, &other.sent, ratio);
         add_rows(&mut self.flows, &other.flows, ratio);
@@ -88,15 +86,14 @@ impl Timeline {
         add_highest(&mut self.longest, &other.longest, ratio);
     }
 
-    /// Makes bins wide enough for others of this width, and for a run until then; returns how many
-    /// of the others' bins one bin takes.
+    /// Widens the bins to fit a series of this width and length. Returns the ratio of the widths.
     fn make_room(&mut self, width_ns: u64, until_ns: u64) -> usize {
         let width_ns = width_ns.max(1);
         if self.bin_ns == 0 {
             self.bin_ns = width_ns;
         }
-        // Widths of one sweep divide each other. Of others, whole bins fit into a common multiple.
-        let common = self.bin_ns / divisor(self.bin_ns, width_ns);
+        // Use the least common multiple. Within one sweep, that is simply the larger width.
+        let common = self.bin_ns / gcd(self.bin_ns, width_ns);
         self.widen(common.saturating_mul(width_ns) / self.bin_ns);
         self.until_ns = self.until_ns.max(until_ns);
         while self.until_ns / self.bin_ns >= BINS_MAX {
@@ -105,7 +102,7 @@ impl Timeline {
         usize::try_from(self.bin_ns / width_ns).unwrap_or(usize::MAX).max(1)
     }
 
-    /// A kind that holds twice at once holds once.
+    /// Overlapping faults of the same kind count once.
     fn add_faults(&mut self, series: &Series, until_ns: u64) {
         let mut spans: Vec<(&str, u64, u64)> = series
             .faults
@@ -135,7 +132,7 @@ impl Timeline {
         }
     }
 
-    /// Takes `ratio` bins together.
+    /// Merges every `ratio` bins into one.
     fn widen(&mut self, ratio: u64) {
         if ratio <= 1 {
             return;
@@ -151,7 +148,7 @@ impl Timeline {
         (bin as f64 + 0.5) * self.bin_ns as f64 / 1e9
     }
 
-    /// How many seconds of all runs lie in a bin.
+    /// The total run time in a bin, in seconds.
     #[must_use]
     pub fn covered_s(&self, bin: usize) -> f64 {
         self.covered_ns.get(bin).copied().unwrap_or(0) as f64 / 1e9
@@ -159,8 +156,8 @@ impl Timeline {
 }
 
 /// The greatest common divisor.
-fn divisor(one: u64, other: u64) -> u64 {
-    if other == 0 { one } else { divisor(other, one % other) }
+fn gcd(one: u64, other: u64) -> u64 {
+    if other == 0 { one } else { gcd(other, one % other) }
 }
 
 fn entry(bins: &mut Vec<u64>, bin: usize) -> &mut u64 {
@@ -194,7 +191,7 @@ fn add_highest(bins: &mut Vec<u64>, others: &[u64], ratio: usize) {
     }
 }
 
-/// Adds a span of time to the bins that it touches, to each as much as lies in it.
+/// Adds to each bin its overlap with `from..until`.
 fn add_span(bins: &mut Vec<u64>, bin_ns: u64, from: u64, until: u64) {
     let mut at = from;
     while at < until {

@@ -7,43 +7,43 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::judge::Standard;
-use super::outcome::Broken;
-use super::plan::{Job, Plan, Runs, Slot};
-use super::shelf::{Shelf, study};
+use super::failures::{ShortestFailures, trace_failure};
+use super::judge::Criteria;
+use super::outcome::DigestMismatch;
+use super::plan::{Job, Runner, SweepPlan, UnitInfo};
 use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
-use crate::failure::{Build, Study};
+use crate::failure::{Build, FailureReport};
 use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::threads::STACK_BYTES;
 
-/// How often somebody looks at what the threads are at, and whether it ends.
+/// The interval at which the watchdog checks the workers.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// What makes a run unknown that does not end.
+/// The property reported for a run that times out.
 const NEVER_ENDS: &str = "never-ends";
 
-/// How a sweep is made; nothing here changes what a run does.
+/// Options of a sweep. They do not affect individual runs.
 #[derive(Debug)]
 pub struct SweepOptions<'a> {
-    /// How many threads.
+    /// The number of threads.
     pub jobs: usize,
-    /// After this long no new run starts.
+    /// No new run starts after this time.
     pub time_max: Option<Duration>,
-    /// After so many unexpected failures no new run starts.
+    /// No new run starts after this many unexpected failures.
     pub fail_fast: Option<u64>,
-    /// Where results go; without, only failure files are written.
+    /// The results folder. If `None`, only failure files are written.
     pub out: Option<PathBuf>,
-    /// Where failure files go.
+    /// The folder for failure files.
     pub failures: PathBuf,
     /// Completes the results that `out` already has.
     pub resume: bool,
     /// Adds series to the rows.
     pub series: Option<SeriesOptions>,
-    /// Somebody else's wish that no new run starts.
+    /// No new run starts once this flag is set.
     pub stop: &'a AtomicBool,
-    /// A run that takes longer will perhaps never end.
+    /// The real time after which a run counts as stuck.
     pub patience: Duration,
 }
 
@@ -53,82 +53,80 @@ impl SweepOptions<'_> {
     }
 }
 
-/// How far a sweep is.
+/// The progress of a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// Runs that are finished, resumed ones included.
     pub done: u64,
-    /// Of how many; `None` if there is no end.
+    /// The total number of runs. `None` if unbounded.
     pub total: Option<u64>,
-    /// Different signatures of those that failed.
+    /// The number of distinct failure signatures.
     pub signatures: usize,
 }
 
-/// Somebody who wants to know how far a sweep is.
-pub trait Watch: Sync {
-    /// A run is finished.
+/// Receives progress reports from a sweep.
+pub trait SweepObserver: Sync {
+    /// Called after each run.
     fn finished(&self, progress: Progress);
 
-    /// What is running. It is called a few times a second.
-    fn running(&self, plan: &Plan, runs: &[Running]) {
+    /// Called several times per second with the runs in progress.
+    fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
         let _ = (plan, runs);
     }
 
-    /// A run has lost the sweep's patience. Its row says so and is written, as is all that has
-    /// finished. But no thread can be stopped from outside: if the run never ends, neither does the
-    /// sweep, unless this ends the process.
-    fn stuck(&self, plan: &Plan, run: &Running);
+    /// Called when a run times out, after its row and all finished rows are written. A thread
+    /// cannot be killed, so the sweep waits for the run unless this method exits the process.
+    fn stuck(&self, plan: &SweepPlan, run: &ActiveRun);
 }
 
-/// A run that has begun.
+/// A run in progress.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Running {
-    /// Which.
+pub struct ActiveRun {
+    /// The run.
     pub job: Job,
-    /// For how long it has been running, on the wall.
+    /// The elapsed real time, in seconds.
     pub seconds: f64,
 }
 
-/// What the threads share.
+/// The state that the threads share.
 #[derive(Debug, Default)]
-pub(super) struct Collected {
+pub(super) struct SweepState {
     pub(super) tally: Tally,
     /// How many seconds the runs of each unit took.
     pub(super) seconds: Vec<f64>,
-    pub(super) shelf: Shelf,
+    pub(super) failures: ShortestFailures,
     pub(super) store: Option<PartStore>,
-    pub(super) broken: Vec<Broken>,
+    pub(super) broken: Vec<DigestMismatch>,
     /// The runs that have begun and not ended.
     running: BTreeMap<Job, Stopwatch>,
-    /// Runs that an earlier sitting made, or that were given up.
+    /// Runs that were resumed or have timed out.
     pub(super) known: BTreeSet<Job>,
-    /// Digests of the runs, if they are to be compared.
+    /// The digests of the runs, if requested.
     pub(super) digests: Option<Vec<(Job, String)>>,
-    /// Runs that failed and should not have.
+    /// The number of unexpected failures.
     pub(super) failed: u64,
     pub(super) error: Option<StoreError>,
 }
 
-/// What one worker needs.
 pub(super) struct Work<'a> {
-    pub(super) plan: &'a Plan,
-    pub(super) runs: &'a dyn Runs,
+    pub(super) plan: &'a SweepPlan,
+    pub(super) runs: &'a dyn Runner,
     pub(super) build: &'a Build,
     pub(super) options: &'a SweepOptions<'a>,
-    pub(super) watch: &'a dyn Watch,
+    pub(super) watch: &'a dyn SweepObserver,
     pub(super) jobs: Mutex<Box<dyn Iterator<Item = Job> + Send + 'a>>,
-    pub(super) collected: Mutex<Collected>,
+    pub(super) collected: Mutex<SweepState>,
     pub(super) begun: Stopwatch,
 }
 
 impl Work<'_> {
-    /// Makes all runs, on as many threads as there are jobs.
+    /// Executes all runs on `options.jobs` threads.
     pub(super) fn run_all(&self) -> std::io::Result<()> {
         std::thread::scope(|scope| {
             let named = |name: String| std::thread::Builder::new().name(name);
             let (work, working) = mpsc::channel();
-            named("overseer".to_owned()).spawn_scoped(scope, move || self.oversee(&working))?;
-            // A thread without a run would only be started to end.
+            named("watchdog".to_owned()).spawn_scoped(scope, move || self.watchdog(&working))?;
+            // Do not start more threads than there are runs.
             let runs = self.plan.total.and_then(|total| usize::try_from(total).ok());
             let count = self.options.jobs.min(runs.unwrap_or(usize::MAX)).max(1);
             let start = |number: usize| {
@@ -162,12 +160,12 @@ impl Work<'_> {
         }
     }
 
-    pub(super) fn locked(&self) -> MutexGuard<'_, Collected> {
+    pub(super) fn locked(&self) -> MutexGuard<'_, SweepState> {
         // A thread that panicked takes the process down anyway, after the others have finished.
         self.collected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A run begins, or the same one again.
+    /// Starts or restarts the timeout of a run.
     fn begins(&self, job: Job) {
         self.locked().running.insert(job, Stopwatch::start());
     }
@@ -179,16 +177,16 @@ impl Work<'_> {
         let watch = Stopwatch::start();
         let record = self.runs.run(unit, job.seed, &options).record;
         let seconds = watch.seconds();
-        let (mut studied, mut broken) = (None, None);
+        let (mut failure_report, mut broken) = (None, None);
         if record.verdict == Verdict::Fail {
             self.begins(job);
-            let (again, study) = study(self.runs, unit, job.seed, self.build);
+            let (again, report) = trace_failure(self.runs, unit, job.seed, self.build);
             if again.record.digest != record.digest {
-                broken = Some(self.name_difference(job, &record.digest, again));
+                broken = Some(self.locate_mismatch(job, &record.digest, again));
             }
-            studied = Some(Box::new(study));
+            failure_report = Some(Box::new(report));
         }
-        let signature = studied.as_ref().map(|study| study.failure.signature.clone());
+        let signature = failure_report.as_ref().map(|report| report.failure.signature.clone());
         let row = Row { record, point: unit.point.clone(), signature };
         let line = self.options.out.is_some().then(|| row.line());
         let mut collected = self.locked();
@@ -197,35 +195,36 @@ impl Work<'_> {
         if collected.known.contains(&job) {
             return;
         }
-        collected.take(&unit.standard, job, &row, studied);
+        collected.take(&unit.standard, job, &row, failure_report);
         collected.broken.extend(broken);
         collected.write(job, line);
         self.watch.finished(collected.progress(self.plan));
     }
 
-    /// Names the event at which a failing run went another way, if it does so once more.
-    fn name_difference(&self, job: Job, digest: &str, second: RunOutput) -> Broken {
+    /// Runs a non-deterministic seed a third time to find the first differing event.
+    fn locate_mismatch(&self, job: Job, digest: &str, second: RunOutput) -> DigestMismatch {
         self.begins(job);
         let third = run_with_digests(self.runs, &self.plan.units[job.unit], job.seed);
         let event = first_difference(digests_of(&third), digests_of(&second));
         let digests = (digest.to_owned(), second.record.digest);
-        Broken { unit: job.unit, seed: job.seed, digests, event }
+        DigestMismatch { unit: job.unit, seed: job.seed, digests, event }
     }
 
-    /// Looks at the workers until they have ended: then the other end of the channel is gone.
-    fn oversee(&self, working: &Receiver<()>) {
+    /// The watchdog loop. It ends when the workers have finished and the channel is closed.
+    fn watchdog(&self, working: &Receiver<()>) {
         let patience = self.options.patience.as_secs_f64();
         while working.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            // Held until the watch has done what it does: if that is the end of the process, nobody
-            // is in the middle of a line. Meanwhile no run ends, either.
+            // Hold the lock during the callbacks. If one exits the process, no row is half-written.
             let mut collected = self.locked();
             if let Some(store) = &mut collected.store {
-                // A removal may still be under way. The end of the sweep reports a lasting error.
+                // The folder may still be being deleted. A persistent error is reported at the end.
                 let _ = store.restore();
             }
-            let running =
-                |(job, watch): (&Job, &Stopwatch)| Running { job: *job, seconds: watch.seconds() };
-            let runs: Vec<Running> = collected.running.iter().map(running).collect();
+            let running = |(job, watch): (&Job, &Stopwatch)| ActiveRun {
+                job: *job,
+                seconds: watch.seconds(),
+            };
+            let runs: Vec<ActiveRun> = collected.running.iter().map(running).collect();
             self.watch.running(self.plan, &runs);
             for run in runs.iter().filter(|run| run.seconds >= patience) {
                 self.give_up(run, &mut collected);
@@ -233,8 +232,8 @@ impl Work<'_> {
         }
     }
 
-    /// Writes down that a run does not end, so that a sweep that is resumed passes it by.
-    fn give_up(&self, run: &Running, collected: &mut Collected) {
+    /// Records a timeout, so that a resumed sweep skips the run.
+    fn give_up(&self, run: &ActiveRun, collected: &mut SweepState) {
         let unit = &self.plan.units[run.job.unit];
         let seconds = run.seconds;
         let message = format!("the run had not ended after {seconds:.0} s of real time");
@@ -246,23 +245,22 @@ impl Work<'_> {
             message,
         );
         let row = Row { record, point: unit.point.clone(), signature: None };
-        // If it ends after all, that comes too late.
-        if collected.take_up(&unit.standard, run.job, &row) {
+        // If the run finishes later, its result is ignored.
+        if collected.resume(&unit.standard, run.job, &row) {
             collected.write(run.job, Some(row.line()));
             self.watch.stuck(self.plan, run);
         }
     }
 }
 
-impl Collected {
-    /// Nothing yet, of these units.
-    pub(super) fn new(slots: &[Slot]) -> Collected {
+impl SweepState {
+    pub(super) fn new(slots: &[UnitInfo]) -> SweepState {
         let (tally, seconds) = (Tally::new(slots), vec![0.0; slots.len()]);
-        Collected { tally, seconds, ..Collected::default() }
+        SweepState { tally, seconds, ..SweepState::default() }
     }
 
-    /// Counts a run that an earlier sitting or another shard made; false if it is known already.
-    pub(super) fn take_up(&mut self, standard: &Standard, job: Job, row: &Row) -> bool {
+    /// Counts a resumed, merged or timed-out run. Returns false for a duplicate.
+    pub(super) fn resume(&mut self, standard: &Criteria, job: Job, row: &Row) -> bool {
         let is_new = self.known.insert(job);
         if is_new {
             self.take(standard, job, row, None);
@@ -271,21 +269,27 @@ impl Collected {
     }
 
     /// Counts a run.
-    fn take(&mut self, standard: &Standard, job: Job, row: &Row, study: Option<Box<Study>>) {
+    fn take(
+        &mut self,
+        standard: &Criteria,
+        job: Job,
+        row: &Row,
+        report: Option<Box<FailureReport>>,
+    ) {
         self.tally.add(standard, job, row);
         if let Some(signature) = &row.signature {
-            self.shelf.offer(signature, row.record.events, (job, study));
-            // A violation that the scenario is made to show is no reason to stop.
+            self.failures.offer(signature, row.record.events, (job, report));
+            // Expected violations do not count towards `--fail-fast`.
             self.failed += u64::from(!standard.expects_violation());
         }
-        // Whoever makes all runs again must not wait for one that never ends.
+        // The determinism check must not repeat a run that never ends.
         let is_lost = row.record.property.as_deref() == Some(NEVER_ENDS);
         if let Some(digests) = self.digests.as_mut().filter(|_| !is_lost) {
             digests.push((job, row.record.digest.clone()));
         }
     }
 
-    /// Writes a row, if there is a place for it.
+    /// Writes a row, if there is a results folder.
     fn write(&mut self, job: Job, line: Option<String>) {
         if let (Some(line), Some(store)) = (line, &mut self.store)
             && let Err(error) = store.append(job, &line)
@@ -294,7 +298,11 @@ impl Collected {
         }
     }
 
-    fn progress(&self, plan: &Plan) -> Progress {
-        Progress { done: self.tally.runs(), total: plan.total, signatures: self.shelf.signatures() }
+    fn progress(&self, plan: &SweepPlan) -> Progress {
+        Progress {
+            done: self.tally.runs(),
+            total: plan.total,
+            signatures: self.failures.signatures(),
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use seedbed_protocols::Tolerance;
 use seedbed_scenarios::format::{
-    Answer, Catalog, Entry, Nanos, ProtocolEntry, Rate, ServiceEntry, options_of,
+    Callback, Catalog, Entry, Nanos, ProtocolEntry, Rate, ServiceEntry, options_of,
 };
 use seedbed_sim::VecMap;
 use serde::Deserialize;
@@ -70,14 +70,14 @@ fn raft() -> ProtocolEntry {
         measures: entries(&["leaderless_time"]),
         params: Some(options_of::<RaftParams>()),
         service: Some("log".to_owned()),
-        tolerance: Some(Answer(Arc::new(|hosts| Tolerance {
+        tolerance: Some(Callback(Arc::new(|hosts| Tolerance {
             crashes: (hosts as usize).saturating_sub(1) / 2,
             damaged_copies: (hosts as usize).saturating_sub(1) / 2,
             ..Tolerance::default()
         }))),
         names_cores: true,
         takes_inputs: true,
-        liveness_bound: Some(Answer(Arc::new(raft_liveness_bound))),
+        liveness_bound: Some(Callback(Arc::new(raft_liveness_bound))),
         ..ProtocolEntry::default()
     }
 }

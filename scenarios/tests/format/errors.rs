@@ -659,5 +659,5 @@ fn a_setting_that_makes_another_place_wrong_is_the_command_line_s_fault() {
     assert!(errors.is_command_line());
     let report = &errors.reports()[0];
     assert!(report.path.starts_with("faults["), "{report}");
-    assert_eq!(report.help.as_deref(), Some("without `--set end.heal_at=5s` this file is right"));
+    assert_eq!(report.help.as_deref(), Some("this file is valid without `--set end.heal_at=5s`"));
 }

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use seedbed_scenarios::format::{Area, Fault, schema};
-use seedbed_scenarios::reference::words::{self, Field, Words, definition_words};
+use seedbed_scenarios::reference::words::{self, Field, SchemaDescriber, definition_words};
 use seedbed_scenarios::reference::{COMMON_KEYS, FaultEntry, fault_entries, pretty};
 use serde_json::Value;
 
 use crate::placement::PLACEMENTS;
 
-/// Objects of settings: a heading, where they stand, and their definition in the schema.
+/// Heading, path in a scenario, and schema definition of each settings object.
 const SETTINGS: &[(&str, &str, &str)] = &[
-    ("The network of all", "network", "NetworkSettings"),
+    ("Network", "network", "NetworkSettings"),
     ("Single links", "network.links[..]", "LinkSettings"),
     ("Single hosts", "hosts[..]", "HostSettings"),
     ("Clocks", "hosts[..].clock", "ClockSettings"),
@@ -23,13 +23,13 @@ const SETTINGS: &[(&str, &str, &str)] = &[
 const TOP_SETTINGS: &[&str] = &["boot_spread", "buggify", "contract", "spare", "swarm", "zones"];
 
 /// The heading under which the page explains a definition of the schema.
-fn heading_of(definition: &str) -> String {
+pub fn heading_of(definition: &str) -> String {
     let settings = SETTINGS.iter().find(|(.., name)| *name == definition);
     let placing = PLACEMENTS.iter().find(|placing| placing.definitions.contains(&definition));
     match (settings, placing) {
         (Some((heading, ..)), _) => (*heading).to_owned(),
         (None, Some(placing)) => placing.title.to_owned(),
-        // A heading is a place to lead to: a sort of value yields to the kind of fault.
+        // Anchors must be unique, and the fault kind keeps the plain name.
         (None, None) => match definition_words(definition) {
             words if Fault::NAMES.contains(&words.as_str()) => format!("a {words}"),
             words => words,
@@ -40,12 +40,12 @@ fn heading_of(definition: &str) -> String {
 /// The page, in Markdown.
 pub fn faults_page() -> String {
     let schema = schema();
-    let words = Words { root: &schema, link: Some(link_to) };
+    let words = SchemaDescriber { root: &schema, link: Some(link_to) };
     let page = Page { faults: fault_entries(&words), words, schema: &schema, text: String::new() };
     page.write()
 }
 
-fn link_to(definition: &str) -> String {
+pub fn link_to(definition: &str) -> String {
     format!("[{}](#{})", definition_words(definition), anchor(&heading_of(definition)))
 }
 
@@ -55,42 +55,39 @@ fn anchor(words: &str) -> String {
     kept.map(|c| if c == ' ' { '-' } else { c.to_ascii_lowercase() }).collect()
 }
 
-struct Page<'s> {
-    words: Words<'s>,
-    faults: Vec<FaultEntry>,
-    schema: &'s Value,
-    text: String,
+pub struct Page<'s> {
+    pub words: SchemaDescriber<'s>,
+    pub faults: Vec<FaultEntry>,
+    pub schema: &'s Value,
+    pub text: String,
 }
 
 fn title(area: Area) -> (&'static str, &'static str) {
     match area {
-        Area::Network => (
-            "Faults of the network",
-            "What becomes of messages between hosts that can reach each other.",
-        ),
-        Area::Partitions => ("Partitions", "Who can reach whom."),
-        Area::Hosts => ("Faults of hosts", "What happens to the machines themselves."),
-        Area::Clocks => ("Faults of clocks", "What hosts believe about time."),
-        Area::Disks => ("Faults of disks", "What becomes of what hosts write."),
-        Area::Composite => ("Faults made of others", "In order, or drawn."),
+        Area::Network => {
+            ("Network faults", "These faults affect messages between connected hosts.")
+        }
+        Area::Partitions => ("Partitions", "These faults disconnect hosts."),
+        Area::Hosts => ("Host faults", "These faults stop, start or slow down hosts."),
+        Area::Clocks => ("Clock faults", "These faults change the time that a host reads."),
+        Area::Disks => ("Disk faults", "These faults affect reads, writes and stored data."),
+        Area::Composite => ("Composite faults", "These faults combine other faults."),
     }
 }
 
 impl Page<'_> {
     fn write(mut self) -> String {
-        self.line("# Faults and the virtual world");
+        self.line("# Faults");
         self.line(
             "<!-- Generated from the format's types and docs: `UPDATE_GOLDEN=1 cargo test -p \
              seedbed-scenarios --test format` rewrites it. -->",
         );
         self.line(
-            "What a scenario can do to a protocol, and what the world is like while nothing is \
-             wrong. \
-             `seedbed list faults` prints the short form, `seedbed list faults --about crash` all \
-             about \
-             one kind, and [faults-and-bugs.md](faults-and-bugs.md) shows which kinds find which \
-             planted bugs. Every example on this page runs: a test puts each into a scenario of \
-             Raft.",
+            "This page lists the faults that a scenario can inject, and the base settings of \
+             network, clocks and disks. `seedbed list faults` prints a summary, and `seedbed \
+             list faults --about crash` describes one kind. [Another page](faults-and-bugs.md) \
+             shows which faults find which planted bugs. A test runs every example on this page \
+             against Raft.",
         );
         self.contents();
         for area in Area::ALL {
@@ -104,7 +101,7 @@ impl Page<'_> {
     }
 
     /// A paragraph.
-    fn line(&mut self, text: &str) {
+    pub fn line(&mut self, text: &str) {
         let _ = write!(self.text, "{text}\n\n");
     }
 
@@ -146,7 +143,7 @@ impl Page<'_> {
 
     fn fault(&mut self, fault: &FaultEntry) {
         self.line(&format!("### {}", fault.name));
-        // A kind and its fields often say the same in other words; then the fields say it better.
+        // Skip the summary if the details repeat it.
         let first_word = |text: &str| text.split_whitespace().next().map(str::to_owned);
         if first_word(&fault.about) == first_word(&fault.details) {
             self.line(&fault.details);
@@ -162,9 +159,9 @@ impl Page<'_> {
         let needs = if fault.needs.is_empty() { "" } else { ", " };
         let example = format!("{{ \"faults\": [ {} ]{needs}{} }}", fault.example, fault.needs);
         self.json(&example);
-        self.line(&format!("**What shows it.** {}", sentence(fault.evidence)));
+        self.line(&format!("**In the results.** {}", sentence(fault.evidence)));
         if let Some(drawn) = &fault.drawn {
-            self.line(&format!("**Drawn by `random`:** {drawn}"));
+            self.line(&format!("**In `random`:** {drawn}"));
         }
     }
 
@@ -172,7 +169,7 @@ impl Page<'_> {
         self.line(&format!("```json\n{}\n```", pretty(example)));
     }
 
-    fn table(&mut self, fields: &[Field]) {
+    pub fn table(&mut self, fields: &[Field]) {
         self.text.push_str(&table(fields));
     }
 
@@ -180,11 +177,9 @@ impl Page<'_> {
     fn common_fields(&mut self) {
         self.line(&format!("## {COMMON_TITLE}"));
         self.line(
-            "All but `random`, which draws its own times. A fault in `faults` has exactly one of \
-             `at`, \
-             `when` and `every`; one in a script or a sequence has none. How long a kind lasts \
-             (`for`) is \
-             among its own fields.",
+            "These fields apply to all kinds except `random`. A fault in `faults` needs exactly \
+             one of `at`, `when` and `every`. A fault in a script or a sequence takes none of \
+             them.",
         );
         let fields = self.words.fields(&self.schema["$defs"]["Heal"]);
         let common = fields.into_iter().filter(|it| COMMON_KEYS.contains(&it.name.as_str()));
@@ -206,9 +201,8 @@ impl Page<'_> {
     fn settings(&mut self) {
         self.line(&format!("## {SETTINGS_TITLE}"));
         self.line(
-            "What the world is like all the time: a heal does not end it. These fields stand at \
-             the top \
-             of a scenario:",
+            "These settings apply for the whole run, even after the heal. The top-level fields \
+             are:",
         );
         let top = self.words.fields(self.schema);
         let top = top.into_iter().filter(|field| TOP_SETTINGS.contains(&field.name.as_str()));
@@ -220,7 +214,7 @@ impl Page<'_> {
         }
     }
 
-    /// What all the sorts of values mean that the tables name.
+    /// Explains each value type that the tables mention.
     fn values(&mut self) {
         self.line(&format!("## {VALUES_TITLE}"));
         let mut needed = BTreeSet::new();
@@ -254,7 +248,7 @@ impl Page<'_> {
         }
     }
 
-    /// Adds every definition that a schema needs, itself and what that needs included.
+    /// Collects the definitions that a schema refers to, recursively.
     fn add_needed(&self, schema: &Value, found: &mut BTreeSet<String>) {
         match schema {
             Value::Object(fields) => {
@@ -270,8 +264,8 @@ impl Page<'_> {
         }
     }
 
-    /// What a definition says: its fields, or its forms.
-    fn definition(&mut self, name: &str) {
+    /// Writes the fields or the alternatives of a definition.
+    pub fn definition(&mut self, name: &str) {
         let definition = &self.schema["$defs"][name];
         let description = words::one_line(&definition["description"]);
         if !description.is_empty() {
@@ -299,7 +293,7 @@ impl Page<'_> {
 
 /// Fields as a table, with an empty line behind it.
 pub fn table(fields: &[Field]) -> String {
-    let mut text = "| field | value | if absent | what it says |\n|---|---|---|---|\n".to_owned();
+    let mut text = "| field | type | default | meaning |\n|---|---|---|---|\n".to_owned();
     for field in fields {
         let absent = match (&field.default, field.is_required) {
             (_, true) => "**required**".to_owned(),
@@ -316,8 +310,8 @@ pub fn table(fields: &[Field]) -> String {
 
 const COMMON_TITLE: &str = "Fields that every fault has";
 const PLACEMENT_TITLE: &str = "When faults happen, and how they end";
-const SETTINGS_TITLE: &str = "Settings of the world";
-const VALUES_TITLE: &str = "Sorts of values";
+const SETTINGS_TITLE: &str = "Base settings";
+const VALUES_TITLE: &str = "Value types";
 
 fn contents_line(heading: &str, inner: &[&str]) -> String {
     let inner: Vec<String> = inner.iter().map(|it| format!("[{it}](#{})", anchor(it))).collect();

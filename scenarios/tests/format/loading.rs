@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::{
-    Chance, Fault, Latency, Loaded, MemoryFiles, Nanos, Placement, Scenario, Selector, Step, load,
-    load_from, load_text, schema,
+    Chance, Fault, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Scenario, Selector,
+    Step, load, load_from, load_text, schema,
 };
 use seedbed_sim::{VecMap, VecSet};
 use serde_json::Value;
@@ -17,14 +17,16 @@ pub fn sample_path() -> PathBuf {
 }
 
 /// Loads, or panics with what is wrong.
-fn expect_loaded(result: Result<Loaded, seedbed_scenarios::format::Errors>) -> Loaded {
+fn expect_loaded(
+    result: Result<LoadedScenario, seedbed_scenarios::format::Errors>,
+) -> LoadedScenario {
     result.unwrap_or_else(|errors| {
         let lines: Vec<String> = errors.reports().iter().map(ToString::to_string).collect();
         panic!("the scenario does not load:\n{}", lines.join("\n"));
     })
 }
 
-fn load_sample(settings: &[&str]) -> Loaded {
+fn load_sample(settings: &[&str]) -> LoadedScenario {
     let settings: Vec<String> = settings.iter().map(|text| (*text).to_owned()).collect();
     expect_loaded(load(&sample_path(), &settings, &standard()))
 }
@@ -191,7 +193,7 @@ fn inner_protocols_and_single_hosts_have_params_that_are_checked() {
     let of_host = loaded.scenario.params_of_host("kv", &hosts[0]);
     assert_eq!(of_host["raft"], serde_json::json!({"bug": "vote-twice", "heartbeat": "9ms"}));
 
-    let paths = |result: Result<Loaded, seedbed_scenarios::format::Errors>| {
+    let paths = |result: Result<LoadedScenario, seedbed_scenarios::format::Errors>| {
         let errors = result.expect_err("a mistake");
         errors.list().iter().map(|error| error.path().to_string()).collect::<Vec<_>>()
     };

@@ -12,6 +12,7 @@ mod manuals;
 mod placement;
 mod reference;
 mod robustness;
+mod scenario_page;
 mod schema;
 mod scripts;
 mod steps_page;

@@ -1,11 +1,11 @@
-//! When faults happen, in words: what the types cannot say of themselves.
+//! The hand-written sections of the fault reference.
 
-/// One way to say when, with fields of a scenario that show it.
+/// A section about the timing of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placing {
-    /// Its key, or what it is about.
+    /// The heading.
     pub title: &'static str,
-    /// What it does.
+    /// The body.
     pub text: &'static str,
     /// Definitions of the schema whose fields belong to it.
     pub definitions: &'static [&'static str],
@@ -13,20 +13,20 @@ pub struct Placing {
     pub example: &'static str,
 }
 
-/// Every way to say when faults happen, and how they end.
+/// The sections, in page order.
 pub const PLACEMENTS: &[Placing] = &[
     Placing {
         title: "at",
-        text: "At a time, counted from the start of the run. Times from `heal_at` on are refused: \
-               no fault happens after the heal. A placed fault whose selector means nobody at its \
-               time (`leader` during an election) waits for up to 5 s.",
+        text: "The fault starts at this time after the start of the run. The time must be before \
+               `heal_at`. If the selector matches no host (`leader` during an election), the \
+               fault waits for up to 5 s.",
         definitions: &[],
         example: r#""faults": [ { "crash": { "at": "2s", "select": "n1", "for": "500ms" } } ]"#,
     },
     Placing {
         title: "when and after",
-        text: "Once a condition first holds, and `after` that if it is given. A condition that is \
-               never reached makes the run vacuous: it has not shown what the scenario is about.",
+        text: "The fault starts when a condition first holds, plus the optional delay `after`. \
+               If the condition never holds, the run is vacuous.",
         definitions: &["Condition", "SentCondition"],
         example: r#""faults": [ { "partition": { "when": { "milestone": "leader-elected" },
             "after": "1s", "groups": [["leader"], ["rest"]], "for": "2s" } }, { "pause": { "when": {
@@ -35,60 +35,54 @@ pub const PLACEMENTS: &[Placing] = &[
     },
     Placing {
         title: "for",
-        text: "How long the fault lasts. A fault without it holds what it took until another one \
-               lets it go (`heal`, `restart`, `unclog`), or until everything heals. A link, host, \
-               clock or disk is free when no fault holds it.",
+        text: "The duration of the fault. Without it, the fault holds its target until a repair \
+               (`heal`, `restart`, `unclog`) or until `heal_at`. A link, host, clock or disk \
+               recovers when its last hold is released.",
         definitions: &[],
         example: r#""faults": [ { "clog": { "at": "1s", "from": "n1", "to": "n2" } }, { "unclog": {
             "at": "2s", "from": "n1", "to": "n2" } } ]"#,
     },
     Placing {
         title: "every",
-        text: "Again and again: a period alone, or an object that says from when, until when and \
-               how \
-               often. All firings together count as one fault: it has taken effect if one of them \
-               has.",
+        text: "The fault repeats. Give a period, or an object that also limits the start, the \
+               end and the count. All repetitions count as one fault, which has taken effect if \
+               any repetition has.",
         definitions: &["EveryObject"],
         example: r#""faults": [ { "pause": { "every": { "period": "800ms", "from": "1s",
             "times": 3 }, "select": "random", "for": "200ms" } } ]"#,
     },
     Placing {
         title: "in order",
-        text: "A `sequence` is itself placed, and its steps happen one after the other, with waits \
-               between them. The faults in it say nothing of when. See [sequence](#sequence).",
+        text: "A `sequence` starts like any other fault, then runs its steps in order. The \
+               faults in it have no start time of their own. See [sequence](#sequence).",
         definitions: &[],
         example: r#""faults": [ { "sequence": { "when": { "milestone": "leader-elected" },
             "steps": [ { "pause": { "select": "leader" } }, { "wait": "700ms" }, { "heal": {
             "select": "all" } } ] } } ]"#,
     },
     Placing {
-        title: "drawn",
-        text: "A `random` draws for each seed how many faults happen, of which kinds, when, how \
-               long, \
-               and to whom among those on whom the kind takes effect, so that no seed is without \
-               faults \
-               by accident. What it draws stays within what the protocol tolerates, unless the \
-               contract is \
-               `beyond`. See [random](#random).",
+        title: "at random",
+        text: "For each seed, `random` chooses the number, kinds, times, durations and targets \
+               of its faults. It only picks targets on which the fault takes effect. It stays \
+               within the protocol's tolerance, unless the contract is `beyond`. See \
+               [random](#random).",
         definitions: &[],
         example: r#""faults": [ { "random": { "from": "1s", "until": "4s", "kinds": ["crash",
             "clog", "loss"], "times": [2, 4], "for": ["100ms", "1s"] } } ]"#,
     },
     Placing {
         title: "in a script",
-        text: "Any fault but `random` may be a step of a script: it happens when the script comes \
-               to \
-               it, and selectors may be names that the script has bound.",
+        text: "Any fault except `random` can be a step of a script. It starts when the script \
+               reaches it. Its selectors can use names that the script has bound.",
         definitions: &[],
         example: r#""script": [ { "expect_leader": { "within": "3s", "bind": "L1" } }, {
             "partition": { "isolate": "$L1", "for": "1s" } }, { "wait": "2s" } ]"#,
     },
     Placing {
         title: "swarm",
-        text: "With `\"swarm\": true` each seed switches a drawn subset of the scenario's fault \
-               kinds \
-               off, so that what one kind would hide another can show. The record lists them in \
-               `swarm_off`; kinds that end what others hold are never switched off.",
+        text: "With `\"swarm\": true`, each seed disables a random subset of the fault kinds, so \
+               that one kind cannot mask another. The record lists them in `swarm_off`. Repairs \
+               are never disabled.",
         definitions: &[],
         example: r#""swarm": true, "faults": [ { "random": { "from": "1s", "until": "4s",
             "kinds": ["crash", "pause", "partition", "clog"], "times": [3, 5], "for": ["100ms",
@@ -96,11 +90,11 @@ pub const PLACEMENTS: &[Placing] = &[
     },
     Placing {
         title: "evidence",
-        text: "A fault that never took effect makes the run vacuous, unless it is `optional`. \
-               Faults of links (`loss`, `delay`, `partition`, `clog`, ..) have taken effect when \
-               they take hold of a link, whether or not a message comes by. The chances of disks \
-               (`write_errors`, `lost_writes`, ..), a `crash` with `in`, and `slow` have taken \
-               effect when they strike.",
+        text: "A fault that never takes effect makes the run vacuous, unless it is `optional`. \
+               Link faults (`loss`, `delay`, `partition`, `clog`, ..) take effect as soon as \
+               they hold a link, even an idle one. Probabilistic disk faults (`write_errors`, \
+               `lost_writes`, ..), `crash` with `in`, and `slow` take effect when they first \
+               affect an operation.",
         definitions: &[],
         example: r#""faults": [ { "loss": { "at": "2s", "chance": "30%", "for": "1s" } }, {
             "crash": { "at": "3s", "select": "n1", "in": "write", "for": "500ms", "optional":
@@ -108,35 +102,30 @@ pub const PLACEMENTS: &[Placing] = &[
     },
     Placing {
         title: "contract",
-        text: "A protocol declares what it tolerates. Within the contract (the default) faults \
-               stay \
-               within it: `check` looks at what is placed, and `random` draws no more than that at \
-               a \
-               time. Beyond it, only those properties are demanded that the protocol still \
-               promises. A placed `bit_rot` is cut, within the contract, to what the protocol \
-               tolerates at the time at which it strikes.",
+        text: "Each protocol declares the faults that it tolerates. By default, a scenario must \
+               stay within that contract: `check` examines the explicit faults, and `random` \
+               limits how many are active at once. An explicit `bit_rot` is reduced to the \
+               damage that the protocol tolerates at that moment. With `beyond`, seedbed checks \
+               only the properties that the protocol still guarantees.",
         definitions: &["Contract"],
         example: r#""contract": "beyond", "faults": [ { "crash": { "at": "2s", "select": "all",
             "for": "500ms" } } ]"#,
     },
     Placing {
         title: "crashes",
-        text: "What a `crash` leaves of writes that were not synced, `lose` says. Names are lost \
-               likewise: a file that was made, renamed or removed is so after a crash only if its \
-               directory was synced since. A host that crashed by itself, over an error of its \
-               disk, is restarted by its supervisor after one second.",
+        text: "`lose` sets which unsynced writes survive a `crash`. Creating, renaming or \
+               removing a file is durable only after its directory is synced. A host that \
+               crashes itself after a disk error restarts one second later.",
         definitions: &[],
         example: r#""faults": [ { "crash": { "at": "2s", "select": "n1", "lose": "reorder",
             "for": "500ms" } } ]"#,
     },
     Placing {
         title: "end",
-        text: "At `heal_at` every hold ends: crashed hosts restart, paused ones resume, cuts, \
-               clogs, \
-               losses, delays and errors stop. Damage stays, and so do the base settings of the \
-               network. Then the run goes on for `settle`, in which every client must get its \
-               final \
-               operations through. Or the run ends `when` a milestone is reached.",
+        text: "At `heal_at`, all holds are released: crashed hosts restart, paused hosts resume, \
+               and all other faults stop. Disk damage and the base settings of the network \
+               remain. The run then continues for `settle`, and every client must complete its \
+               final operations in that time. Alternatively, `when` ends the run at a milestone.",
         definitions: &["End"],
         example: r#""end": { "heal_at": "5s", "settle": "4s" }"#,
     },

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use proptest::prelude::*;
 use seedbed_scenarios::format::{
-    Catalog, Errors, FileKind, Loaded, Path, Segment, load, load_text,
+    Catalog, Errors, FileKind, LoadedScenario, Path, Segment, load, load_text,
 };
 use serde_json::Value;
 
@@ -17,12 +17,12 @@ fn sample_text() -> String {
 }
 
 /// Loads bytes in the place of the sample, so that what it extends is found.
-fn load_bytes(bytes: &[u8]) -> Result<Loaded, Errors> {
+fn load_bytes(bytes: &[u8]) -> Result<LoadedScenario, Errors> {
     load_text(&sample_path(), &String::from_utf8_lossy(bytes), &[], &standard())
 }
 
 /// Draws every error, as a terminal would: its place must lie in the text.
-fn draw(result: Result<Loaded, Errors>) {
+fn draw(result: Result<LoadedScenario, Errors>) {
     let Err(errors) = result else { return };
     assert!(!errors.list().is_empty());
     for error in errors.list() {

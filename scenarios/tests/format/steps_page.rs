@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use seedbed_scenarios::format::schema;
 use seedbed_scenarios::reference::pretty;
-use seedbed_scenarios::reference::words::{Words, choices, definition_words, one_line};
+use seedbed_scenarios::reference::words::{SchemaDescriber, choices, definition_words, one_line};
 use serde_json::Value;
 
 use crate::faults_page::{sentence, table};
@@ -72,16 +72,16 @@ const VALUES: &[&str] = &["Comparison", "ExpectReply", "Indexes", "Times"];
 /// The page, in Markdown.
 pub fn steps_page() -> String {
     let schema = schema();
-    let words = Words { root: &schema, link: None };
+    let words = SchemaDescriber { root: &schema, link: None };
     let mut page = String::from(
         "# Scripts\n\n\
          <!-- Generated from the format's types and docs: `UPDATE_GOLDEN=1 cargo test -p \
          seedbed-scenarios --test format` rewrites it. -->\n\n\
-         A `script` is what an operator does, step after step: for tests with a story, such as \
-         those of course labs. Each step is an object with one key, its verb. What it demands and \
-         does not get is a violation, whose property is the verb with hyphens. [Any fault but \
-         `random`](faults.md#in-a-script) may be a step as well: it happens when the script comes \
-         to it. A scenario without an `end` ends with its script.\n\n",
+         A `script` is a list of steps that run in order, like the tests of a course lab. Each \
+         step is an object with one key, its verb. A failed expectation violates the property \
+         named after the verb, such as `expect-leader`. [Any fault except \
+         `random`](faults.md#in-a-script) can also be a step. A scenario without `end` ends with \
+         its script.\n\n",
     );
     for (verb, example) in STEP_EXAMPLES {
         let forms = choices(&schema["$defs"]["Step"]);
@@ -95,7 +95,7 @@ pub fn steps_page() -> String {
         }
         let _ = writeln!(page, "```json\n{}\n```\n", pretty(example));
     }
-    page.push_str("## Sorts of values\n\n");
+    page.push_str("## Value types\n\n");
     for name in VALUES {
         let definition = &schema["$defs"][*name];
         let about = sentence(&one_line(&definition["description"]));
@@ -110,7 +110,7 @@ pub fn steps_page() -> String {
     page
 }
 
-/// What the verb's own definition says of it, else what the table of verbs does.
+/// The description of a step, preferring the longer one of its definition.
 fn about(form: &Value, inner: &Value) -> String {
     let own = one_line(&inner["description"]);
     if own.is_empty() { one_line(&form["description"]) } else { own }

@@ -128,7 +128,7 @@ impl<'s> Writer<'s> {
                 wanted.push("in");
             }
         }
-        // Whoever loses a reply gets no index.
+        // A client that loses a reply gets no index.
         if place.owner == "ExpectReply" {
             self.keep_one(wanted, &["accepted", "index", "ret"], place);
         }
@@ -208,7 +208,7 @@ impl<'s> Writer<'s> {
             "Targets" if (place.owner, place.key) == ("ClientCut", "select") => {
                 json!(self.draw.one(&["clients", "c1"]))
             }
-            // Whoever takes part already cannot join.
+            // An existing member cannot join.
             "Targets" if place.owner == "Join" => {
                 json!(format!("n{}", self.number_max() + self.draw.between(1, self.spare.max(1))))
             }

@@ -1,4 +1,4 @@
-//! Scenarios that nobody wrote: drawn from the schema, and with mistakes put into them.
+//! Random scenarios, generated from the schema, with and without injected mistakes.
 //!
 //! Most of the drawn ones must run to an end, none may panic, hang, or run otherwise the second
 //! time; and of those with a mistake, almost all must be refused at the place of the mistake.
@@ -19,9 +19,9 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use seedbed_scenarios::format::{Catalog, Errors, Loaded, load_text, schema};
+use seedbed_scenarios::format::{Catalog, Errors, LoadedScenario, load_text, schema};
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
-use seedbed_scenarios::{Plan, Registry};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
 
 use crate::draw::Draw;
@@ -31,15 +31,15 @@ use crate::text::Text;
 
 /// How many scenarios are written.
 const SCENARIOS: u64 = 300;
-/// At most so many more are, for what chance has left unsaid.
+/// The maximum number of extra scenarios, generated to fill gaps in coverage.
 const ENCORES: u64 = 200;
 
-fn load(scenario: &Value, catalog: &Catalog) -> Result<Loaded, Errors> {
+fn load(scenario: &Value, catalog: &Catalog) -> Result<LoadedScenario, Errors> {
     load_text(Path::new("generated.json"), &format!("{scenario:#}"), &[], catalog)
 }
 
 /// Runs a scenario twice, the second time with a full trace.
-fn run_twice(plan: &Plan, seed: u64) -> RunRecord {
+fn run_twice(plan: &RunPlan, seed: u64) -> RunRecord {
     let first = plan.run(seed, &RunOptions::default()).record;
     let traced = RunOptions { trace: TraceLevel::Full, history: true, ..RunOptions::default() };
     let second = plan.run(seed, &traced).record;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
-use seedbed_scenarios::{Plan, Registry};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
 
 use super::{fault_lines, run, ticks, traced};
@@ -83,7 +83,7 @@ fn a_core_that_does_not_suffice_is_seen() {
     assert_eq!(run(with_core(&[1, 2], crash())).verdict, Verdict::Pass);
 }
 
-fn raft_plan(text: &str) -> Plan {
+fn raft_plan(text: &str) -> RunPlan {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     match load_text(Path::new("raft.json"), text, &[], &registry.catalog()) {
         Ok(loaded) => registry.plans(&loaded.scenario).expect("a plan").remove(0),

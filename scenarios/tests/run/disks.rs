@@ -64,7 +64,7 @@ fn the_atlas_counts_over_faults_and_time() {
 }
 
 /// A host that finds its disk rotten is back when the mask is lifted, and one whose rot stays is
-/// waited for by nobody.
+/// waited for by no host.
 #[test]
 fn a_host_is_back_when_its_rot_is_lifted() {
     let crash = r#"{ "crash": { "at": "3s", "select": "n1", "for": "100ms" } }"#;

@@ -118,8 +118,8 @@ fn checkers_and_bounds_judge_what_happened() {
     assert_eq!((verdict, property.as_deref()), (Verdict::Fail, Some("messages_per_operation")));
     assert_eq!(bound("latency_p99_ns", json!({ "at_most": "1s" })).0, Verdict::Pass);
     assert_eq!(bound("latency_p50_ns", json!({ "at_least": "1s" })).0, Verdict::Fail);
-    let nobody = run(json!({ "checks": [{ "latency_p50_ns": { "at_most": "1s" } }] }));
-    assert_eq!(nobody.verdict, Verdict::Unknown);
+    let unmeasured = run(json!({ "checks": [{ "latency_p50_ns": { "at_most": "1s" } }] }));
+    assert_eq!(unmeasured.verdict, Verdict::Unknown);
 }
 
 #[test]

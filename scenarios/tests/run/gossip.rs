@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::stores::run;
 
-/// How a rumor spreads that the first of so many hosts hears: the share that never hears, copies
+/// How a rumor spreads that the first of the hosts hears: the share that never hears, copies
 /// for each host, and milliseconds until the last one hears.
 fn spread(nodes: u64, params: Value) -> [f64; 3] {
     let measures = ["rumor_residue", "rumor_copies_per_host", "rumor_last_time_ns"];
@@ -34,11 +34,11 @@ fn mail_takes_one_message_to_each() {
 fn hosts_act_once_a_cycle() {
     let [residue, copies, last_ms] = spread(2, rumors(json!({ "k": 1 })));
     assert_eq!((residue, last_ms), (0.0, 1001.0));
-    // The first one tells it, and again in vain; so does the second one, once.
+    // The first host sends one useful and one redundant copy, the second one redundant copy.
     assert_eq!(copies, 1.5);
 }
 
-/// Whoever asks is told, also where nobody tells unasked.
+/// A host that pulls gets the rumor even if no host pushes.
 #[test]
 fn hosts_may_ask() {
     let [residue, _, last_ms] = spread(2, rumors(json!({ "exchange": "pull" })));
@@ -60,7 +60,7 @@ fn hosts_that_accept_few_contacts_hear_later() {
     assert!(limited(json!(1)) < limited(Value::Null));
 }
 
-/// Anti-entropy leaves nobody out, in whatever way hosts compare.
+/// Anti-entropy reaches every host, with any comparison method.
 #[test]
 fn anti_entropy_reaches_everybody() {
     for exchange in ["push", "pull", "push-pull"] {

@@ -64,7 +64,7 @@ fn the_settings_of_a_processor_slow_it_down() {
 fn who_leaves_stays_away_until_it_joins() {
     let output = with_one(json!({ "leave": { "at": "500ms", "select": "n3" } }));
     assert_eq!(moments(&output, "stopped", "n3"), [500]);
-    assert_eq!(moments(&output, "boot", "n3"), [0], "heal brings nobody back who has left");
+    assert_eq!(moments(&output, "boot", "n3"), [0], "heal does not restart a host that left");
     let back = with(json!([
         { "leave": { "at": "500ms", "select": "n3" } },
         // `all`, `random` and `rest` are of those who are there.
@@ -150,7 +150,7 @@ fn a_rolling_restart_brings_other_params_host_by_host() {
     // The first that had the new params heard three ticks soon.
     let seasoned = output.record.milestones["seasoned"];
     assert!((600_000_000..640_000_000).contains(&seasoned), "{seasoned}");
-    // Heal ends it, and nobody stays down.
+    // Heal ends it, and no host stays down.
     let cut = traced(json!({ "faults": [{ "rolling_restart": { "at": "1900ms", "select": "all",
         "down": "5s" } }] }));
     assert_eq!(moments(&cut, "boot", "n1"), [0, 2000]);
@@ -187,7 +187,7 @@ fn a_crash_at_a_sharp_point_waits_for_it() {
     assert_eq!((crash.len(), written.record.faults["crash"]), (1, 1));
     assert!(crash[0] < 600, "{crash:?}");
     assert_eq!(moments(&written, "boot", "n1"), [0, crash[0] + 100], "`for` counts from the crash");
-    assert!(fault_lines(&written)[1].1.starts_with("crash n1 in a write strikes for 100ms"));
+    assert!(fault_lines(&written)[1].1.starts_with("crash n1 in a write takes effect for 100ms"));
 
     let sent = with_one(json!({ "crash":
         { "at": "500ms", "select": "n1", "in": "send", "kind": "added", "for": "100ms" } }));

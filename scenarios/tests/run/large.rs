@@ -78,8 +78,11 @@ fn settings_that_do_not_scale_are_refused() {
     for (scenario, expected) in [
         (json!({ "faults": [ring] }), "ring: `majorities_ring` allows at most 2000"),
         (json!({ "network": { "priorities": 1 } }), "priorities: `priorities` allows at most"),
-        (json!({ "nodes": 140_000, "zones": zones(65_536, 2) }), "zones: 65536 zones"),
-        (json!({ "zones": some, "network": { "links": links } }), "links[0]: 251001 pairs"),
+        (json!({ "nodes": 140_000, "zones": zones(65_536, 2) }), "zones: too many zones: 65536"),
+        (
+            json!({ "zones": some, "network": { "links": links } }),
+            "links[0]: too many pairs of zones: 251001",
+        ),
     ] {
         let errors = run(scenario).err().unwrap_or_default();
         assert!(errors.contains(expected), "{errors}");

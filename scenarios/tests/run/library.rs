@@ -204,7 +204,7 @@ fn operations_name_hosts_that_there_are() {
         );
         let errors = load_text(Path::new("named.json"), &text, &[], &registry.catalog());
         let errors = errors.expect_err("there is no such host").to_string();
-        assert!(errors.contains(&format!("there is no host `{wrong}`")), "{errors}");
+        assert!(errors.contains(&format!("unknown host `{wrong}`")), "{errors}");
         assert!(errors.contains("script[0].submit.op"), "{errors}");
     }
 }

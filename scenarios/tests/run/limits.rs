@@ -4,13 +4,13 @@ use std::path::Path;
 
 use seedbed_scenarios::format::load;
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
-use seedbed_scenarios::{Plan, Registry};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::json;
 
 use super::run;
 
 /// The quickstart of a family with settings, or the reason why it is refused.
-fn quickstart(family: &str, settings: &str) -> Result<Plan, String> {
+fn quickstart(family: &str, settings: &str) -> Result<RunPlan, String> {
     let registry = Registry::from_iter(seedbed_protocols::standard());
     let path =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("quickstart.json");

@@ -31,13 +31,13 @@ use std::path::Path;
 
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, TraceLevel, TraceLine};
-use seedbed_scenarios::{Plan, Registry};
+use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
 
 use tick::Tick;
 
 /// A scenario of the protocol `tick` on three hosts, with more fields put over it.
-fn plan(over: Value) -> Plan {
+fn plan(over: Value) -> RunPlan {
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 3,
         "network": { "latency": "1ms" }, "boot_spread": "0", "contract": "beyond",

@@ -9,7 +9,7 @@ use super::{fault_lines, plan, run, ticks, traced};
 
 const NAMES: [&str; 7] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 
-/// A run of so many hosts that a partition cuts from 500 ms to 1 s.
+/// A run of the given number of hosts that a partition cuts from 500 ms to 1 s.
 fn cut(nodes: usize, seed: u64, form: &Value) -> RunOutput {
     let mut partition = json!({ "at": "500ms", "for": "500ms" });
     for (key, value) in form.as_object().expect("an object") {

@@ -101,7 +101,7 @@ fn what_never_took_effect_proves_nothing() {
     assert_eq!(verdict(crash_twice(json!("it may be down"))).0, Verdict::Pass);
     let never = json!({ "faults": [
         { "crash": { "when": { "milestone": "never" }, "select": "n1", "for": "50ms" } }] });
-    let message = "faults[0].crash waited for a condition that never came".to_owned();
+    let message = "faults[0].crash waited for a condition that was never met".to_owned();
     assert_eq!(verdict(never), (Verdict::Vacuous, Some(message)));
     // Its condition came, and heal came before it was due: it is cancelled, and exempt.
     let pending = json!({ "faults": [{ "crash": {
@@ -165,7 +165,7 @@ fn drawn_crashes_stay_within_what_is_tolerated() {
     for line in super::lines(&tolerant) {
         match line.what.as_str() {
             "crash" => down += 1,
-            "boot" if line.text != "life 1" => down -= 1,
+            "boot" if line.incarnation != Some(1) => down -= 1,
             _ => {}
         }
         most = most.max(down);
@@ -174,7 +174,10 @@ fn drawn_crashes_stay_within_what_is_tolerated() {
     assert_eq!(tolerant.record.faults["crash"], 8, "those that must wait are not lost");
     let none = run(storm(0));
     assert_eq!((none.verdict, none.faults.get("crash")), (Verdict::Vacuous, None));
-    assert_eq!(none.message.as_deref(), Some("faults[0].random drew nothing that took effect"));
+    assert_eq!(
+        none.message.as_deref(),
+        Some("faults[0].random generated no fault that took effect")
+    );
 }
 
 #[test]

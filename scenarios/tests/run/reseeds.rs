@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::causality::{CausalityOptions, MOMENTS_MAX, causality};
-use seedbed_scenarios::failure::{Build, Study};
+use seedbed_scenarios::failure::{Build, FailureReport};
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
-use seedbed_scenarios::shrink::{Bench, Workbench};
-use seedbed_scenarios::sweep::Runs;
+use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
+use seedbed_scenarios::sweep::Runner;
 use serde_json::{Value, json};
 
 use super::tick::Tick;
@@ -43,7 +43,7 @@ fn another_seed_decides_what_is_still_to_be_drawn() {
     assert_eq!((of_plain.len(), of_other.len()), (8, 8), "none is lost and none comes twice");
     let ahead = |all: &[u64]| all.iter().copied().filter(|at| *at >= 1000).collect::<Vec<u64>>();
     assert!(!ahead(&of_plain).is_empty());
-    assert_ne!(ahead(&of_plain), ahead(&of_other), "those ahead are drawn anew");
+    assert_ne!(ahead(&of_plain), ahead(&of_other), "future ones are regenerated");
     assert_eq!(other.record.reseeds.len(), 1);
     assert_eq!(stormy(json!([{ "at": "1s", "seed": 5 }])).record, other.record);
 }
@@ -81,14 +81,14 @@ fn links_have_priorities_until_the_heal() {
     let begun: Vec<u64> = begun.map(|(at, _)| at).filter(|at| *at < 2000).collect();
     assert_eq!((begun.len(), begun[0]), (4, 0));
     let between = |from: usize| latencies(&often, begun[from]..begun[from + 1]);
-    assert!((1..3).any(|deal| between(deal) != between(0)), "they are dealt anew: {begun:?}");
+    assert!((1..3).any(|deal| between(deal) != between(0)), "they are reassigned: {begun:?}");
 }
 
 /// A host violates `calm` if it hears more ticks than are sent: so it is decided when a fault is
 /// drawn, which makes copies of them or stops a host.
 #[test]
 fn the_moment_that_decided_a_failure_is_found() {
-    let bench = Workbench::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
+    let bench = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
     let scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 2, "boot_spread": "0",
         "network": { "latency": "1ms" }, "contract": "beyond", "params": { "calm": 405 },
@@ -118,10 +118,10 @@ fn the_moment_that_decided_a_failure_is_found() {
     assert_eq!(alone.failed, decided.failed, "however many threads there are");
 }
 
-/// A failure file holds the reseeds of a run, whoever asked for them.
+/// A failure file records all reseeds of a run, regardless of their origin.
 #[test]
 fn a_failure_with_reseeds_can_be_made_again() {
-    let bench = Workbench::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
+    let bench = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 2,
         "network": { "latency": { "uniform": ["1ms", "9ms"] } }, "contract": "beyond",
@@ -133,9 +133,9 @@ fn a_failure_with_reseeds_can_be_made_again() {
     let output = bench.run(&unit, 3, &RunOptions::default());
     assert_eq!(output.record.verdict, Verdict::Fail);
     assert_ne!(output.record.digest, bench.run(&plain, 3, &RunOptions::default()).record.digest);
-    // Whoever searches hands in the scenario as it was, and the run as it became.
+    // A search passes the original scenario and the reseeded run.
     let build = Build::current("0", "test").expect("an executable file");
-    let failure = Study::of(&plain, 3, &output, &build).failure;
+    let failure = FailureReport::of(&plain, 3, &output, &build).failure;
     assert_eq!(failure.scenario["reseeds"], scenario["reseeds"]);
     let again = bench.prepare(&failure.scenario, "tick").expect("it is valid");
     let again = bench.run(&again, failure.seed, &RunOptions::default());

@@ -43,7 +43,7 @@ fn submissions_are_accepted_or_not_and_at_an_index() {
     let (_, message) = wrong(json!({ "to": "n1", "op": 6, "expect": { "index": [4, 5] } }));
     assert!(message.contains("n1 accepted it at index 1, expected 4 or 5"), "{message}");
     let (_, message) = wrong(json!({ "to": "n1", "op": 6, "expect": { "ret": 3 } }));
-    assert!(message.contains("it returned 1, expected 3"), "{message}");
+    assert!(message.contains("the operation returned 1, expected 3"), "{message}");
 }
 
 /// A refusal names the first host; who asks goes there, and is in the history that `few` judges.
@@ -64,7 +64,7 @@ fn hosts_are_asked_until_one_answers() {
     assert_eq!(failure(asked(ten)).0, "few");
 }
 
-/// Whoever is not answered asks again, until the time is over; nobody knows what became of it.
+/// An unanswered request is retried until the timeout. Its outcome is then unknown.
 #[test]
 fn hosts_that_do_not_answer_are_asked_for_so_long() {
     let steps = json!([{ "ask": { "op": 5, "within": "1s" } }]);
@@ -92,8 +92,8 @@ fn submissions_are_answered_in_time() {
     assert_eq!(answered("n1", true, false).verdict, Verdict::Pass);
     assert_eq!(answered("n2", false, false).verdict, Verdict::Pass);
     let told = |to, done, mute| failure(answered(to, done, mute)).1;
-    assert!(told("n1", false, false).ends_with("3 of 3 operations took place"));
-    assert!(told("all", true, false).ends_with("only 3 of 9 operations took place"));
+    assert!(told("n1", false, false).ends_with("3 of 3 operations succeeded"));
+    assert!(told("all", true, false).ends_with("only 3 of 9 operations succeeded"));
     assert!(told("n1", false, true).ends_with("3 of 3 operations were not answered"));
 }
 
@@ -107,7 +107,10 @@ fn hosts_have_no_more_in_memory_than_a_script_allows() {
     assert_eq!(expect("1kB").verdict, Verdict::Pass);
     let (property, message) = failure(expect("3B"));
     assert_eq!(property, "expect-memory");
-    assert!(message.contains("n1 has") && message.ends_with("in memory, at most 3B"), "{message}");
+    assert!(
+        message.contains("n1 has") && message.ends_with("in memory, expected at most 3B"),
+        "{message}"
+    );
 }
 
 #[test]
@@ -126,7 +129,7 @@ fn agreement_is_of_so_many_hosts_at_an_index() {
 
 #[test]
 fn a_lost_operation_is_submitted_again_only_if_asked() {
-    // The additions of the first second reach nobody.
+    // The additions of the first second reach no host.
     let steps = |retry: bool| {
         json!([
             { "loss": { "chance": "100%", "from": "n1", "to": "all", "for": "1s" } },
@@ -184,15 +187,18 @@ fn leaders_are_expected_among_connected_hosts() {
     ]));
     let (property, message) = failure(isolated);
     assert_eq!(property, "expect-leader");
-    assert!(message.contains("nobody led within 2s among [n2, n3]"), "{message}");
+    assert!(message.contains("no leader within 2s among [n2 n3]"), "{message}");
     let among = script(json!([
         { "partition": { "isolate": "n1" } }, { "expect_leader": { "among": "all" } } ]));
     assert_eq!(among.verdict, Verdict::Pass);
     let (property, message) =
         failure(script(json!([{ "wait": "50ms" }, { "expect_no_leader": { "for": "0" } }])));
-    assert_eq!((property.as_str(), message.contains("n1 leads at")), ("expect-no-leader", true));
+    assert_eq!(
+        (property.as_str(), message.contains("n1 is leader at")),
+        ("expect-no-leader", true)
+    );
     let two = with_params(json!({ "rival": true }), json!([{ "expect_leader": {} }]));
-    assert_eq!(failure(two).1, "script[0].expect_leader: [n1, n2] all lead");
+    assert_eq!(failure(two).1, "script[0].expect_leader: n1 and n2 are both leader");
 }
 
 #[test]
@@ -226,7 +232,7 @@ fn a_measure_bounds_what_its_steps_cost() {
     assert_eq!(measure("messages", "at_most", 600).verdict, Verdict::Pass);
     let (property, message) = failure(measure("messages", "at_most", 599));
     assert_eq!(property, "measure");
-    assert_eq!(message, "script[1].measure: 600 messages, and 599 at most were allowed");
+    assert_eq!(message, "script[1].measure: 600 messages, expected at most 599");
     assert_eq!(failure(measure("bytes", "at_least", 1_000_000)).0, "measure");
 }
 
@@ -298,7 +304,7 @@ fn several_operations_are_handed_over_at_once() {
     assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
     assert_eq!(output.record.measures["operations_committed"], 6.0);
     let numbers: BTreeSet<String> = numbers_added(&output).into_iter().collect();
-    assert_eq!(numbers.len(), 6, "what is drawn is drawn anew: {numbers:?}");
+    assert_eq!(numbers.len(), 6, "random values differ each time: {numbers:?}");
     assert_eq!(failure(script(steps("n2"))).1, "script[1].submit: no host accepted it");
 }
 
@@ -341,7 +347,7 @@ fn programs_run_beside_the_script_until_it_waits_for_them() {
         { "wait": "3s" }, { "expect_no_leader": { "for": "0" } } ] } }]));
     assert_eq!(
         failure(record).1,
-        "script[0].beside(program 1).steps[1].expect_no_leader: n1 leads at 3.000s"
+        "script[0].beside(program 1).steps[1].expect_no_leader: n1 is leader at 3.000s"
     );
 }
 
@@ -397,7 +403,7 @@ fn hosts_are_in_one_term_and_stay_there() {
     };
     assert_eq!(in_terms(2, 2).verdict, Verdict::Pass);
     let told = |all, third| failure(in_terms(all, third)).1;
-    assert!(told(1, 1).ends_with("the term is 1, and 2 at least was expected"));
+    assert!(told(1, 1).ends_with("the term is 1, expected at least 2"));
     let apart = "n1 is in term 2, n2 is in term 2, n3 is in term 3";
     assert!(told(2, 3).ends_with(apart), "{}", told(2, 3));
 }
@@ -414,7 +420,7 @@ fn disks_hold_no_more_than_a_script_allows() {
     assert_eq!(expect("n1", "3B").verdict, Verdict::Pass);
     let (property, message) = failure(expect("n1", "2B"));
     assert_eq!(property, "expect-disk");
-    assert_eq!(message, "script[1].expect_disk: n1 keeps 3B in numbers, at most 2B");
+    assert_eq!(message, "script[1].expect_disk: n1 keeps 3B in numbers, expected at most 2B");
     assert!(failure(expect("all", "3B")).1.ends_with("n2 has no such file"));
 }
 
@@ -499,7 +505,7 @@ fn hosts_apply_what_is_agreed_in_order_and_leave_nothing_out() {
     let (property, message) = failure(with_params(skips.clone(), agree(3)));
     assert_eq!(property, "applied-in-order");
     assert_eq!(message, "n3 applied index 3, but not 2");
-    // Whoever restarts begins anew.
+    // A restarted host starts from scratch.
     let mut steps = agree(2).as_array().unwrap().clone();
     steps.push(json!({ "crash": { "select": "n3", "for": "100ms" } }));
     steps.push(json!({ "wait": "200ms" }));

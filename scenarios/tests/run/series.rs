@@ -185,7 +185,7 @@ fn a_run_is_the_same_with_and_without() {
     }
 }
 
-/// Nobody knows how long a script takes: bins start narrow, and grow.
+/// A script's duration is not known in advance, so bins start narrow and grow.
 #[test]
 fn bins_grow_where_the_length_is_unknown() {
     let of = |wait: &str| {

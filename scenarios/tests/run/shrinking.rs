@@ -4,14 +4,16 @@ use std::path::Path;
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::explain::explain;
-use seedbed_scenarios::failure::{Build, Failure, Study};
+use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::format::load;
 use seedbed_scenarios::run::{RunOptions, TraceLevel, Verdict};
-use seedbed_scenarios::shrink::{Bench, ShrinkOptions, Shrunk, Workbench, shrink, text_of};
-use seedbed_scenarios::sweep::Runs;
+use seedbed_scenarios::shrink::{
+    RegistryRunner, ScenarioLoader, ShrinkOptions, ShrinkOutcome, shrink, text_of,
+};
+use seedbed_scenarios::sweep::Runner;
 
 /// The first failure of a planted bug's scenario.
-fn failure(bench: &Workbench, file: &str, protocol: &str) -> Failure {
+fn failure(bench: &RegistryRunner, file: &str, protocol: &str) -> Failure {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(file);
     let loaded = load(&path, &[], &bench.catalog).expect("the library is valid");
     let unit = bench.prepare(loaded.document.value(), protocol).expect("it runs");
@@ -21,10 +23,10 @@ fn failure(bench: &Workbench, file: &str, protocol: &str) -> Failure {
     let seed = (0..500).find(fails).expect("a seed that fails");
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     let build = Build::current("0", "test").expect("an executable file");
-    Study::of(&unit, seed, &bench.run(&unit, seed, &options), &build).failure
+    FailureReport::of(&unit, seed, &bench.run(&unit, seed, &options), &build).failure
 }
 
-fn shrunk(bench: &Workbench, failure: &Failure, jobs: usize) -> Shrunk {
+fn shrunk(bench: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutcome {
     let options = ShrinkOptions { seconds: f64::MAX, runs: 3000, jobs };
     let mut steps = 0;
     let shrunk = shrink(bench, failure, None, options, &mut |_| steps += 1).expect("it fails");
@@ -35,7 +37,7 @@ fn shrunk(bench: &Workbench, failure: &Failure, jobs: usize) -> Shrunk {
 /// Five hosts, a storm of drawn faults and many clients, of which next to nothing matters.
 #[test]
 fn a_failure_becomes_a_scenario_that_a_person_would_write() {
-    let bench = Workbench::new(Registry::from_iter(seedbed_protocols::standard()));
+    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let cases = [
         ("raft/bugs/vote-not-persisted.json", "raft", 15),
         ("crdt/bugs/answers-before-disk.json", "g-counter", 16),
@@ -44,7 +46,7 @@ fn a_failure_becomes_a_scenario_that_a_person_would_write() {
     ];
     for (file, protocol, lines_max) in cases {
         let failure = failure(&bench, file, protocol);
-        let Shrunk { before, after, .. } = shrunk(&bench, &failure, 2);
+        let ShrinkOutcome { before, after, .. } = shrunk(&bench, &failure, 2);
         let text = text_of(&after.scenario);
         assert!(text.lines().count() <= lines_max, "{file}: {text}");
         let extent = after.extent();
@@ -60,18 +62,18 @@ fn a_failure_becomes_a_scenario_that_a_person_would_write() {
 
 #[test]
 fn the_result_does_not_depend_on_how_many_runs_are_made_at_once() {
-    let bench = Workbench::new(Registry::from_iter(seedbed_protocols::standard()));
+    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
     let [one, three] = [1, 3].map(|jobs| shrunk(&bench, &failure, jobs).after);
     assert_eq!((one.scenario, one.seed), (three.scenario, three.seed));
 }
 
-/// Whoever goes on with hardly any time has no less afterwards than before.
+/// Resuming with a tiny time budget loses no progress.
 #[test]
 fn no_time_at_all_loses_no_step() {
-    let bench = Workbench::new(Registry::from_iter(seedbed_protocols::standard()));
+    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
-    let Shrunk { after: step, .. } = shrunk(&bench, &failure, 2);
+    let ShrinkOutcome { after: step, .. } = shrunk(&bench, &failure, 2);
     let options = ShrinkOptions { seconds: 0.0, runs: u64::MAX, jobs: 1 };
     let from = Some((step.scenario.clone(), step.seed));
     let again = shrink(&bench, &failure, from, options, &mut |_| ()).expect("it fails");
@@ -81,7 +83,7 @@ fn no_time_at_all_loses_no_step() {
 
 #[test]
 fn what_does_not_fail_any_more_is_not_shrunk() {
-    let bench = Workbench::new(Registry::from_iter(seedbed_protocols::standard()));
+    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let mut failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
     failure.scenario["params"]["bug"] = serde_json::Value::Null;
     let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
@@ -91,7 +93,7 @@ fn what_does_not_fail_any_more_is_not_shrunk() {
 /// Without the partition the value that was withdrawn would be gone everywhere.
 #[test]
 fn an_explanation_says_which_fault_it_takes() {
-    let bench = Workbench::new(Registry::from_iter(seedbed_protocols::standard()));
+    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
     let unit = bench.prepare(&failure.scenario, "epidemic").expect("it is valid");
     let explanation = explain(&bench, &unit, failure.seed).expect("it fails");

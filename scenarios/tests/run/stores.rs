@@ -73,7 +73,7 @@ fn checks_of_what_never_happened_are_unknown() {
     }
 }
 
-/// Whoever does not lead cannot append, and answers reads all the same.
+/// A non-leader cannot append, but still serves reads.
 #[test]
 fn every_server_answers_when_reads_are_entries() {
     passes(json!({

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use seedbed_protocols::{
-    CheckKind, HistoryRecord, OptionsError, Protocol, Selector, Strain, Tested, Tolerance,
+    CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, Tested, Tolerance,
     WorkloadKind, WorkloadPlan, checkable, parse_options,
 };
 use seedbed_sim::{
@@ -220,6 +220,10 @@ impl Protocol for Tick {
     const NAME: &'static str = "tick";
     const ABOUT: &'static str = "hosts that tick";
 
+    fn current_term(&self) -> Option<u64> {
+        self.params.term
+    }
+
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         vec![calm(params.calm.unwrap_or(u64::MAX))]
     }
@@ -259,8 +263,8 @@ impl Protocol for Tick {
         Some(params.core.iter().map(|number| NodeId::host(number - 1)).collect())
     }
 
-    fn promises_beyond(params: &Params, strain: Strain, property: &str) -> bool {
-        strain != Strain::Crashes || !params.unpromised.iter().any(|name| name == property)
+    fn promises_beyond(params: &Params, fault_class: FaultClass, property: &str) -> bool {
+        fault_class != FaultClass::Crashes || !params.unpromised.iter().any(|name| name == property)
     }
 
     fn liveness_bound(_: &Params, _: usize) -> Duration {

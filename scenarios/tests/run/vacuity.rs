@@ -47,9 +47,9 @@ fn each_way_to_prove_nothing_is_named() {
             "faults[1].crash never took effect",
         ),
         (
-            "on a condition that never came",
+            "on a condition that was never met",
             json!([idle(json!({ "when": never }))]),
-            "faults[1].crash waited for a condition that never came",
+            "faults[1].crash waited for a condition that was never met",
         ),
         (
             "all firings of one that repeats",
@@ -72,12 +72,12 @@ fn each_way_to_prove_nothing_is_named() {
             "a sequence whose condition never came",
             json!([{ "sequence": { "when": never, "steps": [
                 { "pause": { "select": "n2", "for": "10ms" } } ] } }]),
-            "faults[1].sequence waited for a condition that never came",
+            "faults[1].sequence waited for a condition that was never met",
         ),
         (
             "no draw of a random fault",
             json!([random(json!({ "select": "seasoned" }))]),
-            "faults[1].random drew nothing that took effect",
+            "faults[1].random generated no fault that took effect",
         ),
         (
             "whom it names is nobody",

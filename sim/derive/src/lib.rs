@@ -1,4 +1,4 @@
-//! `#[derive(Message)]`: the kinds of a protocol's messages, from the names of their variants.
+//! `#[derive(Message)]`: derives a protocol's message kinds from its variant names.
 
 mod message;
 
@@ -8,7 +8,7 @@ use syn::parse_quote;
 /// Implements the trait `Message`.
 ///
 /// Each variant of an enum is a kind, named in kebab-case: `AppendEntries` is `append-entries`. A
-/// struct is one kind. Kinds are listed in the order of their variants; those of fields come last.
+/// struct is one kind. Kinds are listed in variant order, followed by the kinds of nested messages.
 ///
 /// | attribute | on | effect |
 /// |---|---|---|

@@ -1,4 +1,4 @@
-//! Reads a type and writes its implementation of `Message`.
+//! Parses a type and generates its implementation of `Message`.
 
 use proc_macro2::TokenStream;
 use quote::quote;
@@ -8,7 +8,7 @@ use syn::{
     parse_quote,
 };
 
-/// Writes the implementation, or the error, for a type. `sim` is the path to `seedbed_sim`.
+/// Generates the implementation or a compile error. `sim` is the path to `seedbed_sim`.
 pub(crate) fn derive(input: proc_macro::TokenStream, sim: Path) -> proc_macro::TokenStream {
     let output = syn::parse(input).and_then(|input| implement(input, &sim));
     output.unwrap_or_else(Error::into_compile_error).into()
@@ -30,7 +30,7 @@ enum Kind {
 struct Inner {
     field: Member,
     message: Type,
-    /// The directory of the hosted protocol, if it is one.
+    /// Set if the message belongs to a hosted protocol.
     directory: Option<Expr>,
 }
 
@@ -186,7 +186,7 @@ fn case(pattern: TokenStream, name: &Ident, kind: Option<String>, fields: &Field
     Ok(Case { pattern, kind })
 }
 
-/// Hands each setting inside `#[message(...)]` to `take`.
+/// Calls `take` for each setting inside `#[message(...)]`.
 fn read(
     attributes: &[Attribute],
     mut take: impl FnMut(ParseNestedMeta<'_>) -> Result<()>,
@@ -209,7 +209,6 @@ fn kind_name(meta: &ParseNestedMeta<'_>) -> Result<String> {
     Ok(name)
 }
 
-/// `append-entries` for `AppendEntries`.
 fn kebab_case(name: &str) -> String {
     let mut kebab = String::new();
     for letter in name.trim_start_matches("r#").chars() {

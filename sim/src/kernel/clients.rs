@@ -1,19 +1,19 @@
-//! Clients at work: their requests, their time-outs, and the history of what they saw.
+//! Runs clients: sends requests, handles timeouts and retries, and records the history.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::client::{
-    ClientConfig, ClientView, HistoryEvent, Next, Outcome, Program, Record, Target,
+    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Record, Target,
 };
 use crate::id::{NodeId, OpId};
 use crate::kernel::Kernel;
-use crate::kernel::core::Internal;
+use crate::kernel::core::InternalEvent;
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
 use crate::node::{Answer, Retry};
 use crate::rng::{Purpose, Rng};
 use crate::time::SimTime;
-use crate::trace::{What, brief};
+use crate::trace::{TraceEvent, format_truncated};
 use crate::value::Value;
 
 /// After this many attempts at a final operation, the next attempts may take one `attempt_timeout`
@@ -22,21 +22,21 @@ const EQUAL_TRIES: u32 = 4;
 
 /// One client: its program, and the operation that it is waiting for.
 pub(crate) struct Client {
-    program: Box<dyn Program>,
+    program: Box<dyn AnyWorkload>,
     config: ClientConfig,
     generation: u32,
-    /// How many operations it has begun.
+    /// The number of operations invoked so far.
     begun: u64,
-    current: Option<Attempted>,
+    current: Option<PendingOperation>,
     last: Option<(Value, Outcome<Value>)>,
-    /// Intended starts that the open loop has produced and the client has not come to.
+    /// The backlog of start times that the open loop has scheduled.
     pub(super) due: VecDeque<SimTime>,
     believed_leader: Option<NodeId>,
     state: ClientState,
-    /// How often its present final operation has been given up.
+    /// The number of times the current final operation has ended without `ok`.
     given_up: u32,
     attempts: Attempts,
-    /// Invalidates wake-ups that were meant for what the client did before.
+    /// Incremented to invalidate earlier wake-ups.
     wake: u32,
     /// True while the program has asked to wait.
     waits: bool,
@@ -63,36 +63,36 @@ enum ClientState {
     Working,
     /// Its program has ended.
     Done,
-    /// Runs the service's final operations from this one on, each until it is `ok`.
+    /// Runs the final operation with this index, and repeats it until it is `ok`.
     Finishing(usize),
-    /// Has finished them.
+    /// Has completed all final operations.
     Finished,
 }
 
 /// The final operations of a client, after the heal.
-pub(crate) enum Final {
-    /// Asks until the answer is `ok`.
+pub(crate) enum FinalStep {
+    /// Repeats the operation until it is `ok`.
     Ask(Value, Target),
     /// Gives the hosts time to agree.
     Wait(SimTime),
 }
 
 /// The operation that a client is waiting for.
-struct Attempted {
+struct PendingOperation {
     id: OpId,
     op: Value,
     target: Target,
     asked: NodeId,
-    /// True once the fate of one attempt is unknown: it can then end only `ok` or `info`.
+    /// True once an attempt has an unknown outcome. The operation can then end only `ok` or `info`.
     doubtful: bool,
-    /// True while an attempt is out.
+    /// True while an attempt awaits its reply.
     waiting: bool,
     attempt: u32,
     last: bool,
 }
 
 impl Client {
-    pub(super) fn new(program: Box<dyn Program>, config: ClientConfig) -> Client {
+    pub(super) fn new(program: Box<dyn AnyWorkload>, config: ClientConfig) -> Client {
         Client {
             program,
             config,
@@ -112,7 +112,7 @@ impl Client {
         }
     }
 
-    /// Draws from streams of the new seed from now on.
+    /// Drops the random streams, so they are reopened with the new seed.
     pub(super) fn reseed(&mut self) {
         (self.rng, self.network) = (None, None);
     }
@@ -142,17 +142,17 @@ impl Kernel {
             return;
         };
         let at = from + Duration::from_nanos(interval.sample(word));
-        self.core.push_internal(at, Internal::ClientArrival { client: number });
+        self.core.push_internal(at, InternalEvent::ClientArrival { client: number });
     }
 
     fn wake_client_at(&mut self, number: u32, at: SimTime) {
         let client = &mut self.clients[number as usize];
         client.wake += 1;
         let wake = client.wake;
-        self.core.push_internal(at, Internal::ClientWake { client: number, wake });
+        self.core.push_internal(at, InternalEvent::ClientWake { client: number, wake });
     }
 
-    /// The open loop means this client to start an operation now.
+    /// Handles a start time that the open loop scheduled.
     pub(super) fn on_client_arrival(&mut self, number: u32) {
         if !matches!(self.clients[number as usize].state, ClientState::Working) {
             return;
@@ -175,7 +175,7 @@ impl Kernel {
         }
     }
 
-    /// Lets an idle client begin what is next for it.
+    /// Starts the client's next action if it is idle.
     fn advance(&mut self, number: u32) {
         let client = &mut self.clients[number as usize];
         if client.current.is_some() {
@@ -184,14 +184,14 @@ impl Kernel {
         match &mut client.state {
             ClientState::Working => self.ask_program(number),
             ClientState::Finishing(next) => match self.finals.get(*next) {
-                Some(Final::Ask(op, target)) => {
+                Some(FinalStep::Ask(op, target)) => {
                     let (op, target) = (op.clone(), *target);
                     self.invoke(number, op, target, self.core.now, true);
                 }
-                Some(&Final::Wait(until)) if self.core.now < until => {
+                Some(&FinalStep::Wait(until)) if self.core.now < until => {
                     self.wake_client_at(number, until);
                 }
-                Some(Final::Wait(_)) => {
+                Some(FinalStep::Wait(_)) => {
                     *next += 1;
                     self.advance(number);
                 }
@@ -237,14 +237,15 @@ impl Kernel {
             (*sent, *refused, *undecided) = (0, 0, 0);
         }
         let id = OpId { client: NodeId::client(number), number: client.begun };
-        // A final operation is asked again until it is ok, so a long wait is useless. But if each
-        // answer takes longer than one attempt, the wait must grow, or none comes in time.
-        let patience = 1 + client.given_up / EQUAL_TRIES;
+        // A final operation is repeated until it is ok, so its timeout starts short. The timeout
+        // must grow in case every reply takes longer than `attempt_timeout`.
+        let timeout_factor = 1 + client.given_up / EQUAL_TRIES;
         let config = &client.config;
-        let deadline = now + if last { config.attempt_timeout * patience } else { config.timeout };
+        let deadline =
+            now + if last { config.attempt_timeout * timeout_factor } else { config.timeout };
         self.record(id, last, HistoryEvent::Invoke { op: op.clone(), intended });
         let client = &mut self.clients[number as usize];
-        client.current = Some(Attempted {
+        client.current = Some(PendingOperation {
             id,
             op,
             target,
@@ -254,7 +255,7 @@ impl Kernel {
             attempt: 0,
             last,
         });
-        let timeout = Internal::ClientTimeout { client: number, op: id.number };
+        let timeout = InternalEvent::ClientTimeout { client: number, op: id.number };
         self.core.push_internal(deadline, timeout);
         let first = self.first_target(number, target);
         self.attempt(number, first);
@@ -290,7 +291,7 @@ impl Kernel {
         let (id, op, attempt) = (current.id, current.op.clone(), current.attempt);
         let pause = client.config.attempt_timeout;
         if self.retry == Retry::SameOperation {
-            let retry = Internal::ClientRetry { client: number, op: id.number, attempt };
+            let retry = InternalEvent::ClientRetry { client: number, op: id.number, attempt };
             self.core.push_internal(self.core.now + pause, retry);
         }
         let streams = &self.core.shared.streams;
@@ -303,7 +304,7 @@ impl Kernel {
         self.leave(slot);
     }
 
-    /// A client's request is handled by its host, which is ready.
+    /// Passes a client request to its host, which must be ready.
     #[inline(never)]
     pub(super) fn deliver_request(&mut self, slot: u32) {
         if self.core.tracer.is_some() {
@@ -332,7 +333,8 @@ impl Kernel {
         self.core.counts.delivered += 1;
         self.core.event(tag::REPLY | u64::from(number), digest);
         let current = self.clients[number as usize].current.as_ref();
-        let Some(&Attempted { doubtful, .. }) = current.filter(|current| current.id == id) else {
+        let Some(&PendingOperation { doubtful, .. }) = current.filter(|current| current.id == id)
+        else {
             self.operations.late_replies += 1;
             return;
         };
@@ -352,14 +354,14 @@ impl Kernel {
             }
             Answer::Refused { hint } => self.refused(number, from, hint),
             Answer::Rejected => self.end(number, Outcome::Fail),
-            Answer::Unknown => self.lost_track(number, from),
+            Answer::Unknown => self.on_unknown_outcome(number, from),
         }
     }
 
-    /// `host` has refused the attempt: on to the next, unless only this one was to be asked.
+    /// Handles a refusal: schedules a retry, unless the operation targets only this host.
     fn refused(&mut self, number: u32, host: NodeId, hint: Option<NodeId>) {
         let client = &mut self.clients[number as usize];
-        // A host may have it from a message that was corrupted.
+        // The hint may come from a corrupted message.
         let hosts = self.core.hosts.len();
         let exists = |hint: NodeId| !hint.is_client() && hint.index() < hosts;
         client.believed_leader = hint.filter(|hint| *hint != host && exists(*hint));
@@ -376,8 +378,8 @@ impl Kernel {
         self.retry_later(number);
     }
 
-    /// `host` cannot tell what became of the attempt.
-    fn lost_track(&mut self, number: u32, host: NodeId) {
+    /// Handles [`Answer::Unknown`].
+    fn on_unknown_outcome(&mut self, number: u32, host: NodeId) {
         let client = &mut self.clients[number as usize];
         let Some(current) = client.current.as_mut().filter(|current| current.asked == host) else {
             return;
@@ -397,14 +399,14 @@ impl Kernel {
         };
         let (op, attempt) = (current.id.number, current.attempt);
         let at = self.core.now + client.config.pause;
-        let retry = Internal::ClientRetry { client: number, op, attempt };
+        let retry = InternalEvent::ClientRetry { client: number, op, attempt };
         self.core.push_internal(at, retry);
     }
 
-    /// An attempt was refused a while ago, or has not been answered in time: on to the next host.
+    /// Retries after a refusal or an attempt timeout.
     pub(super) fn on_client_retry(&mut self, number: u32, op: u64, attempt: u32) {
         let client = &mut self.clients[number as usize];
-        let is_it = |it: &&mut Attempted| (it.id.number, it.attempt) == (op, attempt);
+        let is_it = |it: &&mut PendingOperation| (it.id.number, it.attempt) == (op, attempt);
         let Some(current) = client.current.as_mut().filter(is_it) else {
             return;
         };
@@ -427,7 +429,7 @@ impl Kernel {
         members[(position + 1) % members.len()]
     }
 
-    /// Whom clients ask where no host is named to them.
+    /// The hosts that clients choose from when an operation has no fixed target.
     fn asked(&self) -> &[NodeId] {
         self.asked_by_clients.as_deref().unwrap_or(&self.core.shared.members)
     }
@@ -442,7 +444,7 @@ impl Kernel {
         self.end(number, if undecided { Outcome::Info } else { Outcome::Fail });
     }
 
-    /// The client's operation ends; it goes on with the next.
+    /// Completes the current operation and schedules the client's next action.
     fn end(&mut self, number: u32, outcome: Outcome<Value>) {
         let client = &mut self.clients[number as usize];
         let Some(current) = client.current.take() else {
@@ -469,7 +471,7 @@ impl Kernel {
         self.wake_client_at(number, self.core.now + pause);
     }
 
-    /// Counts an operation that has ended, and notes it in the history.
+    /// Counts a completion and appends it to the history.
     pub(super) fn record_end(&mut self, op: OpId, last: bool, outcome: Outcome<Value>) {
         let (count, event) = match outcome {
             Outcome::Ok(ret) => (&mut self.operations.ok, HistoryEvent::Ok(ret)),
@@ -495,30 +497,31 @@ impl Kernel {
     fn trace_record(&mut self, op: OpId, event: &HistoryEvent<Value, Value>) {
         let (what, text) = match event {
             HistoryEvent::Invoke { op: asked, .. } => {
-                (What::Invoke, brief(format_args!("{op} {asked:?}")))
+                (TraceEvent::Invoke, format_truncated(format_args!("{op} {asked:?}")))
             }
-            HistoryEvent::Ok(ret) => {
-                (What::Ended { outcome: "ok" }, brief(format_args!("{op} {ret:?}")))
-            }
-            HistoryEvent::Fail => (What::Ended { outcome: "fail" }, op.to_string()),
-            HistoryEvent::Info => (What::Ended { outcome: "info" }, op.to_string()),
+            HistoryEvent::Ok(ret) => (
+                TraceEvent::Ended { outcome: "ok" },
+                format_truncated(format_args!("{op} {ret:?}")),
+            ),
+            HistoryEvent::Fail => (TraceEvent::Ended { outcome: "fail" }, op.to_string()),
+            HistoryEvent::Info => (TraceEvent::Ended { outcome: "info" }, op.to_string()),
         };
         self.core.trace(Some(op.client), what, &text);
     }
 
-    /// Programs issue nothing new. Outstanding operations end as they will; then each client
-    /// repeats each of `first` until it is ok, and then, `wait` after now at the earliest, each of
-    /// `finals`.
+    /// Stops the workloads and starts the final operations. Each client completes its pending
+    /// operation, runs `first`, and then runs `finals` no earlier than `wait` from now. It repeats
+    /// each of these operations until it is `ok`.
     pub fn finish_clients(
         &mut self,
         first: Vec<(Value, Target)>,
         wait: Duration,
         finals: Vec<(Value, Target)>,
     ) {
-        let ask = |(op, target)| Final::Ask(op, target);
-        let mut all: Vec<Final> = first.into_iter().map(ask).collect();
+        let ask = |(op, target)| FinalStep::Ask(op, target);
+        let mut all: Vec<FinalStep> = first.into_iter().map(ask).collect();
         if wait > Duration::ZERO {
-            all.push(Final::Wait(self.core.now + wait));
+            all.push(FinalStep::Wait(self.core.now + wait));
         }
         all.extend(finals.into_iter().map(ask));
         self.finals = all;
@@ -533,7 +536,7 @@ impl Kernel {
         }
     }
 
-    /// Describes the first client that has not finished: its operation and the attempts at it.
+    /// Describes the pending operation and the attempts of the first unfinished client.
     pub fn unfinished_client(&self) -> Option<String> {
         let mut clients = (0..).map(NodeId::client).zip(&self.clients);
         let (id, client) = clients.find(|(_, it)| !matches!(it.state, ClientState::Finished))?;
@@ -544,7 +547,7 @@ impl Kernel {
         let Attempts { hosts, sent, refused, undecided } = &client.attempts;
         let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
         let unanswered = sent.saturating_sub(refused + undecided);
-        let op = brief(format_args!("{op:?}"));
+        let op = format_truncated(format_args!("{op:?}"));
         Some(format!(
             "{id} still waits for {op}. It asked {hosts}. Attempts: {refused} refused, \
              {unanswered} not answered in time, {undecided} with unknown outcome"
@@ -557,7 +560,7 @@ impl Kernel {
     }
 }
 
-/// What a client's event is, in the digest.
+/// Digest tags for client events.
 mod tag {
     pub(super) const ARRIVAL: u64 = 16 << 56;
     pub(super) const WAKE: u64 = 17 << 56;

@@ -1,4 +1,4 @@
-//! What faults do to the clocks of a host, and to the timers that run on them.
+//! Clock faults and their effect on timers.
 
 use std::time::Duration;
 
@@ -10,27 +10,27 @@ use crate::kernel::Kernel;
 use crate::kernel::faults::Fault;
 use crate::time::{SimTime, duration_nanos};
 
-/// What a fault does to the clocks of a host.
+/// A fault of a host's clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ClockFault {
-    /// The wall clock jumps by so many nanoseconds, once. Nothing is held.
+    /// The wall clock jumps once by this many nanoseconds. There is no hold to release.
     Step(i64),
-    /// Both clocks run faster (slower, if negative) by so many parts per billion than they would.
+    /// Adds this drift to both clocks, in parts per billion. Negative values slow them down.
     Drift(i64),
-    /// The wall clock jumps by `by_ns` and back, once every `period`.
+    /// The wall clock jumps back and forth by `by_ns`, with one jump every `period`.
     Strobe {
-        /// How far, in nanoseconds; backwards first if negative.
+        /// The size of a jump in nanoseconds. If negative, the first jump goes backwards.
         by_ns: i64,
         /// The time from one jump to the next.
         period: Duration,
     },
-    /// Both clocks stand still, and no timer fires. They go on from where they stopped.
+    /// Both clocks stop, and no timer fires. On release they resume from where they stopped.
     Freeze,
-    /// The wall clock stands still, and goes on from where it stopped.
+    /// Only the wall clock stops. On release it resumes from where it stopped.
     FreezeWall,
 }
 
-/// No drift lies outside of these, in parts per billion: clocks run forwards.
+/// The total drift is clamped to this range, so clocks always run forwards.
 const DRIFT_PPB_MIN: i64 = -999_999_999;
 const DRIFT_PPB_MAX: i64 = 1_000_000_000_000;
 
@@ -46,7 +46,7 @@ impl Kernel {
         changes && self.core.hosts.get(id.index()).is_some()
     }
 
-    /// The fault takes hold. What it holds is in the books already.
+    /// Applies a clock fault. Its hold must already be registered.
     pub(super) fn begin_clock_fault(&mut self, id: NodeId, hold: HoldId, fault: ClockFault) {
         let clocks = &mut self.core.hosts[id.index()].machine.clocks;
         match fault {
@@ -55,19 +55,18 @@ impl Kernel {
                 clocks.begin_strobe(self.core.now, hold.0, Strobe { by_ns, period });
             }
             ClockFault::Drift(_) | ClockFault::Freeze | ClockFault::FreezeWall => {
-                self.settle_clocks(id);
+                self.update_clocks(id);
             }
         }
     }
 
-    /// The fault has let go.
     pub(super) fn end_clock_fault(&mut self, id: NodeId, hold: HoldId) {
         self.core.hosts[id.index()].machine.clocks.end_strobe(hold.0);
-        self.settle_clocks(id);
+        self.update_clocks(id);
     }
 
-    /// Lets both clocks run as the host's own settings and the faults that hold them say.
-    fn settle_clocks(&mut self, id: NodeId) {
+    /// Recomputes the clock rate from the host's configuration and its active faults.
+    fn update_clocks(&mut self, id: NodeId) {
         let mut ppb = self.config.hosts[id.index()].clock_drift_ppm.saturating_mul(1_000);
         let (mut frozen, mut wall_stopped) = (false, false);
         for (_, fault) in self.holds.of_host(id) {
@@ -85,39 +84,41 @@ impl Kernel {
         let before = clocks.clone();
         clocks.set_rate(self.core.now, drift, frozen);
         if *clocks != before {
-            self.place_timers(id, &before);
+            self.reschedule_timers(id, &before);
         }
     }
 
-    /// The rate of the clocks has changed: every timer that is not due yet moves to where its
-    /// clock will show the same.
-    fn place_timers(&mut self, id: NodeId, before: &Clocks) {
+    /// Reschedules pending timers after a rate change. Each keeps its deadline on the monotonic
+    /// clock.
+    fn reschedule_timers(&mut self, id: NodeId, before: &Clocks) {
         let now = self.core.now;
         let host = &mut self.core.hosts[id.index()];
         let frozen = host.machine.clocks.are_frozen();
-        let mut dues = host.rare_if_any().map(|rare| std::mem::take(&mut rare.dues));
-        dues = dues.filter(|dues| !dues.is_empty());
+        let mut frozen_deadlines = host
+            .existing_fault_state()
+            .map(|fault_state| std::mem::take(&mut fault_state.frozen_deadlines));
+        frozen_deadlines = frozen_deadlines.filter(|frozen_deadlines| !frozen_deadlines.is_empty());
         let mut kept = Vec::new();
         for entry in 0..host.timers.len() {
             let timer = &mut host.timers[entry];
-            // One that is not armed any more, or that waits in the inbox.
+            // The timer is disarmed, or already due and waiting in the inbox.
             if !timer.armed || timer.at <= now {
                 kept.push(Duration::ZERO);
                 continue;
             }
-            let due = match &dues {
-                Some(dues) => dues.get(entry).copied().unwrap_or_default(),
+            let due = match &frozen_deadlines {
+                Some(frozen_deadlines) => frozen_deadlines.get(entry).copied().unwrap_or_default(),
                 None => before.monotonic(timer.at),
             };
             kept.push(due);
             timer.at = host.machine.clocks.when_monotonic(now, due);
-            // What the queue holds may come up early, and is then put back.
+            // A queue entry that is too early requeues itself. Only a late entry must be replaced.
             if timer.ticket.is_some() && timer.queued_at > timer.at {
                 timer.ticket = None;
             }
         }
         if frozen {
-            host.rare().dues = kept;
+            host.fault_state().frozen_deadlines = kept;
             return;
         }
         for entry in 0..self.core.hosts[id.index()].timers.len() {
@@ -128,16 +129,16 @@ impl Kernel {
         }
     }
 
-    /// A timer was set while its clock stands still: only the clock can say when it is due.
+    /// Records the monotonic deadline of a timer that was set while the clocks are frozen.
     #[cold]
     pub(super) fn note_stopped_timer(&mut self, id: NodeId, entry: usize, after: Duration) {
         let host = &mut self.core.hosts[id.index()];
         let due = host.machine.clocks.monotonic(self.core.now).saturating_add(after);
-        let dues = &mut host.rare().dues;
-        if dues.len() <= entry {
-            dues.resize(entry + 1, Duration::ZERO);
+        let frozen_deadlines = &mut host.fault_state().frozen_deadlines;
+        if frozen_deadlines.len() <= entry {
+            frozen_deadlines.resize(entry + 1, Duration::ZERO);
         }
-        dues[entry] = due;
+        frozen_deadlines[entry] = due;
         self.core.digest.fold(duration_nanos(due));
     }
 }

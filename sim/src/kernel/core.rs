@@ -1,4 +1,4 @@
-//! The state that handlers and invariants may look at, and what is done to it in few lines.
+//! The kernel state that is visible to handlers and invariants, with its basic operations.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,30 +10,30 @@ use crate::config::{Config, Limits};
 use crate::counters::MessageCounts;
 use crate::digest::Digest;
 use crate::disk::{CrashModel, SyncId};
-use crate::effects::Effect;
+use crate::effects::RawEffect;
 use crate::id::{HoldId, NodeId};
-use crate::invariant::{Found, Watch};
+use crate::invariant::{Broken, NamedViolation, Watch};
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
 use crate::kernel::{Limit, Stop, Violation, limits};
 use crate::network::{Links, Network, Shaping};
-use crate::observer::{Observer, Seen};
+use crate::observer::{Observer, ObserverEvent};
 use crate::queue::{Key, Queue};
 use crate::rng::{Chance, Purpose};
 use crate::shared::Shared;
 use crate::slab::Slab;
 use crate::time::SimTime;
-use crate::trace::{Entry, Tracer, What};
+use crate::trace::{TraceEntry, TraceEvent, Tracer};
 
-/// An entry of the queue that is no message.
+/// A queued event other than a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Internal {
+pub(crate) enum InternalEvent {
     Timer {
         host: NodeId,
         entry: u32,
         incarnation: u32,
     },
-    /// The host can go on with its inbox.
+    /// The host can process its inbox again.
     Wake {
         host: NodeId,
         incarnation: u32,
@@ -48,73 +48,73 @@ pub(crate) enum Internal {
         incarnation: u32,
         sync: SyncId,
     },
-    /// The disk has an error to tell the host's node.
+    /// The node is notified of a disk error.
     DiskFailed {
         host: NodeId,
         incarnation: u32,
     },
-    /// A host boots, unless it is no longer the one whose life number `after` has ended.
+    /// The host boots, unless it has already restarted since incarnation `after`.
     Boot {
         host: NodeId,
         after: u32,
     },
-    /// A crash that waited for a write in flight strikes.
-    SharpCrash {
+    /// The host crashes while a write is in flight.
+    MidWriteCrash {
         host: NodeId,
         incarnation: u32,
         hold: HoldId,
     },
-    /// A client goes on, unless it has been woken otherwise.
+    /// A client starts its next action, unless a newer wake-up replaced this one.
     ClientWake {
         client: u32,
         wake: u32,
     },
-    /// The open loop means a client to start an operation.
+    /// The open loop schedules an operation.
     ClientArrival {
         client: u32,
     },
-    /// An attempt is given up.
+    /// A client retries its operation.
     ClientRetry {
         client: u32,
         op: u64,
         attempt: u32,
     },
-    /// An operation is given up.
+    /// An operation times out.
     ClientTimeout {
         client: u32,
         op: u64,
     },
-    /// The current message of a limited link is transmitted, unless the plan has changed.
+    /// A limited link finishes a transmission. Ignored if `turn` is stale.
     Transmitted {
         from: NodeId,
         to: NodeId,
         turn: u32,
     },
-    /// Something arrives on a stream, unless it has broken.
+    /// A message or reset arrives on a stream. Ignored if `turn` is stale.
     StreamArrival {
         from: NodeId,
         to: NodeId,
         turn: u32,
     },
-    /// A message of a stream is sent again.
+    /// A stream retransmits a message.
     StreamRetry {
         from: NodeId,
         to: NodeId,
         turn: u32,
     },
-    /// A link has been cut for as long as a stream bears.
+    /// A stream's link has been cut for the `dead_link` timeout.
     DeadLink {
         from: NodeId,
         to: NodeId,
         turn: u32,
     },
-    /// A host is told that a stream is no more.
+    /// The node is notified of a broken stream.
     Disconnect {
         host: NodeId,
         peer: NodeId,
         incarnation: u32,
     },
-    /// Whoever drives the simulation asked to be woken.
+    /// A wake-up that the caller of `run` requested.
     Director {
         tag: u64,
     },
@@ -124,7 +124,7 @@ pub(crate) enum Internal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Slot {
     Message(u32),
-    Internal(u32),
+    InternalEvent(u32),
 }
 
 const SLAB_BITS: u32 = 23;
@@ -135,7 +135,7 @@ impl Slot {
     pub(crate) fn pack(self) -> u32 {
         let (tag, slot) = match self {
             Slot::Message(slot) => (0, slot),
-            Slot::Internal(slot) => (1, slot),
+            Slot::InternalEvent(slot) => (1, slot),
         };
         if slot > SLAB_MASK {
             Limit::Queue.raise();
@@ -147,38 +147,38 @@ impl Slot {
     pub(crate) fn unpack(raw: u32) -> Self {
         match raw >> SLAB_BITS {
             0 => Slot::Message(raw),
-            _ => Slot::Internal(raw & SLAB_MASK),
+            _ => Slot::InternalEvent(raw & SLAB_MASK),
         }
     }
 }
 
-/// What whoever drives the simulation waits for.
+/// A condition for [`crate::Kernel::watch`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// The milestone of this index is reached.
+    /// The milestone with this index is reached.
     Milestone(usize),
     /// This many operations have ended `ok`.
     Operations(u64),
-    /// This many messages of a kind (any, if none) have left their hosts.
+    /// At least `count` messages have been sent. If `kind` is `None`, all kinds count.
     Sent {
         /// Index into the protocol's kinds, [`crate::CLIENT_REQUEST_KIND`] or
         /// [`crate::CLIENT_REPLY_KIND`].
         kind: Option<u16>,
-        /// How many.
+        /// The number of messages.
         count: u64,
     },
 }
 
-/// The state of a simulation that handlers, invariants and the kernel share: everything but the
-/// nodes, the clients and the holds of faults.
+/// The simulation state that handlers, invariants and the kernel share. It excludes nodes, clients
+/// and holds.
 pub(crate) struct Core {
     pub(crate) now: SimTime,
     pub(crate) queue: Queue,
     pub(crate) sequence: u64,
-    pub(crate) internals: Slab<Internal>,
+    pub(crate) internals: Slab<InternalEvent>,
     pub(crate) digest: Digest,
     pub(crate) events: u64,
-    /// When the current instant began, in events.
+    /// The event count when simulated time last advanced.
     pub(crate) instant_since: u64,
     pub(crate) limits: Limits,
     /// The event after which limits are checked next. Invariant: `next_check <= limits.events`.
@@ -187,7 +187,7 @@ pub(crate) struct Core {
     pub(crate) hosts: Vec<Host>,
     /// How many members are up or about to boot for the first time.
     pub(crate) up: usize,
-    /// The effect of a crash on unsynced writes, unless the crash names another.
+    /// The default effect of a crash on unsynced writes.
     pub(crate) crash_model: CrashModel,
     pub(crate) network: Network,
     /// The names of the protocol's message kinds.
@@ -196,23 +196,23 @@ pub(crate) struct Core {
     pub(crate) messages: Slab<InFlight>,
     /// The contents of client requests and replies in flight.
     pub(crate) client_messages: Slab<ClientMessage>,
-    /// The effects of the step that is over.
-    pub(crate) effects: Vec<Effect>,
+    /// The effects of the handler that just returned.
+    pub(crate) effects: Vec<RawEffect>,
     pub(crate) counts: MessageCounts,
     /// Messages held on clogged links, in order.
     pub(crate) clogged: ClogsByLink,
     pub(crate) watches: Vec<(u64, Condition)>,
     pub(crate) watches_made: u64,
     /// The reasons for which `run` must return before it handles another event.
-    pub(crate) attention: Vec<Stop>,
-    /// The host whose handler is running: a panic is its violation.
+    pub(crate) pending_stops: Vec<Stop>,
+    /// The host whose handler is running. A panic is attributed to this host.
     pub(crate) running: Option<NodeId>,
     /// When each milestone was reached.
     pub(crate) milestones: Vec<Reached>,
-    /// The same for each host, for milestones that single hosts reach, if somebody wants to know.
+    /// When each host reached each per-host milestone. Empty unless requested.
     pub(crate) host_times: Vec<HostTimes>,
     pub(crate) healed_at: Option<SimTime>,
-    /// The observations for which invariants watch.
+    /// The observation kinds that invariants watch.
     pub(crate) observed: Watch,
     /// The names of the invariants, in declared order.
     pub(crate) invariants: Vec<&'static str>,
@@ -252,11 +252,10 @@ pub(crate) struct Clogged {
     pub(crate) delay_ns: u64,
 }
 
-/// Messages that wait, by the link that holds them.
 type ClogsByLink = BTreeMap<(NodeId, NodeId), Vec<Clogged>>;
 
 impl Core {
-    /// At time zero, before any host has booted.
+    /// Creates the state at time zero, before any host has booted.
     pub(crate) fn new(config: &Config, kinds: Vec<Cow<'static, str>>) -> Core {
         let mut shared = Shared::new(config.seed, config.buggify);
         shared.zones.clone_from(&config.network.zones.hosts);
@@ -289,7 +288,7 @@ impl Core {
             clogged: BTreeMap::new(),
             watches: Vec::new(),
             watches_made: 0,
-            attention: Vec::new(),
+            pending_stops: Vec::new(),
             running: None,
             milestones: Vec::new(),
             host_times: Vec::new(),
@@ -303,29 +302,33 @@ impl Core {
         }
     }
 
-    /// Tells the tracer something, if there is one.
     #[inline]
-    pub(crate) fn trace(&mut self, host: Option<NodeId>, what: What<'_>, text: &dyn fmt::Display) {
+    pub(crate) fn trace(
+        &mut self,
+        host: Option<NodeId>,
+        what: TraceEvent<'_>,
+        text: &dyn fmt::Display,
+    ) {
         if let Some(tracer) = &mut self.tracer {
-            tracer.record(&Entry { event: self.events, time: self.now, host, what, text });
+            tracer.record(&TraceEntry { event: self.events, time: self.now, host, what, text });
         }
     }
 
-    /// Shows an event to those who watch without the protocol's types.
+    /// Passes an event to the observers.
     #[inline]
-    pub(crate) fn show(&mut self, seen: &Seen<'_>) {
+    pub(crate) fn show(&mut self, seen: &ObserverEvent<'_>) {
         if !self.observers.is_empty() {
             self.show_observers(seen);
         }
     }
 
     #[cold]
-    fn show_observers(&mut self, seen: &Seen<'_>) {
+    fn show_observers(&mut self, seen: &ObserverEvent<'_>) {
         let mut found = Vec::new();
         self.observers.retain_mut(|observer| {
             let violation = observer.observe(seen);
             let goes_on = violation.is_none();
-            found.extend(violation);
+            found.extend(violation.map(|(property, message)| (property, Broken::new(message))));
             goes_on
         });
         if !found.is_empty() {
@@ -333,36 +336,36 @@ impl Core {
         }
     }
 
-    /// The node of `host` has booted.
     pub(crate) fn booted(&mut self, host: NodeId) {
         let host = &mut self.hosts[host.index()];
         host.is_up = true;
-        host.settle_ready();
+        host.update_ready();
         self.up += usize::from(host.machine.incarnation > 1 && !host.is_spare);
     }
 
-    /// Properties broke at this event. The driver sees that before anything else is handled.
+    /// Records violations of the current event. `run` reports them before it handles another event.
     #[cold]
-    pub(crate) fn violated(&mut self, found: Vec<Found>) {
-        for (property, message) in found {
-            self.trace(None, What::Violation { property }, &message);
+    pub(crate) fn violated(&mut self, found: Vec<NamedViolation>) {
+        for (property, Broken { message, subject, .. }) in found {
+            self.trace(None, TraceEvent::Violation { property }, &message);
             if self.violations.is_empty() || self.keep_going {
-                self.attention.push(Stop::Violation);
+                self.pending_stops.push(Stop::Violation);
             }
             let (time, event) = (self.now, self.events);
-            self.violations.push(Violation { property: property.to_owned(), message, time, event });
+            let property = property.to_owned();
+            self.violations.push(Violation { property, message, subject, time, event });
         }
-        // An event shows invariants several things, one after the other. Its violations are
-        // reported in declared order all the same; violations without an invariant come last.
+        // One event can produce several observations. Sort its violations into the declared order
+        // of the invariants, with all other violations last.
         let Core { violations, invariants, events, .. } = self;
         let earlier = violations.partition_point(|violation| violation.event < *events);
         violations[earlier..].sort_by_key(|violation| {
-            let place = invariants.iter().position(|name| *name == violation.property);
-            place.unwrap_or(invariants.len())
+            let index = invariants.iter().position(|name| *name == violation.property);
+            index.unwrap_or(invariants.len())
         });
     }
 
-    /// The milestone at this place is reached. It counts once before heal and once after.
+    /// Marks a milestone as reached. It counts once before the heal and once after.
     pub(crate) fn reach(&mut self, index: usize) {
         let is_healed = self.healed_at.is_some();
         let Reached { name, first, after_heal } = &mut self.milestones[index];
@@ -374,23 +377,23 @@ impl Core {
             after_heal.get_or_insert(self.now);
         }
         let name = *name;
-        self.trace(None, What::Milestone { name }, &name);
+        self.trace(None, TraceEvent::Milestone { name }, &name);
         self.condition_holds(Condition::Milestone(index));
     }
 
     pub(crate) fn reach_by_name(&mut self, name: &str) {
         match self.milestones.iter().position(|milestone| milestone.name == name) {
             Some(index) => self.reach(index),
-            None => panic!("the milestone `{name}` is reached, but the protocol declares none"),
+            None => panic!("unknown milestone `{name}`: the protocol must declare it"),
         }
     }
 
-    /// Keeps the answer of a step that is over until it leaves.
+    /// Stores a reply and returns its slot.
     pub(crate) fn keep_reply(&mut self, reply: ClientMessage) -> u32 {
         self.client_messages.insert(reply)
     }
 
-    /// Every member boots at a moment of its own within `spread`.
+    /// Schedules each member's boot at a random time within `spread`.
     pub(crate) fn schedule_boots(&mut self, spread: Duration) {
         let spread_ns = spread.as_nanos() as u64;
         for host in self.shared.members.clone() {
@@ -399,7 +402,7 @@ impl Core {
                 let mut rng = self.shared.streams.open(Purpose::Boot, u64::from(host.number()));
                 at += Duration::from_nanos(rng.below(spread_ns));
             }
-            self.push_internal(at, Internal::Boot { host, after: 0 });
+            self.push_internal(at, InternalEvent::Boot { host, after: 0 });
         }
     }
 
@@ -415,17 +418,17 @@ impl Core {
         self.queue.push(Key::pack(at, sequence, slot.pack()));
     }
 
-    pub(crate) fn push_internal(&mut self, at: SimTime, internal: Internal) -> u32 {
+    pub(crate) fn push_internal(&mut self, at: SimTime, internal: InternalEvent) -> u32 {
         let slot = self.internals.insert(internal);
-        self.push(at, Slot::Internal(slot));
+        self.push(at, Slot::InternalEvent(slot));
         slot
     }
 
-    /// Counts an event and folds what it is into the digest.
+    /// Counts an event and folds it into the digest.
     #[inline]
     pub(crate) fn event(&mut self, what: u64, payload: u64) {
         self.events += 1;
-        // An odd factor keeps two different `what` different, whatever the time.
+        // Multiplication by an odd number is a bijection, so distinct tags stay distinct.
         let moment = self.now.nanos() ^ what.wrapping_mul(0x9E37_79B9_7F4A_7C15);
         self.digest.fold2(moment, payload);
     }
@@ -444,11 +447,10 @@ impl Core {
         }
     }
 
-    /// Moves the conditions that hold now to `attention`. Milestones are not asked here: whoever
-    /// reaches one says so.
+    /// Fires the watches on message counts. Milestones and operations fire their own watches.
     #[cold]
     pub(crate) fn check_watches(&mut self) {
-        let Core { watches, counts, attention, .. } = self;
+        let Core { watches, counts, pending_stops, .. } = self;
         watches.retain(|(id, condition)| {
             let met = match *condition {
                 Condition::Sent { kind, count } => match kind {
@@ -460,54 +462,52 @@ impl Core {
                 Condition::Milestone(_) | Condition::Operations(_) => false,
             };
             if met {
-                attention.push(Stop::Condition(*id));
+                pending_stops.push(Stop::Condition(*id));
             }
             !met
         });
     }
 
-    /// This condition holds: whoever waits for it is told.
+    /// Fires all watches on this condition.
     pub(crate) fn condition_holds(&mut self, held: Condition) {
         self.fire_watches(&|condition| *condition == held);
     }
 
-    /// So many operations have ended `ok`.
+    /// Fires the watches that wait for at most `ok` successful operations.
     pub(crate) fn operations_ended(&mut self, ok: u64) {
         if !self.watches.is_empty() {
             self.fire_watches(&|it| matches!(it, Condition::Operations(count) if *count <= ok));
         }
     }
 
-    /// Moves the watches on which `met` says yes to `attention`.
     fn fire_watches(&mut self, met: &dyn Fn(&Condition) -> bool) {
-        let Core { watches, attention, .. } = self;
+        let Core { watches, pending_stops, .. } = self;
         watches.retain(|(id, condition)| {
             let fires = met(condition);
             if fires {
-                attention.push(Stop::Condition(*id));
+                pending_stops.push(Stop::Condition(*id));
             }
             !fires
         });
     }
 
-    /// Withdraws a condition.
     pub(crate) fn unwatch(&mut self, id: u64) {
         self.watches.retain(|(known, _)| *known != id);
-        self.attention.retain(|stop| *stop != Stop::Condition(id));
+        self.pending_stops.retain(|stop| *stop != Stop::Condition(id));
     }
 
-    /// Takes a change of a fault into the digest. Whoever drives the simulation may make it
-    /// between two events, so its time is not in there yet.
+    /// Folds a fault change into the digest. The time is included, because faults can change
+    /// between events.
     pub(crate) fn fold_fault(&mut self, what: u64, detail: u64) {
         self.digest.fold2(self.now.nanos(), what);
         self.digest.fold(detail);
     }
 
-    /// Whether a shaping can do anything to what is sent on any of these links.
+    /// Whether `shaping` can affect messages on any of these links.
     pub(crate) fn would_shape(&self, links: &Links, shaping: &Shaping) -> bool {
         let members = self.shared.members.len();
         links.samples().any(|(from, to)| {
-            // Nothing on a stream is doubled.
+            // Streams never duplicate messages.
             if self.network.is_stream(from, to) {
                 let single = Shaping { duplicate: Chance::NEVER, ..shaping.clone() };
                 return single.touches(from, to, members);

@@ -1,27 +1,30 @@
-//! A host goes down: what is lost, and what becomes of all that waited for it.
+//! Host crashes and the cleanup of their pending work.
 
 use std::time::Duration;
 
 use crate::disk::{CrashLoss, CrashModel};
-use crate::effects::Effect;
+use crate::effects::RawEffect;
 use crate::id::NodeId;
 use crate::kernel::Kernel;
-use crate::kernel::core::{Internal, Slot};
+use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::faults::{Fault, tag};
-use crate::kernel::host::Cold;
+use crate::kernel::host::ColdState;
 use crate::machine::Reads;
 use crate::nodes::Event;
 use crate::sim::UNSYNCED_DATA_LOST;
-use crate::trace::What;
+use crate::trace::TraceEvent;
 
 impl Kernel {
-    /// `ctx.crash()`, and a disk error nobody handled: a supervisor restarts the host.
+    /// Handles `ctx.crash()`, which is also the default reaction to a disk error. A supervisor
+    /// restarts the host.
     ///
-    /// One that was about to stop has stopped with it: it stays down unless it was to restart.
+    /// A host that was stopping gracefully stays down, unless a restart was requested.
     pub(super) fn crash_by_itself(&mut self, id: NodeId) {
         self.core.running = None;
         let cold = self.core.hosts[id.index()].cold.as_ref();
-        let stopping = cold.and_then(|cold| cold.rare.as_ref()).and_then(|rare| rare.stopping);
+        let stopping = cold
+            .and_then(|cold| cold.fault_state.as_ref())
+            .and_then(|fault_state| fault_state.stopping);
         self.crash(id, None);
         if let Some(restarts) = stopping {
             if restarts {
@@ -31,17 +34,17 @@ impl Kernel {
         }
         let at = self.core.now.saturating_add(self.config.restart_after);
         let after = self.core.hosts[id.index()].machine.incarnation;
-        self.core.push_internal(at, Internal::Boot { host: id, after });
+        self.core.push_internal(at, InternalEvent::Boot { host: id, after });
     }
 
-    /// The host loses its memory, its gated outputs, and of its un-synced writes what the model
-    /// says. False if it was down.
+    /// Crashes a host. It loses its memory and unsent outputs, and `model` decides which unsynced
+    /// writes survive. Returns false if the host was already down.
     pub(super) fn crash(&mut self, id: NodeId, model: Option<CrashModel>) -> bool {
         self.crash_at(id, model, None, false)
     }
 
-    /// The same; in the middle of a handler call, before the host got to that operation of its
-    /// disk, if one is given; and with the loss of the whole disk, if that is `blank`.
+    /// Like [`Kernel::crash`]. With `operation`, the host crashes mid-step, before that disk
+    /// operation. With `blank`, it also loses its whole disk.
     pub(super) fn crash_at(
         &mut self,
         id: NodeId,
@@ -62,7 +65,7 @@ impl Kernel {
         }
         let CrashLoss { operations, bytes } = loss;
         self.core.fold_fault(tag::CRASH | u64::from(id.number()), operations);
-        let what = What::Crash { operations_lost: operations, bytes_lost: bytes };
+        let what = TraceEvent::Crash { operations_lost: operations, bytes_lost: bytes };
         self.core.trace(Some(id), what, &"");
         if operations > 0 {
             self.core.reach_by_name(UNSYNCED_DATA_LOST);
@@ -71,11 +74,11 @@ impl Kernel {
         true
     }
 
-    /// The process is gone, with its memory, its timers and all that waited for it. What becomes
-    /// of its streams depends on how it ended.
+    /// Discards the node, its timers, its inbox and its outbox. The caller resets or closes its
+    /// streams.
     pub(super) fn take_down(&mut self, id: NodeId) {
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
-        // A process that is gone is held by no pause, nor is its successor.
+        // A pause ends with the process and does not apply to the next incarnation.
         for hold in self.holds.find(id, Fault::is_pause) {
             self.holds.remove(hold);
         }
@@ -86,17 +89,18 @@ impl Kernel {
         host.machine.busy = Duration::ZERO;
         host.machine.is_slow = false;
         self.nodes.remove(id);
-        if let Some(rare) = host.rare_if_any() {
-            rare.stopping = None;
-            rare.last_sync = None;
-            rare.last_sync_failed = false;
-            rare.dues.clear();
-            // What was decided for the crashes that wait for their moment is void.
-            rare.armed.iter_mut().for_each(|armed| armed.aimed = false);
+        if let Some(fault_state) = host.existing_fault_state() {
+            fault_state.stopping = None;
+            fault_state.last_sync = None;
+            fault_state.last_sync_failed = false;
+            fault_state.frozen_deadlines.clear();
+            // Pending targeted crashes must choose a new point in the next incarnation.
+            fault_state.armed.iter_mut().for_each(|armed| armed.is_scheduled = false);
         }
-        let Cold { disk, rare, outbox, inbox, step, .. } = std::mem::take(host.cold());
-        *host.cold() = Cold { disk, rare, device_free_at: self.core.now, ..Cold::default() };
-        host.settle_ready();
+        let ColdState { disk, fault_state, outbox, inbox, step, .. } = std::mem::take(host.cold());
+        *host.cold() =
+            ColdState { disk, fault_state, device_free_at: self.core.now, ..ColdState::default() };
+        host.update_ready();
         for (_, slot) in outbox {
             self.drop_message(slot);
         }
@@ -106,14 +110,14 @@ impl Kernel {
         }
     }
 
-    /// The effects of a step that was cut short: their messages are freed.
-    pub(super) fn drop_effects(&mut self, effects: Vec<Effect>) {
+    /// Frees the messages of effects that will not be applied.
+    pub(super) fn drop_effects(&mut self, effects: Vec<RawEffect>) {
         for effect in effects {
             match effect {
-                Effect::Send { message, .. } | Effect::Broadcast { message } => {
+                RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
                     self.nodes.discard(message.payload);
                 }
-                Effect::Reply { answer } => drop(self.core.client_messages.remove(answer)),
+                RawEffect::Reply { answer } => drop(self.core.client_messages.remove(answer)),
                 _ => {}
             }
         }

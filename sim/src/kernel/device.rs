@@ -1,18 +1,18 @@
-//! What a host's disk does in its own time: syncs, reads, and what fails of them.
+//! Disk timing: the latency of syncs and reads, and sync failures.
 
 use std::time::Duration;
 
 use crate::disk::{Disk, DiskError, DiskFault, SyncId, SyncRequest};
 use crate::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
-use crate::kernel::core::{Internal, Slot};
+use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::host::{Host, PlannedStep, PlannedSync};
 use crate::kernel::step::tag;
 use crate::nodes::Event;
-use crate::trace::What;
+use crate::trace::TraceEvent;
 
 impl Kernel {
-    /// The step takes time: its effects wait for its end.
+    /// Defers the effects of a step until its busy time and its reads are over.
     #[inline(never)]
     pub(super) fn prolong_step(&mut self, id: NodeId) {
         let machine = &mut self.core.hosts[id.index()].machine;
@@ -28,9 +28,9 @@ impl Kernel {
         let incarnation = host.machine.incarnation;
         let cold = host.cold();
         cold.step = Some(std::mem::take(&mut self.core.effects));
-        let end = Internal::StepEnd { host: id, incarnation };
+        let end = InternalEvent::StepEnd { host: id, incarnation };
         if stuck {
-            // Its read returns when the device does.
+            // The read blocks until the device recovers.
             cold.stalled.push(end);
         } else {
             let done = now.saturating_add(takes);
@@ -38,10 +38,11 @@ impl Kernel {
             self.core.hosts[id.index()].cold().planned_step =
                 Some(PlannedStep { slot, done, busy, reads, usual_ns });
         }
-        self.core.hosts[id.index()].settle_ready();
+        self.core.hosts[id.index()].update_ready();
     }
 
-    /// How long the reads of this step take: on a healthy device in nanoseconds, and on this one.
+    /// The duration of this step's reads: on a healthy device (in nanoseconds), and with current
+    /// faults.
     fn reading_time(&mut self, id: NodeId) -> (u64, Duration) {
         let host = &mut self.core.hosts[id.index()];
         let reads = std::mem::take(&mut host.machine.reads);
@@ -62,12 +63,12 @@ impl Kernel {
         (usual_ns, Duration::from_nanos(takes_ns))
     }
 
-    /// Outputs behind this request wait for the sync that is returned, if for any.
+    /// Schedules a sync if needed. Returns the sync that later outputs must wait for, if any.
     #[inline(never)]
     pub(super) fn gate(&mut self, id: NodeId, request: SyncRequest) -> Option<SyncId> {
         match request {
             SyncRequest::Nothing => None,
-            // It may have completed while this step took time.
+            // The sync may have completed while this step was running.
             SyncRequest::Joins(sync) => {
                 let cold = self.core.hosts[id.index()].cold();
                 if cold.sync_failed_in_step {
@@ -79,13 +80,13 @@ impl Kernel {
                 let host = &mut self.core.hosts[id.index()];
                 host.cold();
                 let Host { machine, cold: Some(cold), .. } = host else {
-                    unreachable!("it has just been made");
+                    unreachable!("allocated above");
                 };
                 let word = machine.device_word(&self.core.shared.streams, id);
                 let incarnation = machine.incarnation;
                 let disk = &cold.disk;
                 let mut usual_ns = disk.sync.sample(word);
-                // The bytes of a sync are counted one by one, and only a limited device asks.
+                // Counting a sync's bytes is expensive, so do it only if throughput is limited.
                 if disk.throughput.is_some() {
                     let transfer_ns = disk.transfer_ns(machine.disk.sync_bytes(sync));
                     usual_ns = usual_ns.saturating_add(transfer_ns);
@@ -98,7 +99,7 @@ impl Kernel {
                 if self.always_slow {
                     self.write_begins(id, done);
                 }
-                let event = Internal::SyncDone { host: id, incarnation, sync };
+                let event = InternalEvent::SyncDone { host: id, incarnation, sync };
                 self.core.push_internal(done, event);
                 Some(if failed { SyncId::NEVER } else { sync })
             }
@@ -111,24 +112,23 @@ impl Kernel {
         let errors = host.machine.disk.take_sync_errors();
         let cold = host.cold();
         cold.synced = Some(sync);
-        // They complete in their order, and there are hardly ever two.
+        // Syncs complete in order. `remove(0)` is cheap, because the list rarely has two entries.
         while cold.planned_syncs.first().is_some_and(|planned| planned.id <= sync) {
             cold.planned_syncs.remove(0);
         }
         if !errors.is_empty() {
             return self.sync_failed(id, sync, errors, applied);
         }
-        self.core.trace(Some(id), What::Durable, &"");
+        self.core.trace(Some(id), TraceEvent::Durable, &"");
         self.nodes.observe(Event::Durable { host: id }, &mut self.core);
         if !self.core.hosts[id.index()].is_paused() {
             self.open_gates(id);
-            self.go_on_stopping(id);
+            self.continue_stopping(id);
         }
     }
 
-    /// The outputs behind it are gone, those behind later syncs too: they were appended before it
-    /// failed, and promise what it was to make durable. If several complete at once, the earliest
-    /// that failed decides.
+    /// Drops the outputs that wait for the earliest failed sync or any later sync. They could
+    /// acknowledge data that was not persisted.
     #[cold]
     fn sync_failed(
         &mut self,
@@ -144,34 +144,35 @@ impl Kernel {
         let incarnation = host.machine.incarnation;
         let cold = host.cold();
         cold.sync_failed_in_step = cold.step.is_some();
-        // A process that stops handles nothing more, and so is told nothing.
+        // A stopping process runs no handlers, so it is not notified.
         let stopping = cold.is_stopping();
-        if let Some(rare) = cold.rare.as_mut().filter(|_| stopping) {
-            rare.last_sync_failed |= rare.last_sync.is_some_and(|last| last <= sync);
+        if let Some(fault_state) = cold.fault_state.as_mut().filter(|_| stopping) {
+            fault_state.last_sync_failed |= fault_state.last_sync.is_some_and(|last| last <= sync);
         }
         for (_, error) in errors {
             let text = error.to_string();
             if stopping {
-                self.core.trace(Some(id), What::SyncFailed, &text);
+                self.core.trace(Some(id), TraceEvent::SyncFailed, &text);
                 continue;
             }
             self.core.hosts[id.index()].cold().disk_errors.push_back(error);
-            self.core.trace(Some(id), What::SyncFailed, &text);
-            let event = Internal::DiskFailed { host: id, incarnation };
+            self.core.trace(Some(id), TraceEvent::SyncFailed, &text);
+            let event = InternalEvent::DiskFailed { host: id, incarnation };
             self.core.push_internal(self.core.now, event);
         }
         if applied {
             self.nodes.observe(Event::Durable { host: id }, &mut self.core);
         }
-        // A narrow sync that came before may have been waited for behind this one.
+        // Outputs of an earlier file or directory sync may have been queued behind the dropped
+        // ones.
         if !self.core.hosts[id.index()].is_paused() {
             self.open_gates(id);
-            self.go_on_stopping(id);
+            self.continue_stopping(id);
         }
     }
 
-    /// Tells the node of an error: an event like any other.
-    pub(super) fn tell_disk_error(&mut self, id: NodeId) {
+    /// Passes the next disk error to the node, as a separate event.
+    pub(super) fn report_disk_error(&mut self, id: NodeId) {
         let Some(error) = self.core.hosts[id.index()].cold().disk_errors.pop_front() else {
             return;
         };
@@ -191,7 +192,7 @@ impl Kernel {
         }
     }
 
-    /// Lets outputs leave whose sync has completed.
+    /// Sends the outputs whose sync has completed.
     pub(super) fn open_gates(&mut self, id: NodeId) {
         loop {
             let cold = self.core.hosts[id.index()].cold();
@@ -203,15 +204,15 @@ impl Kernel {
             }
             cold.outbox.pop_front();
             self.leave(slot);
-            if self.struck.is_some() {
-                return self.strike_sender(None);
+            if self.triggered.is_some() {
+                return self.crash_sender(None);
             }
         }
     }
 
-    /// Keeps an event of the device for later if the device is stuck; true if it is.
+    /// Defers `event` and returns true if the device is stuck.
     #[inline]
-    pub(super) fn stall(&mut self, id: NodeId, event: Internal) -> bool {
+    pub(super) fn stall(&mut self, id: NodeId, event: InternalEvent) -> bool {
         let host = &mut self.core.hosts[id.index()];
         let stuck = host.machine.disk.is_stuck();
         if stuck {
@@ -220,13 +221,13 @@ impl Kernel {
         stuck
     }
 
-    /// A fault takes hold of a disk; false if that changes nothing.
+    /// Applies a disk fault. Returns false if it has no effect.
     pub(super) fn hold_disk(&mut self, id: NodeId, hold: u32, fault: &DiskFault) -> bool {
         let host = self.core.hosts.get_mut(id.index());
         host.is_some_and(|host| host.machine.disk.hold(hold, fault.clone()))
     }
 
-    /// A fault lets go of a disk: what waited for a device that was stuck goes on.
+    /// Releases a disk fault. Stalled events resume unless the device is still stuck.
     pub(super) fn release_disk(&mut self, id: NodeId, hold: u32) {
         let host = &mut self.core.hosts[id.index()];
         let hits = host.machine.disk.hits(hold);
@@ -240,22 +241,22 @@ impl Kernel {
         };
         for event in std::mem::take(&mut cold.stalled) {
             let slot = self.core.internals.insert(event);
-            self.core.push(self.core.now, Slot::Internal(slot));
+            self.core.push(self.core.now, Slot::InternalEvent(slot));
         }
-        self.hurry_syncs(id);
-        self.hurry_reads(id);
+        self.reschedule_syncs(id);
+        self.reschedule_reads(id);
     }
 
     /// Ends a step earlier if the device has become faster. Otherwise a slow read would outlast its
     /// fault and the heal.
-    fn hurry_reads(&mut self, id: NodeId) {
+    fn reschedule_reads(&mut self, id: NodeId) {
         let host = &mut self.core.hosts[id.index()];
         let Some(step) = host.cold().planned_step else { return };
         let reading_ns = host.machine.disk.device_time_ns(step.usual_ns, step.reads);
         let done = self.core.now.saturating_add(step.busy).saturating_add_nanos(reading_ns);
         if done < step.done {
             // The queue cannot remove the old event. Incarnations begin at 1, so it is discarded.
-            let discarded = Internal::StepEnd { host: id, incarnation: 0 };
+            let discarded = InternalEvent::StepEnd { host: id, incarnation: 0 };
             let end = std::mem::replace(self.core.internals.get_mut(step.slot), discarded);
             let slot = self.core.push_internal(done, end);
             self.core.hosts[id.index()].cold().planned_step =
@@ -263,10 +264,9 @@ impl Kernel {
         }
     }
 
-    /// The device is faster than it was: what it has not done yet takes as long as it takes now,
-    /// after what is ahead of it. The events of before come up as well, and find that their syncs
-    /// have completed.
-    fn hurry_syncs(&mut self, id: NodeId) {
+    /// Reschedules pending syncs, in order, after the device became faster. Their old events stay
+    /// in the queue and are ignored.
+    fn reschedule_syncs(&mut self, id: NodeId) {
         let now = self.core.now;
         let host = &mut self.core.hosts[id.index()];
         let incarnation = host.machine.incarnation;
@@ -286,18 +286,18 @@ impl Kernel {
         }
         cold.device_free_at = cold.device_free_at.min(free_at);
         for (at, sync) in earlier {
-            self.core.push_internal(at, Internal::SyncDone { host: id, incarnation, sync });
+            self.core.push_internal(at, InternalEvent::SyncDone { host: id, incarnation, sync });
         }
     }
 
-    /// Whether the sync has completed already: a device that is faster than it was has done it.
+    /// Whether the sync has already completed, which happens if it was rescheduled.
     #[inline]
     pub(super) fn is_synced(&self, id: NodeId, sync: SyncId) -> bool {
         let cold = &self.core.hosts[id.index()].cold;
         cold.as_ref().is_some_and(|cold| cold.synced.is_some_and(|synced| sync <= synced))
     }
 
-    /// How often a disk fault of `host` has struck while it held.
+    /// The number of times a disk fault of `host` has taken effect.
     pub fn disk_hits(&self, host: NodeId, hold: HoldId) -> u32 {
         match self.holds.disk_hits.get(&hold) {
             Some(hits) => *hits,
@@ -305,7 +305,7 @@ impl Kernel {
         }
     }
 
-    /// The disk of `host`, to be looked at.
+    /// The disk of `host`.
     pub fn disk(&self, host: NodeId) -> &Disk {
         &self.core.hosts[host.index()].machine.disk
     }

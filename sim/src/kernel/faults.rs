@@ -1,4 +1,4 @@
-//! Faults: what each takes hold of, and how it is released.
+//! Injects and releases faults.
 //!
 //! Each active fault *holds* its links or its host. A link or host recovers when the last hold is
 //! released. The caller resolves selectors and schedules first.
@@ -11,56 +11,56 @@ use crate::disk::{CrashModel, DiskFault};
 use crate::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::ClockFault;
-use crate::kernel::core::{Core, Internal, Slot};
-use crate::kernel::sharp::CrashPoint;
+use crate::kernel::core::{Core, InternalEvent, Slot};
+use crate::kernel::crash_points::CrashPoint;
 use crate::network::{Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, Shaping};
-use crate::trace::What;
+use crate::trace::TraceEvent;
 
 /// A fault with the hosts or links that it affects. Selectors and random choices are resolved.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub enum Fault {
-    /// Directed links carry nothing: what is sent into them is gone.
+    /// Directed links drop all messages.
     Cut(Links),
-    /// Directed links hold what is sent into them until they are released.
+    /// Directed links queue all messages until the fault is released.
     Clog(Links),
     /// Directed links lose, delay, duplicate or reorder more than usual.
     Shape(Links, Shaping),
-    /// One chosen message.
+    /// Drops, duplicates or delays one chosen message.
     Message(MessageRule),
-    /// A host loses its memory, and of its un-synced writes what the model says.
+    /// A host loses its memory. The crash model decides which unsynced writes survive.
     Crash(NodeId, Option<CrashModel>),
-    /// A host handles nothing; its disk and its clocks go on.
+    /// A host runs no handlers. Its disk and clocks keep running.
     Pause(NodeId),
-    /// Directed links carry no message of these kinds (indices into the protocol's kinds,
-    /// [`crate::CLIENT_REQUEST_KIND`] or [`crate::CLIENT_REPLY_KIND`]): what is sent is gone.
+    /// Directed links drop messages of these kinds. A kind is an index into the protocol's kinds,
+    /// [`crate::CLIENT_REQUEST_KIND`] or [`crate::CLIENT_REPLY_KIND`].
     CutKinds(Links, Vec<u16>),
-    /// Something is wrong with a host's disk.
+    /// A fault of a host's disk.
     Disk(NodeId, DiskFault),
-    /// Directed links carry less than usual. Where several do so, the lowest rate, the shortest
-    /// queue and the highest cost count.
+    /// Directed links have less capacity. If throttles overlap, the lowest rate, the shortest queue
+    /// and the highest cost apply.
     Throttle(Links, Capacity),
     /// The processor of a host is slower.
     Slow(NodeId, Cpu),
-    /// Something about the clocks of a host.
+    /// A fault of a host's clocks.
     Clock(NodeId, ClockFault),
     /// A host crashes, and its disk is lost with everything on it.
     Wipe(NodeId),
-    /// A host crashes at a sharp point. From then on this is a crash like any other; before, a
-    /// crash that has had no effect.
+    /// A host crashes at a chosen point of its execution. The fault has no effect until then, and
+    /// acts like [`Fault::Crash`] afterwards.
     CrashAt(NodeId, CrashPoint),
-    /// A host stops in good order: it handles nothing more, what waits for the disk leaves, what
-    /// was written becomes durable, and then it is down.
+    /// A host stops gracefully. It runs no further handlers, sends its pending outputs, syncs its
+    /// writes and goes down.
     Stop(NodeId),
-    /// A host stops in good order, and is a member no more. Nothing is held: only a join or a
-    /// restart brings it back.
+    /// A host stops gracefully and leaves the cluster. There is no hold: only a join or a restart
+    /// brings it back.
     Leave(NodeId),
-    /// A spare host boots, or one that has left comes back. Nothing is held.
+    /// A spare host boots, or a host that left comes back. There is no hold.
     Join(NodeId),
 }
 
 /// The hosts or links that a fault holds.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Target<'a> {
+pub(super) enum FaultTarget<'a> {
     Links(&'a Links, LinkEffect<'a>),
     Host(NodeId),
     /// A message that has not been sent yet.
@@ -68,13 +68,15 @@ pub(super) enum Target<'a> {
 }
 
 impl Fault {
-    pub(super) fn target(&self) -> Target<'_> {
+    pub(super) fn target(&self) -> FaultTarget<'_> {
         match self {
-            Fault::Cut(links) => Target::Links(links, LinkEffect::Cut),
-            Fault::Clog(links) => Target::Links(links, LinkEffect::Clog),
-            Fault::Shape(links, shaping) => Target::Links(links, LinkEffect::Shape(shaping)),
-            Fault::CutKinds(links, kinds) => Target::Links(links, LinkEffect::CutKinds(kinds)),
-            Fault::Throttle(links, limit) => Target::Links(links, LinkEffect::Throttle(*limit)),
+            Fault::Cut(links) => FaultTarget::Links(links, LinkEffect::Cut),
+            Fault::Clog(links) => FaultTarget::Links(links, LinkEffect::Clog),
+            Fault::Shape(links, shaping) => FaultTarget::Links(links, LinkEffect::Shape(shaping)),
+            Fault::CutKinds(links, kinds) => FaultTarget::Links(links, LinkEffect::CutKinds(kinds)),
+            Fault::Throttle(links, limit) => {
+                FaultTarget::Links(links, LinkEffect::Throttle(*limit))
+            }
             Fault::Crash(host, _)
             | Fault::Pause(host)
             | Fault::Disk(host, _)
@@ -84,12 +86,12 @@ impl Fault {
             | Fault::CrashAt(host, _)
             | Fault::Stop(host)
             | Fault::Leave(host)
-            | Fault::Join(host) => Target::Host(*host),
-            Fault::Message(_) => Target::Message,
+            | Fault::Join(host) => FaultTarget::Host(*host),
+            Fault::Message(_) => FaultTarget::Message,
         }
     }
 
-    /// The links that it holds, if it holds links.
+    /// The affected links, if this is a link fault.
     pub fn links_mut(&mut self) -> Option<&mut Links> {
         match self {
             Fault::Cut(links)
@@ -110,13 +112,13 @@ impl Fault {
         matches!(self, Fault::Pause(_))
     }
 
-    /// Whether it is damage to a disk, which no heal undoes.
+    /// Whether this is permanent disk damage, which a heal does not repair.
     pub(super) fn is_damage(&self) -> bool {
         matches!(self, Fault::Disk(_, wrong) if wrong.is_damage())
     }
 }
 
-/// Folded into the digest with each change of a fault.
+/// Digest tags for fault changes.
 pub(super) mod tag {
     pub(in crate::kernel) const TAKE: u64 = 32 << 56;
     pub(in crate::kernel) const CRASH: u64 = 33 << 56;
@@ -127,27 +129,27 @@ pub(super) mod tag {
 }
 
 impl Core {
-    /// Remembers which hosts a fault has touched. A fault of links touches the hosts of which it
-    /// holds half of the links or more.
+    /// Marks the hosts that a fault affects. A link fault affects a host if it covers at least half
+    /// of the host's links.
     fn note_disturbed(&mut self, fault: &Fault) {
         let shared = &mut self.shared;
         shared.disturbed.resize(self.hosts.len(), false);
         match fault.target() {
-            Target::Links(links, _) => {
+            FaultTarget::Links(links, _) => {
                 let half = shared.members.len().saturating_sub(1).max(1);
                 for host in links.hosts_with_degree(half, self.hosts.len()) {
                     shared.disturbed[host] = true;
                 }
             }
-            Target::Host(host) => shared.disturbed[host.index()] = true,
-            Target::Message => {}
+            FaultTarget::Host(host) => shared.disturbed[host.index()] = true,
+            FaultTarget::Message => {}
         }
     }
 }
 
 impl Kernel {
-    /// Lets a fault take effect. None if it has none: a crash of a host that is down, a pause of
-    /// one that is not up, a fault of no links.
+    /// Injects a fault. Returns `None` if it has no effect, for example if the host to crash is
+    /// already down or the link set is empty.
     pub fn inject(&mut self, mut fault: Fault) -> Option<HoldId> {
         if let Some(links) = fault.links_mut() {
             self.core.network.list_if_small(links);
@@ -163,7 +165,7 @@ impl Kernel {
             Fault::Pause(host) => self.pause(*host),
             Fault::Disk(host, wrong) => self.hold_disk(*host, self.holds.made + 1, wrong),
             Fault::Stop(host) => self.stop(*host),
-            Fault::Leave(host) => self.leave_for_good(*host),
+            Fault::Leave(host) => self.leave_cluster(*host),
             Fault::Join(host) => self.join(*host),
             Fault::Slow(host, cpu) => {
                 *cpu != Cpu::PLAIN && self.core.hosts.get(host.index()).is_some()
@@ -178,7 +180,7 @@ impl Kernel {
         self.core.note_disturbed(&fault);
         self.holds.made += 1;
         let hold = HoldId(self.holds.made);
-        // Nothing is held by these.
+        // One-time faults have nothing to release.
         if !matches!(fault, Fault::Leave(_) | Fault::Join(_) | Fault::Clock(_, ClockFault::Step(_)))
         {
             self.holds.insert(hold, fault.clone());
@@ -187,7 +189,7 @@ impl Kernel {
         Some(hold)
     }
 
-    /// Starts the effect of a fault that has its hold.
+    /// Starts the effect of a fault after its hold is registered.
     fn begin(&mut self, hold: HoldId, fault: Fault) {
         match fault {
             Fault::Cut(_)
@@ -199,7 +201,7 @@ impl Kernel {
             Fault::Slow(host, cpu) => self.begin_slow(host, hold, cpu),
             Fault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
             Fault::CrashAt(host, point) => self.arm(host, hold, point),
-            Fault::Stop(host) | Fault::Leave(host) => self.go_on_stopping(host),
+            Fault::Stop(host) | Fault::Leave(host) => self.continue_stopping(host),
             // These took effect when they were injected.
             Fault::Disk(..)
             | Fault::Crash(..)
@@ -209,13 +211,14 @@ impl Kernel {
         }
     }
 
-    /// Ends a hold: what no other fault holds is free again. A crashed host restarts.
+    /// Releases a hold. Its links or host recover unless another fault holds them. A crashed host
+    /// restarts.
     pub fn release(&mut self, hold: HoldId) {
-        // A crash that has begun is brought to its end.
+        // If the running step was already truncated, the crash must still happen.
         if let Some(&Fault::CrashAt(host, _)) = self.holds.fault(hold)
             && let Some(operation) = self.pending_cut(host, hold)
         {
-            self.strike(host, hold, Some(operation));
+            self.trigger_crash(host, hold, Some(operation));
         }
         let Some(fault) = self.holds.remove(hold) else {
             return;
@@ -241,23 +244,23 @@ impl Kernel {
             Fault::Slow(host, _) => self.end_slow(host, hold),
             Fault::Clock(host, _) => self.end_clock_fault(host, hold),
             Fault::CrashAt(host, _) => self.disarm(host, hold),
-            Fault::Leave(_) | Fault::Join(_) => unreachable!("they hold nothing"),
+            Fault::Leave(_) | Fault::Join(_) => unreachable!("these faults have no hold"),
         }
     }
 
-    /// Whether the chosen message of a [`Fault::Message`] has come.
+    /// Whether the message that a [`Fault::Message`] targets has been sent.
     pub fn rule_met(&self, hold: HoldId) -> bool {
         self.core.network.rule_met(hold.0)
     }
 
-    /// Ends one hold on those of its links that are chosen, if it cuts, clogs or throttles; true
-    /// if there was any.
+    /// Releases the `chosen` links from a hold that cuts, clogs or throttles. Returns true if any
+    /// link was released.
     pub fn free_links_of(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
         let is_shaped = matches!(self.holds.fault(hold), Some(Fault::Shape(..)));
         !is_shaped && self.narrow(hold, chosen)
     }
 
-    /// The same for a hold of any kind on links.
+    /// Releases the `chosen` links from any hold on links.
     fn narrow(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
         let Some(before) = self.holds.fault(hold).cloned() else { return false };
         let mut after = before.clone();
@@ -272,27 +275,26 @@ impl Kernel {
         true
     }
 
-    /// Heal: every hold ends, every host that is down restarts, and from here on milestones count
-    /// as reached after heal. What has rotted stays rotten.
+    /// Releases all holds except permanent disk damage, and restarts the hosts that are down. From
+    /// now on, milestones count as reached after the heal.
     pub fn heal(&mut self) {
         for hold in self.holds.ids() {
             if !self.holds.fault(hold).is_some_and(Fault::is_damage) {
                 self.release(hold);
             }
         }
-        for host in self.who_takes_part() {
+        for host in self.current_members() {
             self.start(host);
         }
         self.restart_milestones();
     }
 
-    /// Heals these hosts, and all clients, among themselves: their holds end, links between them
-    /// are free, and those that are down restart. Every other hold stays, for good unless somebody
-    /// releases it: a host outside that is down, paused or cut off remains so, and a link that
-    /// leaves the core remains as it is. A host outside that no fault holds continues.
+    /// Heals only the hosts in `core` and the links among them and the clients. Core hosts that are
+    /// down restart. Faults on all other hosts and links stay active until they are released.
+    /// Healthy hosts outside the core keep running.
     ///
-    /// Clients ask only the core from here on, where a host is not named to them. Messages that
-    /// were chosen by a rule and have not come are free.
+    /// From now on, clients choose among core hosts unless an operation or a hint names another
+    /// host. Pending [`Fault::Message`] rules are removed.
     pub fn heal_core(&mut self, core: &[NodeId]) {
         let clients: Vec<NodeId> = (0..self.config.clients).map(NodeId::client).collect();
         let inside = NodeSet::new(&[core, &clients].concat());
@@ -303,9 +305,11 @@ impl Kernel {
         for hold in self.holds.ids() {
             self.narrow(hold, &mut links_inside);
             let ends = self.holds.fault(hold).is_some_and(|fault| match fault.target() {
-                Target::Links(links, _) => links.is_empty() && matches!(fault, Fault::Shape(..)),
-                Target::Host(host) => inside.contains(&host) && !fault.is_damage(),
-                Target::Message => true,
+                FaultTarget::Links(links, _) => {
+                    links.is_empty() && matches!(fault, Fault::Shape(..))
+                }
+                FaultTarget::Host(host) => inside.contains(&host) && !fault.is_damage(),
+                FaultTarget::Message => true,
             });
             if ends {
                 self.release(hold);
@@ -320,8 +324,8 @@ impl Kernel {
         self.restart_milestones();
     }
 
-    /// Restarts a host that is down (also one that has left), resumes one that is paused, and ends
-    /// the holds that kept it so; true if it was either.
+    /// Restarts a host that is down or has left, or resumes a paused host, and releases the
+    /// corresponding holds. Returns false if the host was running normally.
     pub fn restart(&mut self, host: NodeId) -> bool {
         self.core.fold_fault(tag::RELEASE, u64::from(host.number()));
         let paused = self.is_paused(host);
@@ -340,7 +344,7 @@ impl Kernel {
         self.core.hosts.get(host.index()).is_some_and(|host| host.is_up)
     }
 
-    /// Whether a fault holds `host` paused.
+    /// Whether `host` is paused.
     pub fn is_paused(&self, host: NodeId) -> bool {
         self.core.hosts.get(host.index()).is_some_and(|host| host.is_paused())
     }
@@ -352,46 +356,51 @@ impl Kernel {
 
     /// Tells the tracer that a fault began, changed or ended.
     pub fn trace_fault(&mut self, kind: &str, text: &str) {
-        self.core.trace(None, What::Fault { kind }, &text);
+        self.core.trace(None, TraceEvent::Fault { kind }, &text);
+    }
+
+    /// Traces a violation that was found outside the kernel.
+    pub fn trace_violation(&mut self, property: &str, message: &str) {
+        self.core.trace(None, TraceEvent::Violation { property }, &message);
     }
 
     /// Starts the effect of a fault on its links.
     fn hold_links(&mut self, hold: HoldId, fault: &Fault) {
-        let Target::Links(links, effect) = fault.target() else { return };
+        let FaultTarget::Links(links, effect) = fault.target() else { return };
         let network = &mut self.core.network;
         let (mut streams, mut capacities) = (Vec::new(), Vec::new());
         match effect {
             LinkEffect::Cut => streams = network.contacts.within(links),
             LinkEffect::Throttle(_) => {
-                capacities = network.capacities_at_work(network.contacts.within(links));
+                capacities = network.transmitter_capacities(network.contacts.within(links));
             }
             LinkEffect::Clog | LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => {}
         }
         streams.retain(|&(from, to)| network.has_stream(from, to) && !network.is_cut(from, to));
         network.set_links(hold.0, effect, &Links::default(), links);
         streams.into_iter().for_each(|(from, to)| self.watch_cut(from, to));
-        self.plan_again(capacities);
+        self.reschedule(capacities);
     }
 
-    /// Ends the effect of a fault on its links. `parts` may divide them into freed and kept.
+    /// Ends the effect of a fault on its links. For a partial release, `parts` is `(freed, kept)`.
     fn free_links(&mut self, hold: HoldId, fault: &Fault, parts: Option<(&Links, &Links)>) {
-        let Target::Links(links, effect) = fault.target() else { return };
+        let FaultTarget::Links(links, effect) = fault.target() else { return };
         let (network, none) = (&mut self.core.network, Links::default());
         let (freed, kept) = parts.unwrap_or((links, &none));
         let mut freed = network.contacts.within(freed);
-        let capacities = network.capacities_at_work(freed.clone());
+        let capacities = network.transmitter_capacities(freed.clone());
         network.set_links(hold.0, effect, links, kept);
         match effect {
             LinkEffect::Cut => {
                 freed.retain(|&(from, to)| !network.is_cut(from, to));
-                freed.into_iter().for_each(|(from, to)| self.stream_mended(from, to));
+                freed.into_iter().for_each(|(from, to)| self.on_cut_released(from, to));
             }
             LinkEffect::Clog => {
                 freed.retain(|&(from, to)| !network.is_clogged(from, to));
                 freed.into_iter().for_each(|(from, to)| self.deliver_held(from, to));
             }
-            LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => self.streams_eased(&freed),
-            LinkEffect::Throttle(_) => self.plan_again(capacities),
+            LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => self.retransmit_now(&freed),
+            LinkEffect::Throttle(_) => self.reschedule(capacities),
         }
     }
 
@@ -407,18 +416,18 @@ impl Kernel {
                 self.core.push(at, Slot::Message(message.slot));
             }
         }
-        self.stream_freed(from, to);
+        self.resume_stream(from, to);
     }
 
-    /// Boots a host that is down; true if it was.
+    /// Schedules a restart if the host is down. Returns whether it did.
     pub(super) fn start(&mut self, host: NodeId) -> bool {
         let it = &self.core.hosts[host.index()];
         let after = it.machine.incarnation;
-        // A host that has not booted yet boots by itself.
+        // The first boot is scheduled elsewhere.
         if it.is_up || after == 0 {
             return false;
         }
-        self.core.push_internal(self.core.now, Internal::Boot { host, after });
+        self.core.push_internal(self.core.now, InternalEvent::Boot { host, after });
         true
     }
 
@@ -428,8 +437,8 @@ impl Kernel {
             return false;
         }
         host.cold().pauses += 1;
-        host.settle_ready();
-        self.core.trace(Some(id), What::Pause, &"");
+        host.update_ready();
+        self.core.trace(Some(id), TraceEvent::Pause, &"");
         true
     }
 
@@ -440,13 +449,13 @@ impl Kernel {
         if cold.pauses > 0 {
             return;
         }
-        host.settle_ready();
-        self.core.trace(Some(id), What::Resume, &"");
+        host.update_ready();
+        self.core.trace(Some(id), TraceEvent::Resume, &"");
         self.open_gates(id);
         if self.core.hosts[id.index()].cold().step_over {
             self.finish_step(id);
         }
         self.wake_if_waiting(id);
-        self.go_on_stopping(id);
+        self.continue_stopping(id);
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::{HoldId, NodeId};
-use crate::kernel::faults::{Fault, Target};
-use crate::kernel::sharp::SharpPoint;
+use crate::kernel::crash_points::CrashTiming;
+use crate::kernel::faults::{Fault, FaultTarget};
 
-/// The active faults by the name of their hold.
+/// The active faults, indexed by hold.
 #[derive(Default)]
 pub(crate) struct Holds {
     pub(super) made: u32,
@@ -15,11 +15,11 @@ pub(crate) struct Holds {
     by_host: BTreeSet<(NodeId, HoldId)>,
     /// The number of faults in `held` that need to see each step.
     pub(super) watching_steps: i64,
-    /// The number of those that wait for a message to leave.
+    /// The number of faults in `held` that wait for a message to be sent.
     pub(super) watching_sends: i64,
-    /// The number of those that need the order of disk operations in a step.
+    /// The number of faults in `held` that need the order of disk operations in a step.
     pub(super) watching_disks: i64,
-    /// How often disk faults struck that have been released.
+    /// The hit counts of released disk faults.
     pub(super) disk_hits: BTreeMap<HoldId, u32>,
 }
 
@@ -46,7 +46,7 @@ impl Holds {
     /// Adds a hold, or replaces its fault.
     pub(super) fn insert(&mut self, hold: HoldId, fault: Fault) {
         self.remove(hold);
-        if let Target::Host(host) = fault.target() {
+        if let FaultTarget::Host(host) = fault.target() {
             self.by_host.insert((host, hold));
         }
         self.count(&fault, 1);
@@ -55,7 +55,7 @@ impl Holds {
 
     pub(super) fn remove(&mut self, hold: HoldId) -> Option<Fault> {
         let fault = self.held.remove(&hold)?;
-        if let Target::Host(host) = fault.target() {
+        if let FaultTarget::Host(host) = fault.target() {
             self.by_host.remove(&(host, hold));
         }
         self.count(&fault, -1);
@@ -67,8 +67,8 @@ impl Holds {
             self.watching_steps += change;
         }
         if let Fault::CrashAt(_, point) = fault {
-            self.watching_sends += change * i64::from(matches!(point.at, SharpPoint::Send(_)));
-            self.watching_disks += change * i64::from(point.at != SharpPoint::Write);
+            self.watching_sends += change * i64::from(matches!(point.at, CrashTiming::Send(_)));
+            self.watching_disks += change * i64::from(point.at != CrashTiming::Write);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One simulated machine: its node, its timers, its inbox and its outbox.
+//! The kernel's state for one host: timers, inbox and outbox.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use crate::clock::Drift;
 use crate::config::{Cpu, DiskConfig, HostConfig};
 use crate::disk::{DiskError, SyncId};
-use crate::effects::Effect;
+use crate::effects::RawEffect;
 use crate::id::{HoldId, NodeId};
 use crate::kernel::Stop;
-use crate::kernel::core::Internal;
-use crate::kernel::sharp::Armed;
+use crate::kernel::core::InternalEvent;
+use crate::kernel::crash_points::PendingCrash;
 use crate::machine::Machine;
 use crate::rng::{Purpose, Streams};
 use crate::time::SimTime;
@@ -20,23 +20,24 @@ pub(crate) struct Host {
     pub(crate) is_up: bool,
     /// Whether it boots only when a fault lets it join.
     pub(crate) is_spare: bool,
-    /// Handles nothing before; `SimTime::MAX` while it is down, paused or in a step that takes
-    /// time.
+    /// The earliest time at which the host handles events. `SimTime::MAX` while it is down, paused
+    /// or busy.
     pub(crate) ready_at: SimTime,
     pub(crate) machine: Machine,
     pub(crate) timers: Vec<Timer>,
     /// State that most hosts of a large simulation never need.
-    pub(crate) cold: Option<Box<Cold>>,
+    pub(crate) cold: Option<Box<ColdState>>,
 }
 
-/// One timer. Its entry is used again once it is no longer armed.
+/// One timer. Disarmed entries are reused.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timer {
     pub(crate) armed: bool,
     pub(crate) at: SimTime,
-    /// The order in which it was set decides among equal times, wherever the queue holds it.
+    /// Breaks ties between equal deadlines in the order in which timers were set.
     pub(crate) sequence: u64,
-    /// The queue's entry for it, and when that comes up; a later deadline only changes `at`.
+    /// The slot of the queue entry that is due at `queued_at`. Postponing the timer changes only
+    /// `at`.
     pub(crate) ticket: Option<u32>,
     pub(crate) queued_at: SimTime,
     pub(crate) digest: u64,
@@ -44,77 +45,81 @@ pub(crate) struct Timer {
 
 /// State that most hosts of a large simulation never need.
 #[derive(Default)]
-pub(crate) struct Cold {
+pub(crate) struct ColdState {
     pub(crate) disk: DiskConfig,
-    /// When the device has done all that it was asked to do.
+    /// When the device finishes all queued work.
     pub(crate) device_free_at: SimTime,
     /// The latest sync that has completed.
     pub(crate) synced: Option<SyncId>,
-    /// Messages that wait for a sync, in order, by their slot.
+    /// The slots of messages that wait for a sync, in order.
     pub(crate) outbox: VecDeque<(SyncId, u32)>,
     /// Queue slots that wait for the host to be ready, in order of due time.
     pub(crate) inbox: VecDeque<u32>,
-    /// The messages among them.
+    /// The number of inbox entries that count towards the inbox limit.
     pub(crate) inbox_messages: usize,
     /// The effects of a step that is still running.
-    pub(crate) step: Option<Vec<Effect>>,
+    pub(crate) step: Option<Vec<RawEffect>>,
     /// The latest step that took time.
     pub(crate) planned_step: Option<PlannedStep>,
-    /// True if that step came to its end during a pause.
+    /// True if that step ended during a pause.
     pub(crate) step_over: bool,
-    /// How many faults hold it paused.
+    /// The number of active pause faults.
     pub(crate) pauses: u32,
-    /// True while a queue entry for draining the inbox is under way.
+    /// True while an [`InternalEvent::Wake`] is queued.
     pub(crate) waking: bool,
-    /// What the disk has to tell the node, in order.
+    /// Errors not yet reported to the node, in order.
     pub(crate) disk_errors: VecDeque<DiskError>,
-    /// Whether a sync has failed while a step that takes time is running.
+    /// Whether a sync failed during the step that is still running.
     pub(crate) sync_failed_in_step: bool,
-    /// Syncs that the device works on, in order.
+    /// Pending syncs, in order.
     pub(crate) planned_syncs: Vec<PlannedSync>,
-    /// What waits for a disk that is stuck.
-    pub(crate) stalled: Vec<Internal>,
-    /// What only faults of hosts, clocks and processors need.
-    pub(crate) rare: Option<Box<Rare>>,
+    /// Events that wait for a stuck disk.
+    pub(crate) stalled: Vec<InternalEvent>,
+    pub(crate) fault_state: Option<Box<HostFaultState>>,
 }
 
-/// What few hosts ever need.
+/// State that only host, clock and processor faults need.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rare {
-    /// How long its handlers take, with all that slows them down.
+pub(crate) struct HostFaultState {
+    /// The effective processor, including all slowdowns.
     pub(crate) cpu: Cpu,
-    /// The faults that slow it down and have not made any step longer yet.
-    pub(crate) slow_in_vain: Vec<(HoldId, Cpu)>,
-    /// The crashes that wait for their moment.
-    pub(crate) armed: Vec<Armed>,
-    /// Set while the host stops in good order: whether it is to boot again at once.
+    /// Slowdowns that have not yet lengthened any step.
+    pub(crate) pending_slowdowns: Vec<(HoldId, Cpu)>,
+    /// Crashes that wait for their crash point.
+    pub(crate) armed: Vec<PendingCrash>,
+    /// Set during a graceful stop. True if the host restarts immediately afterwards.
     pub(crate) stopping: Option<bool>,
-    /// The sync that such a host waits for when it has nothing more to say.
+    /// The final sync of a graceful stop.
     pub(crate) last_sync: Option<SyncId>,
-    /// Whether that sync, or one after it, has failed.
+    /// Whether `last_sync` or a later sync has failed.
     pub(crate) last_sync_failed: bool,
-    /// While its clocks stand still: what the monotonic clock shows when each timer is due.
-    pub(crate) dues: Vec<Duration>,
+    /// The monotonic deadline of each timer while the clocks are frozen.
+    pub(crate) frozen_deadlines: Vec<Duration>,
 }
 
-impl Rare {
-    /// Faults that have slowed something down have taken effect, and need not wait for that any
-    /// more: `busy` if the host worked for a while, `in_step` if a step of it is over.
-    pub(crate) fn strike_slow(&mut self, attention: &mut Vec<Stop>, busy: bool, in_step: bool) {
-        self.slow_in_vain.retain(|(hold, slow)| {
-            let struck =
+impl HostFaultState {
+    /// Reports the slowdowns that just took effect for the first time. `busy` means that the host
+    /// used processor time, and `in_step` that a step ended.
+    pub(crate) fn report_slowdowns(
+        &mut self,
+        pending_stops: &mut Vec<Stop>,
+        busy: bool,
+        in_step: bool,
+    ) {
+        self.pending_slowdowns.retain(|(hold, slow)| {
+            let triggered =
                 (in_step && !slow.step.is_zero()) || (busy && slow.speed_ppm != Cpu::FULL_PPM);
-            if struck {
-                attention.push(Stop::Struck(*hold));
+            if triggered {
+                pending_stops.push(Stop::TookEffect(*hold));
             }
-            !struck
+            !triggered
         });
     }
 
-    /// What a crash waits for is decided.
-    pub(crate) fn aim(&mut self, hold: HoldId) {
+    /// Records that the exact point of a pending crash has been chosen.
+    pub(crate) fn mark_scheduled(&mut self, hold: HoldId) {
         for armed in self.armed.iter_mut().filter(|armed| armed.hold == hold) {
-            armed.aimed = true;
+            armed.is_scheduled = true;
         }
     }
 }
@@ -122,7 +127,7 @@ impl Rare {
 /// The end of a step that takes time. It comes earlier if the disk recovers meanwhile.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlannedStep {
-    /// Invariant: before `done`, this slot holds its [`Internal::StepEnd`].
+    /// Invariant: before `done`, this slot holds its [`InternalEvent::StepEnd`].
     pub(crate) slot: u32,
     pub(crate) done: SimTime,
     /// The time of the step without its reads.
@@ -138,12 +143,11 @@ pub(crate) struct PlannedSync {
     pub(crate) id: SyncId,
     /// The time that a healthy device takes for it.
     pub(crate) usual_ns: u64,
-    /// When the device will have done it, if it stays as fast as it is.
+    /// The completion time at the device's current speed.
     pub(crate) done: SimTime,
 }
 
 impl Host {
-    /// A host as it is configured, before it boots for the first time.
     pub(crate) fn new(id: NodeId, config: &HostConfig, streams: &Streams) -> Self {
         let mut machine = Machine::default();
         if config.clock_offset_ns != 0 {
@@ -157,7 +161,7 @@ impl Host {
             machine.clocks.discipline(uncertainty, word);
         }
         for (path, bytes) in &config.files {
-            machine.disk.deliver(path, bytes);
+            machine.disk.preload(path, bytes);
         }
         machine.disk.set_capacity(config.disk.capacity);
         let mut host = Host {
@@ -172,17 +176,17 @@ impl Host {
             host.cold().disk = config.disk.clone();
         }
         if config.cpu != Cpu::PLAIN {
-            host.rare().cpu = config.cpu;
+            host.fault_state().cpu = config.cpu;
         }
         host
     }
 
     #[inline]
-    pub(crate) fn cold(&mut self) -> &mut Cold {
+    pub(crate) fn cold(&mut self) -> &mut ColdState {
         if self.cold.is_none() {
             self.make_cold();
         }
-        self.cold.as_mut().expect("made if it was not there")
+        self.cold.as_mut().expect("allocated above")
     }
 
     #[cold]
@@ -190,13 +194,12 @@ impl Host {
         self.cold = Some(Box::default());
     }
 
-    pub(crate) fn rare(&mut self) -> &mut Rare {
-        self.cold().rare.get_or_insert_default()
+    pub(crate) fn fault_state(&mut self) -> &mut HostFaultState {
+        self.cold().fault_state.get_or_insert_default()
     }
 
-    /// The same, where there is any.
-    pub(crate) fn rare_if_any(&mut self) -> Option<&mut Rare> {
-        self.cold.as_mut()?.rare.as_deref_mut()
+    pub(crate) fn existing_fault_state(&mut self) -> Option<&mut HostFaultState> {
+        self.cold.as_mut()?.fault_state.as_deref_mut()
     }
 
     #[inline]
@@ -208,22 +211,21 @@ impl Host {
         self.cold.as_ref().is_some_and(|cold| cold.pauses > 0)
     }
 
-    /// Recomputes `ready_at` after the node, a pause or a step that takes time changed. Such a
-    /// step ends with its own event and not at a time: what is due at the same instant waits
-    /// until its outputs have left.
-    pub(crate) fn settle_ready(&mut self) {
+    /// Recomputes `ready_at`. A busy host becomes ready through its `StepEnd` event, not at a fixed
+    /// time. So other events at that instant wait until the step's outputs have left.
+    pub(crate) fn update_ready(&mut self) {
         let is_held = self.cold.as_ref().is_some_and(|cold| cold.is_held());
         self.ready_at = if self.is_up && !is_held { SimTime::ZERO } else { SimTime::MAX };
     }
 }
 
-impl Cold {
-    /// Whether the process handles nothing: it is paused, in a step that takes time, or stopping.
+impl ColdState {
+    /// Whether the process cannot run handlers because it is paused, busy or stopping.
     pub(crate) fn is_held(&self) -> bool {
         self.pauses > 0 || self.step.is_some() || self.is_stopping()
     }
 
     pub(crate) fn is_stopping(&self) -> bool {
-        self.rare.as_ref().is_some_and(|rare| rare.stopping.is_some())
+        self.fault_state.as_ref().is_some_and(|fault_state| fault_state.stopping.is_some())
     }
 }

@@ -18,7 +18,8 @@ pub enum Limit {
     EventsPerInstant,
     /// [`Limits::memory`].
     Memory,
-    /// The queue holds 2^23 messages and 2^23 other events, and numbers 2^40 in a run.
+    /// The queue is limited to 2^23 pending messages, 2^23 other pending events and 2^40 events per
+    /// run.
     Queue,
     /// Simulated time ends after 2^64 ns, or 584 years.
     Time,
@@ -68,14 +69,14 @@ impl Kernel {
     pub(super) fn check_limits(&mut self) {
         let (events, limits) = (self.core.events, self.core.limits);
         if events >= limits.events {
-            return self.core.attention.push(Stop::Limit(Limit::Events));
+            return self.core.pending_stops.push(Stop::Limit(Limit::Events));
         }
         let used = self.estimate_memory();
         let Some(free) = limits.memory.checked_sub(used) else {
-            return self.core.attention.push(Stop::Limit(Limit::Memory));
+            return self.core.pending_stops.push(Stop::Limit(Limit::Memory));
         };
-        // An estimate walks all nodes, so it must be rare. The next one is due when a quarter of the
-        // free memory would be used at the rate since the last one.
+        // An estimate walks all nodes, so it must be rare. The next one is due when a quarter of
+        // the free memory would be used at the rate since the last one.
         let (events_before, used_before) = self
             .memory
             .last

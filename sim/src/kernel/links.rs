@@ -1,32 +1,32 @@
-//! Links that messages wait for: transmitters with a queue, and what a fault changes about them.
+//! Queueing and transmission on links with limited bandwidth.
 
 use crate::id::NodeId;
 use crate::kernel::Kernel;
-use crate::kernel::core::{Core, Internal, Slot};
-use crate::kernel::messages::{InFlight, fate_name};
-use crate::network::{Capacity, Fate, Item, Packet};
+use crate::kernel::core::{Core, InternalEvent, Slot};
+use crate::kernel::messages::{InFlight, delivery_name};
+use crate::network::{Capacity, Delivery, Frame, Packet};
 
 impl Kernel {
-    /// A message leaves on a stream, or on a link with limited bandwidth.
+    /// Sends a message on a stream or on a link with limited bandwidth.
     #[inline(never)]
-    pub(super) fn detour(&mut self, slot: u32) {
+    pub(super) fn send_slow_path(&mut self, slot: u32) {
         let InFlight { from, to, kind, word, size, .. } = *self.core.messages.get(slot);
         if self.core.network.is_stream(from, to) {
             return self.send_on_stream(slot);
         }
         let now = self.core.now;
         let mut route = self.core.network.route_bare((from, to), kind, word, now);
-        if let Fate::Arrives(at) = route.fate {
-            route.fate = Fate::Queued(at.nanos() - now.nanos());
+        if let Delivery::Arrives(at) = route.fate {
+            route.fate = Delivery::Queued(at.nanos() - now.nanos());
         }
-        self.trace_sent(slot, fate_name(route.fate));
-        if let Fate::Lost | Fate::Cut = route.fate {
+        self.trace_sent(slot, delivery_name(route.fate));
+        if let Delivery::Lost | Delivery::Cut = route.fate {
             self.core.occupy_link(from, to, size);
         }
         self.take_route(slot, (from, to), route);
     }
 
-    /// A message waits for its turn on its link, and is dropped if there is no room.
+    /// Queues a message on its link, or drops it if the queue is full.
     #[inline(never)]
     pub(super) fn enter_link(&mut self, slot: u32, (from, to): (NodeId, NodeId), delay_ns: u64) {
         let size = self.core.messages.get(slot).size;
@@ -38,16 +38,16 @@ impl Kernel {
         }
     }
 
-    /// A transmission is over.
     pub(super) fn on_transmitted(&mut self, from: NodeId, to: NodeId, turn: u32) {
         if self.core.network.transmitter(from, to).turn == turn {
             self.core.finish_transmission(from, to);
-            self.stream_has_room(from, to);
+            self.on_link_ready(from, to);
         }
     }
 
-    /// The capacities of these links have changed; each comes with what it was.
-    pub(super) fn plan_again(&mut self, links: Vec<((NodeId, NodeId), Capacity)>) {
+    /// Reschedules transmissions after a capacity change. Each link is paired with its old
+    /// capacity.
+    pub(super) fn reschedule(&mut self, links: Vec<((NodeId, NodeId), Capacity)>) {
         for ((from, to), before) in links {
             let capacity = self.core.network.capacity(from, to);
             if capacity == before {
@@ -55,44 +55,44 @@ impl Kernel {
             }
             let now = self.core.now;
             let transmitter = self.core.network.transmitter(from, to);
-            let Some(ends) = transmitter.plan_again(&before, &capacity, now) else {
+            let Some(ends) = transmitter.reschedule(&before, &capacity, now) else {
                 continue;
             };
             let turn = transmitter.turn;
             if capacity.is_limited() {
-                self.core.push_internal(ends, Internal::Transmitted { from, to, turn });
+                self.core.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
             } else {
-                // What waited must not be overtaken by what leaves next.
+                // Drain the queue now, so that new messages do not overtake queued ones.
                 while self.core.finish_transmission(from, to) {}
             }
-            self.stream_has_room(from, to);
+            self.on_link_ready(from, to);
         }
     }
 }
 
 impl Core {
-    /// What is lost further on takes its share of the link all the same, if there is room.
+    /// Charges the link for a message that is lost downstream, if the queue has room.
     pub(super) fn occupy_link(&mut self, from: NodeId, to: NodeId, size: u64) {
         if self.network.is_limited(from, to) && self.network.admits(from, to, size) {
             self.transmit_packet(from, to, Packet { slot: None, size, delay_ns: 0 });
         }
     }
 
-    /// A message that the link has room for takes its turn on it.
+    /// Transmits or queues a packet. The caller has checked that the link has room.
     pub(super) fn transmit_packet(&mut self, from: NodeId, to: NodeId, packet: Packet) {
         let capacity = self.network.capacity(from, to);
         if !capacity.is_limited() {
-            return self.travel(from, to, packet);
+            return self.schedule_arrival(from, to, packet);
         }
         let now = self.now;
         let transmitter = self.network.transmitter(from, to);
         if let Some(ends) = transmitter.take(packet, &capacity, now) {
             let turn = transmitter.turn;
-            self.push_internal(ends, Internal::Transmitted { from, to, turn });
+            self.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
         }
     }
 
-    /// The current transmission of a link is over, if there is one: true if so.
+    /// Completes the link's current transmission. Returns false if the link was idle.
     fn finish_transmission(&mut self, from: NodeId, to: NodeId) -> bool {
         let (capacity, now) = (self.network.capacity(from, to), self.now);
         let transmitter = self.network.transmitter(from, to);
@@ -103,21 +103,21 @@ impl Core {
         if let Some(ends) = ends
             && capacity.is_limited()
         {
-            self.push_internal(ends, Internal::Transmitted { from, to, turn });
+            self.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
         }
-        self.travel(from, to, done);
+        self.schedule_arrival(from, to, done);
         true
     }
 
-    /// A message is on its way.
-    fn travel(&mut self, from: NodeId, to: NodeId, packet: Packet) {
+    /// Schedules the arrival of a transmitted packet.
+    fn schedule_arrival(&mut self, from: NodeId, to: NodeId, packet: Packet) {
         let waits_ns = self.network.pass_ports(from, to, packet.size, self.now);
         let Some(slot) = packet.slot else {
             return;
         };
         let at = self.now.saturating_add_nanos(waits_ns.saturating_add(packet.delay_ns));
         if self.network.is_stream(from, to) {
-            self.fly(from, to, Item::Message(slot), at);
+            self.send_frame(from, to, Frame::Message(slot), at);
         } else {
             self.push(at, Slot::Message(slot));
         }

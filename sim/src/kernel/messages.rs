@@ -1,8 +1,8 @@
-//! Messages on their way: from the step that sends one until it is handled or gone.
+//! Messages in flight, from the send until they are handled or dropped.
 //!
-//! Nodes and clients use the same path. They differ in what the message says, which only the nodes
-//! or the clients know, and in what may happen to it: a client talks over a connection of its own
-//! for each attempt, so its messages are never duplicated, corrupted or misdirected.
+//! Node and client messages take the same path, but their payloads are stored separately. A client
+//! uses a new connection for each attempt, so client messages are never duplicated, corrupted or
+//! misdirected.
 
 use std::borrow::Cow;
 
@@ -12,30 +12,29 @@ use crate::id::{NodeId, OpId};
 use crate::invariant::Watch;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Clogged, Core, Slot};
-use crate::network::{Fate, Route};
+use crate::network::{Delivery, Route};
 use crate::node::Answer;
 use crate::nodes::{Event, MessageInfo};
-use crate::observer::Seen;
+use crate::observer::ObserverEvent;
 use crate::time::SimTime;
-use crate::trace::{What, brief};
+use crate::trace::{TraceEvent, format_truncated};
 use crate::value::Value;
 
-/// A message from when it is sent until it is handled or gone, without what it says.
+/// The metadata of a message in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InFlight {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
-    /// The one random word of this send. All that the network does to the message follows from it.
+    /// The random word that determines every network decision about this message.
     pub(crate) word: u64,
     pub(crate) digest: u64,
     /// Bytes on the wire.
     pub(crate) size: u64,
-    /// The slot of its content: among the nodes' payloads, or the client messages.
+    /// A slot in the nodes' payloads or in [`Core::client_messages`], depending on `kind`.
     pub(crate) payload: u32,
     /// An index into the protocol's kinds, or one of the two kinds of client messages.
     pub(crate) kind: u16,
-    /// Whether it has left its host for another one. A message to oneself never does, nor does
-    /// what an operator says or hears.
+    /// Whether the message has entered the network. Loopback and operator messages never do.
     pub(crate) on_network: bool,
 }
 
@@ -66,21 +65,20 @@ pub(crate) enum Body {
 }
 
 impl ClientMessage {
-    /// Digest and size are those of the answer with its type.
+    /// `digest` and `size` are measured before the answer's type is erased.
     pub(crate) fn reply(id: OpId, answer: Answer<Value>, digest: u64, size: u64) -> ClientMessage {
         ClientMessage { id, body: Body::Reply(answer), digest, size }
     }
 
     fn text(&self) -> String {
         match &self.body {
-            Body::Request(operation) => brief(format_args!("{} {operation:?}", self.id)),
-            Body::Reply(answer) => brief(format_args!("{} {answer:?}", self.id)),
+            Body::Request(operation) => format_truncated(format_args!("{} {operation:?}", self.id)),
+            Body::Reply(answer) => format_truncated(format_args!("{} {answer:?}", self.id)),
         }
     }
 }
 
 impl Core {
-    /// The name of a message kind.
     pub(super) fn kind_name(&self, kind: u16) -> Cow<'static, str> {
         match kind {
             CLIENT_REQUEST_KIND => CLIENT_REQUEST.into(),
@@ -89,13 +87,13 @@ impl Core {
         }
     }
 
-    /// The name of a message in traces. An operator's requests are handled without having been
-    /// sent, so they must not be taken for an earlier message in the same slot.
-    pub(super) fn parcel(&self, slot: u32) -> u32 {
+    /// The id of a message in traces. Operator requests have no send entry, so the top bit
+    /// distinguishes them from an earlier protocol message in the same slot.
+    pub(super) fn message_id(&self, slot: u32) -> u32 {
         slot | (u32::from(self.messages.get(slot).is_of_client()) << (u32::BITS - 1))
     }
 
-    /// Puts an operation among the messages that `id.client` sends to `to`.
+    /// Stores a request from `id.client` to `to` and returns its message slot.
     pub(super) fn insert_request(&mut self, id: OpId, to: NodeId, op: Value, word: u64) -> u32 {
         let (digest, size) = op.measure();
         let body = Body::Request(op);
@@ -103,7 +101,7 @@ impl Core {
         self.insert_client_message((id.client, to), word, payload)
     }
 
-    /// Puts a request or an answer among the messages; `payload` is its client message.
+    /// `payload` is a slot in `client_messages`.
     fn insert_client_message(
         &mut self,
         (from, to): (NodeId, NodeId),
@@ -121,8 +119,8 @@ impl Core {
 }
 
 impl Kernel {
-    /// A handler sent this. The message leaves now, or when its gate opens; its random word is
-    /// drawn here in both cases, in the order of sends.
+    /// Sends a message now, or after the sync `gate` completes. The random word is always taken
+    /// here, so words follow program order.
     #[inline(always)]
     pub(super) fn send(
         &mut self,
@@ -151,13 +149,16 @@ impl Kernel {
         self.core.hosts[from.index()].cold().outbox.push_back((sync, slot));
     }
 
-    /// Sends the answer of `host` in this client message.
+    /// Sends the reply in the client message slot `payload`.
     #[inline(never)]
     pub(super) fn send_reply(&mut self, host: NodeId, payload: u32, gate: Option<SyncId>) {
         let id = self.core.client_messages.get(payload).id;
         let client = id.client;
         let is_known = client.is_client() && client.index() < self.clients.len();
-        assert!(is_known || client.is_operator(), "{host} answers {id}, which no client has asked");
+        assert!(
+            is_known || client.is_operator(),
+            "{host} replies to {id}, which no client has invoked"
+        );
         let mut word = 0;
         if !client.is_operator() {
             let machine = &mut self.core.hosts[host.index()].machine;
@@ -193,7 +194,7 @@ impl Kernel {
         }
     }
 
-    /// The message leaves its host, or its client.
+    /// Sends a stored message from its host or client.
     pub(super) fn leave(&mut self, slot: u32) {
         let message = self.core.messages.get_mut(slot);
         if message.is_of_client() {
@@ -253,7 +254,6 @@ impl Kernel {
         }
     }
 
-    /// The network decides what becomes of the message.
     #[inline(always)]
     fn enter_network(&mut self, slot: u32, message: &InFlight) {
         let InFlight { from, to, kind, word, .. } = *message;
@@ -270,12 +270,12 @@ impl Kernel {
         self.take_route(slot, (from, to), route);
     }
 
-    /// The message, and a copy if the network makes one, are on their way.
+    /// Applies `route` to the message and to its duplicate, if any.
     #[inline(always)]
     pub(super) fn take_route(&mut self, slot: u32, link: (NodeId, NodeId), route: Route) {
-        if route.copy.is_some() || route.is_harmed() {
+        if route.copy.is_some() || route.is_tampered() {
             self.take_unusual_route(slot, link, route);
-        } else if let Fate::Arrives(at) = route.fate {
+        } else if let Delivery::Arrives(at) = route.fate {
             self.core.push(at, Slot::Message(slot));
         } else {
             self.depart(slot, link, route.fate);
@@ -285,39 +285,39 @@ impl Kernel {
     #[inline(never)]
     fn take_unusual_route(&mut self, slot: u32, link: (NodeId, NodeId), route: Route) {
         if !self.core.messages.get(slot).is_of_client() {
-            if route.is_harmed() {
-                return self.leave_harmed(slot, route);
+            if route.is_tampered() {
+                return self.send_tampered(slot, route);
             }
             if let Some(at) = route.copy {
                 let copy = self.make_copy(slot);
-                self.depart(copy, link, copy_fate(route.fate, at, self.core.now));
+                self.depart(copy, link, copy_delivery(route.fate, at, self.core.now));
             }
         }
         self.depart(slot, link, route.fate);
     }
 
-    /// The network takes over a message on this link.
+    /// Schedules, queues or drops a message according to `fate`.
     #[inline(never)]
-    pub(super) fn depart(&mut self, slot: u32, (from, to): (NodeId, NodeId), fate: Fate) {
+    pub(super) fn depart(&mut self, slot: u32, (from, to): (NodeId, NodeId), fate: Delivery) {
         match fate {
-            Fate::Arrives(at) => self.core.push(at, Slot::Message(slot)),
-            Fate::Clogged(delay_ns) => {
+            Delivery::Arrives(at) => self.core.push(at, Slot::Message(slot)),
+            Delivery::Clogged(delay_ns) => {
                 self.core.clog(from, to, Clogged { slot, delay_ns });
             }
-            Fate::Lost => {
+            Delivery::Lost => {
                 self.core.counts.lost += 1;
                 self.drop_message(slot);
             }
-            Fate::Cut => {
+            Delivery::Cut => {
                 self.core.counts.cut += 1;
                 self.drop_message(slot);
             }
-            Fate::Queued(delay_ns) => self.enter_link(slot, (from, to), delay_ns),
-            Fate::Detour => self.detour(slot),
+            Delivery::Queued(delay_ns) => self.enter_link(slot, (from, to), delay_ns),
+            Delivery::SlowPath => self.send_slow_path(slot),
         }
     }
 
-    /// The network makes a second copy.
+    /// Duplicates a message and returns the slot of the copy.
     #[inline(never)]
     pub(super) fn make_copy(&mut self, slot: u32) -> u32 {
         let message = self.core.messages.get_mut(slot);
@@ -325,32 +325,36 @@ impl Kernel {
         let message = *message;
         let copy = self.core.messages.insert(message);
         self.core.counts.duplicated += 1;
-        self.core.trace(Some(message.from), What::Copied { parcel: slot, copy }, &"");
+        self.core.trace(Some(message.from), TraceEvent::Copied { message_id: slot, copy }, &"");
         copy
     }
 
-    /// A tracer, an observer or a crash waits for messages that leave.
+    /// Reports a sent message to pending crashes, observers and the tracer.
     #[cold]
     fn watch_sent(&mut self, slot: u32, route: Route) {
         let InFlight { from, to, kind, size, .. } = *self.core.messages.get(slot);
         self.note_sent(from, kind);
         if kind < CLIENT_REPLY_KIND {
-            self.core.show(&Seen::Left { from, to, kind, size });
+            self.core.show(&ObserverEvent::Left { from, to, kind, size });
         }
-        if route.fate != Fate::Detour {
-            self.trace_sent(slot, fate_name(route.fate));
+        if route.fate != Delivery::SlowPath {
+            self.trace_sent(slot, delivery_name(route.fate));
         }
     }
 
     pub(super) fn trace_sent(&mut self, slot: u32, fate: &'static str) {
         if self.core.tracer.is_some() {
             let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
-            let parcel = self.core.parcel(slot);
-            self.core.trace(Some(from), What::Sent { to, kind: &kind, parcel, fate }, &text);
+            let message_id = self.core.message_id(slot);
+            self.core.trace(
+                Some(from),
+                TraceEvent::Sent { to, kind: &kind, message_id, fate },
+                &text,
+            );
         }
     }
 
-    /// A message for a trace: with the name of its kind, and what it says.
+    /// The metadata, kind name and text of a message, for the trace.
     #[cold]
     pub(super) fn describe(&self, slot: u32) -> (InFlight, Cow<'static, str>, String) {
         let message = *self.core.messages.get(slot);
@@ -361,12 +365,12 @@ impl Kernel {
         (message, self.core.kind_name(message.kind), text)
     }
 
-    /// Drops something that came for a host that cannot take it.
+    /// Drops an event that cannot be delivered. Network messages are counted under `why`.
     #[cold]
     pub(super) fn drop_arrival(&mut self, slot: Slot, why: &'static str) {
         let slot = match slot {
             Slot::Message(slot) => slot,
-            Slot::Internal(slot) => {
+            Slot::InternalEvent(slot) => {
                 self.core.internals.remove(slot);
                 return;
             }
@@ -381,16 +385,15 @@ impl Kernel {
         };
         let InFlight { from, to, kind, on_network, .. } = *self.core.messages.get(slot);
         *count += u64::from(on_network);
-        let parcel = self.core.parcel(slot);
+        let message_id = self.core.message_id(slot);
         self.drop_message(slot);
         if on_network {
             let kind = self.core.kind_name(kind);
-            let what = What::Dropped { from, kind: &kind, parcel, why };
+            let what = TraceEvent::Dropped { from, kind: &kind, message_id, why };
             self.core.trace(Some(to), what, &"");
         }
     }
 
-    /// The message is gone.
     pub(super) fn drop_message(&mut self, slot: u32) {
         let message = self.core.messages.remove(slot);
         if message.is_of_client() {
@@ -401,22 +404,24 @@ impl Kernel {
     }
 }
 
-/// What becomes of a copy that arrives at `at`, unless it waits on a clogged link.
-pub(super) fn copy_fate(fate: Fate, at: SimTime, now: SimTime) -> Fate {
+/// The outcome for a duplicate that is due at `at`. It waits on the link if the original does.
+pub(super) fn copy_delivery(fate: Delivery, at: SimTime, now: SimTime) -> Delivery {
     match fate {
-        Fate::Clogged(_) => Fate::Clogged((at - now).as_nanos() as u64),
-        Fate::Queued(_) => Fate::Queued((at - now).as_nanos() as u64),
-        Fate::Arrives(_) | Fate::Lost | Fate::Cut | Fate::Detour => Fate::Arrives(at),
+        Delivery::Clogged(_) => Delivery::Clogged((at - now).as_nanos() as u64),
+        Delivery::Queued(_) => Delivery::Queued((at - now).as_nanos() as u64),
+        Delivery::Arrives(_) | Delivery::Lost | Delivery::Cut | Delivery::SlowPath => {
+            Delivery::Arrives(at)
+        }
     }
 }
 
-pub(super) fn fate_name(fate: Fate) -> &'static str {
+pub(super) fn delivery_name(fate: Delivery) -> &'static str {
     match fate {
-        Fate::Arrives(_) => "arrives",
-        Fate::Clogged(_) => "clogged",
-        Fate::Lost => "lost",
-        Fate::Cut => "cut",
-        Fate::Queued(_) => "queued",
-        Fate::Detour => "detour",
+        Delivery::Arrives(_) => "arrives",
+        Delivery::Clogged(_) => "clogged",
+        Delivery::Lost => "lost",
+        Delivery::Cut => "cut",
+        Delivery::Queued(_) => "queued",
+        Delivery::SlowPath => "detour",
     }
 }

@@ -1,36 +1,37 @@
-//! The simulation: one thread, one queue, one event after another.
+//! The single-threaded event loop.
 //!
-//! The kernel knows no type of the protocol: it calls nodes through [`Nodes`], once a step, and all
-//! of it is compiled once. The scenario runner or a test calls [`Kernel::run`],
-//! which returns at requested wake-ups, at conditions that hold, and at violations.
+//! The kernel is not generic, so it is compiled once. It calls the protocol through [`Nodes`], once
+//! per step. The scenario runner or a test calls [`Kernel::run`], which returns at wake-ups,
+//! watched conditions and violations.
 
 mod clients;
 mod clocks;
 mod core;
 mod crash;
+mod crash_points;
 mod device;
 mod faults;
-mod harm;
 mod holds;
 mod host;
-mod hosts;
+mod lifecycle;
 mod limits;
 mod links;
 mod messages;
 mod operator;
-mod sharp;
 mod step;
 mod streams;
+mod tampering;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use crate::client::{ClientConfig, OperationCounts, Program, Record};
+use crate::client::{AnyWorkload, ClientConfig, OperationCounts, Record};
 use crate::config::Config;
 use crate::counters::MessageCounts;
 use crate::id::{HoldId, NodeId};
+use crate::invariant::Subject;
 use crate::node::Retry;
 use crate::nodes::Nodes;
 use crate::observer::Observer;
@@ -39,36 +40,35 @@ use crate::time::SimTime;
 use crate::trace::Tracer;
 use crate::value::Value;
 
-use self::clients::{Client, Final};
+use self::clients::{Client, FinalStep};
 pub use self::clocks::ClockFault;
 pub use self::core::Condition;
 pub(crate) use self::core::Core;
-use self::core::{HostTimes, Internal, Reached, Slot};
+use self::core::{HostTimes, InternalEvent, Reached, Slot};
+pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::faults::Fault;
 pub use self::limits::Limit;
 pub(crate) use self::messages::ClientMessage;
+use self::operator::OperatorRequest;
 pub use self::operator::Submission;
-use self::operator::Submitted;
-pub use self::sharp::{CrashPoint, SharpPoint};
 
-/// A running simulation, whatever its protocol. [`crate::Sim`] adds what has the protocol's types.
+/// A running simulation of any protocol. [`crate::Sim`] adds typed access.
 pub struct Kernel {
     pub(crate) core: Core,
     pub(crate) nodes: Box<dyn Nodes>,
     config: Config,
     clients: Vec<Client>,
     /// The final operations of every client, after the heal.
-    finals: Vec<Final>,
-    /// How clients repeat an attempt that is not answered in time.
+    finals: Vec<FinalStep>,
     retry: Retry,
-    /// The hosts that clients ask; every member if none.
+    /// The hosts that clients choose from. `None` means all members.
     asked_by_clients: Option<Vec<NodeId>>,
-    operator: Vec<Submitted>,
+    operator: Vec<OperatorRequest>,
     history: Vec<Record<Value, Value>>,
     operations: OperationCounts,
     holds: holds::Holds,
     memory: limits::MemoryCount,
-    /// Hosts that have left, spare ones among them.
+    /// Hosts that have left, including spares.
     away: BTreeSet<NodeId>,
     /// Spare hosts that have joined at some time.
     joined: BTreeSet<NodeId>,
@@ -78,44 +78,46 @@ pub struct Kernel {
     always_slow: bool,
     /// Whether a tracer, an observer or a fault needs to see each message that leaves.
     watches_sends: bool,
-    /// The crash that waited for a message which has just left.
-    struck: Option<(NodeId, HoldId)>,
+    /// A crash that the latest send triggered and that is not yet applied.
+    triggered: Option<(NodeId, HoldId)>,
 }
 
-/// Why [`Kernel::run`] came back.
+/// The reason why [`Kernel::run`] returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// The time that it was to run until has come.
+    /// Simulated time reached `until`.
     Until,
-    /// A wake-up that was asked for with [`Kernel::wake_at`].
+    /// A wake-up from [`Kernel::wake_at`] is due.
     Wake(u64),
     /// A condition that was registered with [`Kernel::watch`] holds.
     Condition(u64),
-    /// A fault that had to wait for its moment has taken effect: a crash at a sharp point, or a
-    /// slow processor that made a step longer. Once for each hold.
-    Struck(HoldId),
-    /// At least one property broke; see [`Kernel::violations`].
+    /// A deferred fault took effect: a crash reached its crash point, or a slowdown lengthened a
+    /// step. Reported once per hold.
+    TookEffect(HoldId),
+    /// At least one property was violated; see [`Kernel::violations`].
     Violation,
     /// The run has reached a limit.
     Limit(Limit),
-    /// Nothing is left to happen. Time stays at the last thing that did.
+    /// The event queue is empty. Time stays at the last event.
     Idle,
 }
 
 /// A property that did not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Its name.
+    /// The property's name.
     pub property: String,
-    /// One sentence about what was seen.
+    /// A one-sentence description of the violation.
     pub message: String,
-    /// When.
+    /// The hosts and items involved.
+    pub subject: Subject,
+    /// The simulated time of the violation.
     pub time: SimTime,
-    /// In which event, counted from 1.
+    /// The event number, starting at 1.
     pub event: u64,
 }
 
-/// The name of the violation that a panic in a handler is.
+/// The property name under which a handler panic is reported.
 pub const NODE_PANICKED: &str = "node-panicked";
 
 /// The message of a panic that was caught.
@@ -159,20 +161,20 @@ impl Kernel {
             joined: BTreeSet::new(),
             always_slow: false,
             watches_sends: false,
-            struck: None,
+            triggered: None,
         };
         kernel.always_slow = kernel.watches_steps();
         kernel.core.schedule_boots(kernel.config.boot_spread);
         kernel
     }
 
-    /// Declares the milestones: their names, in the order in which the nodes ask for them.
+    /// Declares the milestones. The order must match the indices that [`Nodes`] uses.
     pub(crate) fn declare_milestones(&mut self, names: impl Iterator<Item = &'static str>) {
         let awaited = |name| Reached { name, first: None, after_heal: None };
         self.core.milestones = names.map(awaited).collect();
     }
 
-    /// Keeps the time of each host for these milestones.
+    /// Starts recording when each host reaches these milestones.
     pub(crate) fn keep_host_times(&mut self, names: Vec<&'static str>) {
         let hosts = self.core.hosts.len();
         let times = |name| HostTimes { name, first: vec![None; hosts], missing: hosts };
@@ -180,9 +182,14 @@ impl Kernel {
     }
 
     /// Adds a client that runs `program`, beginning at `start`.
-    pub fn add_client(&mut self, program: Box<dyn Program>, config: ClientConfig, start: SimTime) {
+    pub fn add_client(
+        &mut self,
+        program: Box<dyn AnyWorkload>,
+        config: ClientConfig,
+        start: SimTime,
+    ) {
         let number = self.clients.len() as u32;
-        assert!(number < self.config.clients, "more clients than the configuration has");
+        assert!(number < self.config.clients, "too many clients: increase `Config::clients`");
         self.clients.push(Client::new(program, config));
         self.start_client(number, start);
     }
@@ -194,19 +201,19 @@ impl Kernel {
         self.watches_sends = true;
     }
 
-    /// Adds somebody who watches without the types of the protocol.
+    /// Adds a protocol-independent observer.
     pub fn add_observer(&mut self, observer: Box<dyn Observer>) {
         self.core.observers.push(observer);
         self.watches_sends = true;
     }
 
-    /// Goes on after violations; each property is reported once.
+    /// Continues after violations. Each property is reported once.
     pub fn keep_going(&mut self) {
         self.core.keep_going = true;
     }
 
-    /// Draws everything from another seed from now on. What has been drawn stays: latencies of
-    /// messages on their way, timers that are set, whatever nodes and clients remember.
+    /// Uses `seed` for all future random choices. Messages in flight, timers, and the state of
+    /// nodes and clients are unchanged.
     pub fn reseed(&mut self, seed: u64) {
         let streams = Streams::new(seed);
         self.core.shared.streams = streams;
@@ -216,13 +223,13 @@ impl Kernel {
         self.clients.iter_mut().for_each(Client::reseed);
     }
 
-    /// Asks for control at `at`: [`Kernel::run`] returns [`Stop::Wake`] with this tag.
+    /// Makes [`Kernel::run`] return [`Stop::Wake`] with this tag at time `at`.
     pub fn wake_at(&mut self, at: SimTime, tag: u64) {
-        self.core.push_internal(at.max(self.core.now), Internal::Director { tag });
+        self.core.push_internal(at.max(self.core.now), InternalEvent::Director { tag });
     }
 
-    /// Asks for control when a condition holds, at once if it does already. Returns the number
-    /// that [`Stop::Condition`] will carry.
+    /// Makes [`Kernel::run`] return as soon as `condition` holds, which may be immediately. Returns
+    /// the id that [`Stop::Condition`] will carry.
     pub fn watch(&mut self, condition: Condition) -> u64 {
         self.core.watches_made += 1;
         let id = self.core.watches_made;
@@ -241,15 +248,15 @@ impl Kernel {
         id
     }
 
-    /// Withdraws a condition.
+    /// Cancels a watch.
     pub fn unwatch(&mut self, id: u64) {
         self.core.unwatch(id);
     }
 
-    /// Runs until something wants the driver's attention, at most through `until`.
+    /// Handles events up to and including `until`, or until another [`Stop`] reason occurs.
     ///
-    /// A panic in a handler is the violation [`NODE_PANICKED`]; afterwards the simulation can be
-    /// looked at, but has nothing left to happen.
+    /// A handler panic is reported as the violation [`NODE_PANICKED`]. The simulation can still be
+    /// inspected afterwards, but its queue is empty.
     pub fn run(&mut self, until: SimTime) -> Stop {
         match catch_unwind(AssertUnwindSafe(|| self.run_loop(until))) {
             Ok(stop) => stop,
@@ -270,8 +277,8 @@ impl Kernel {
 
     fn run_loop(&mut self, until: SimTime) -> Stop {
         loop {
-            if !self.core.attention.is_empty() {
-                return self.core.attention.remove(0);
+            if !self.core.pending_stops.is_empty() {
+                return self.core.pending_stops.remove(0);
             }
             let Some(key) = self.core.queue.peek() else {
                 return Stop::Idle;
@@ -285,7 +292,7 @@ impl Kernel {
             }
             self.core.queue.pop();
             if self.core.queue.take_refilled() {
-                self.warm();
+                self.prefetch();
             }
             if key.time() > self.core.now {
                 self.core.now = key.time();
@@ -299,10 +306,10 @@ impl Kernel {
         }
     }
 
-    /// Reads what the next events will need, in one loop: the reads do not depend on each other, so
-    /// their cache misses overlap. Only a simulation with thousands of pending events comes here.
+    /// Prefetches the data of upcoming events. The reads are independent, so their cache misses
+    /// overlap. This runs only when thousands of events are pending.
     #[cold]
-    fn warm(&self) {
+    fn prefetch(&self) {
         let mut seen = 0;
         for key in self.core.queue.near_keys() {
             if let Slot::Message(slot) = Slot::unpack(key.slot()) {
@@ -314,7 +321,7 @@ impl Kernel {
         std::hint::black_box(seen);
     }
 
-    /// Looks at the limits after an event, and tells the tracer.
+    /// Checks the limits and notifies the tracer after an event.
     #[inline]
     fn event_over(&mut self) {
         if self.core.events >= self.core.next_check {
@@ -322,7 +329,7 @@ impl Kernel {
         }
         let core = &mut self.core;
         if core.events - core.instant_since >= core.limits.events_per_instant {
-            core.attention.push(Stop::Limit(Limit::EventsPerInstant));
+            core.pending_stops.push(Stop::Limit(Limit::EventsPerInstant));
         }
         if let Some(tracer) = &mut core.tracer {
             tracer.event_over(core.events, core.digest.value());
@@ -331,10 +338,13 @@ impl Kernel {
 
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
         let text = panic_message(payload);
-        self.core.attention.clear();
-        self.core.violated(vec![(NODE_PANICKED, format!("a handler of {host} panicked: {text}"))]);
-        self.core.attention.clear();
-        // What the handler had done by then is half a step: nothing may build on it.
+        self.core.pending_stops.clear();
+        self.core.violated(vec![(
+            NODE_PANICKED,
+            format!("a handler of {host} panicked: {text}").into(),
+        )]);
+        self.core.pending_stops.clear();
+        // The step is incomplete, so the run must not continue.
         self.core.queue.clear();
     }
 
@@ -342,11 +352,11 @@ impl Kernel {
     fn dispatch(&mut self, raw: u32) {
         match Slot::unpack(raw) {
             Slot::Message(slot) => self.on_message(slot),
-            Slot::Internal(slot) => self.on_internal(slot),
+            Slot::InternalEvent(slot) => self.on_internal(slot),
         }
     }
 
-    /// The true time, which no host knows.
+    /// The simulated time. Nodes cannot read it.
     pub fn now(&self) -> SimTime {
         self.core.now
     }
@@ -361,22 +371,22 @@ impl Kernel {
         self.core.digest.value()
     }
 
-    /// What broke, in order.
+    /// The violations so far, in order.
     pub fn violations(&self) -> &[Violation] {
         &self.core.violations
     }
 
-    /// The history of client operations, without the types of their service.
+    /// The type-erased history of client operations.
     pub fn records(&self) -> &[Record<Value, Value>] {
         &self.history
     }
 
-    /// How operations ended.
+    /// Operation counts by outcome.
     pub fn operations(&self) -> OperationCounts {
         self.operations
     }
 
-    /// The hosts that the run began with, in order.
+    /// The initial members, in order.
     pub fn members(&self) -> &[NodeId] {
         &self.core.shared.members
     }
@@ -386,7 +396,8 @@ impl Kernel {
         &self.core.kinds
     }
 
-    /// Every milestone by name: when it was first reached, and when after heal.
+    /// Each milestone's name, the time it was first reached, and the first such time after the
+    /// heal.
     pub fn milestones(
         &self,
     ) -> impl Iterator<Item = (&'static str, Option<SimTime>, Option<SimTime>)> + '_ {
@@ -398,8 +409,8 @@ impl Kernel {
         self.core.milestones.iter().position(|milestone| milestone.name == name)
     }
 
-    /// The times that [`crate::Sim::keep_host_times`] asked for: by milestone, each host that has
-    /// reached it, in the order of hosts.
+    /// For each milestone, the time at which each host reached it, in host order. Requires
+    /// [`crate::Sim::keep_host_times`].
     pub fn host_times(&self) -> Vec<(&'static str, Vec<(NodeId, SimTime)>)> {
         let reached = |HostTimes { name, first, .. }: &HostTimes| {
             let hosts = (0_u32..).map(NodeId::host).zip(first);
@@ -408,11 +419,11 @@ impl Kernel {
         self.core.host_times.iter().map(reached).collect()
     }
 
-    /// From here on milestones count as reached after heal; those that hold now did so at once.
+    /// Starts the phase after the heal. Milestones that already hold are reached immediately.
     fn restart_milestones(&mut self) {
         self.core.healed_at = Some(self.core.now);
         let now_up = self.core.up;
-        // Hosts that were down boot at this instant, so nothing holds everywhere before. Those that
+        // Count restarting hosts as up, so that cluster-wide milestones wait for them. Hosts that
         // have left do not count.
         let members = self.core.shared.members.iter();
         self.core.up = members.filter(|host| !self.away.contains(host)).count();
@@ -430,7 +441,7 @@ impl Kernel {
         &self.core.counts
     }
 
-    /// Messages and what became of them until now.
+    /// The message counters so far, including messages in flight.
     pub fn messages(&self) -> MessageCounts {
         let mut counts = self.core.counts.clone();
         let in_flight = self.core.messages.iter().filter(|message| message.on_network);

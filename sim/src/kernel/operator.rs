@@ -1,11 +1,11 @@
-//! The operator: hands operations to hosts by hand, over no network.
+//! Operators pass operations directly to hosts, bypassing the network.
 //!
-//! A *submission* is handed to one host, and what becomes of it is nobody's business but the
-//! operator's. What an operator *asks* is in the history like any client's operation: it may be
-//! handed over again and again until a host answers.
+//! [`Kernel::submit`] passes an operation to one host and does not record it in the history.
+//! [`Kernel::ask`] records the operation like a client's, and it can be retried until a host
+//! replies.
 //!
-//! Each submission has an operator of its own, for several may be under way in any order. Who asks
-//! has one operation at a time, like a client, and may ask for another one when it has ended.
+//! Each `submit` uses a new operator id, because submissions may complete in any order. With `ask`,
+//! an operator has one pending operation at a time and can be reused afterwards.
 
 use crate::client::{HistoryEvent, Outcome};
 use crate::id::{NodeId, OpId};
@@ -15,29 +15,28 @@ use crate::kernel::messages::{Body, InFlight};
 use crate::node::Answer;
 use crate::value::Value;
 
-/// What has become of an operation that an operator submitted.
+/// The status of an operator's operation.
 #[derive(Clone, Debug)]
 pub struct Submission<R> {
-    /// The position at which the host has taken it up.
+    /// The position at which the host accepted the operation.
     pub accepted: Option<u64>,
-    /// The last host's answer, if it has left.
+    /// The reply to the latest attempt, once the host has sent it.
     pub answer: Option<Answer<R>>,
 }
 
-/// An operation of the operator's.
-pub(crate) struct Submitted {
+pub(crate) struct OperatorRequest {
     id: OpId,
     op: Value,
     so_far: Submission<Value>,
-    /// Whether it is in the history, and has not ended there.
+    /// Whether the history has its invocation but no completion yet.
     is_open: bool,
-    /// Whether a host that has been asked may carry it out without its answer being known.
+    /// Whether an earlier attempt may have taken effect without a reply.
     is_doubtful: bool,
 }
 
 impl Kernel {
-    /// Hands an operation to `host` at once, as an operator at its console would; none if it is
-    /// not up. The answer goes to no client: see [`Kernel::submission`].
+    /// Passes an operation directly to `host`. Returns its number for [`Kernel::submission`], or
+    /// `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Value) -> Option<u64> {
         self.core.hosts.get(host.index()).filter(|host| host.is_up)?;
         let number = self.begin_submission(op, None, false);
@@ -45,9 +44,9 @@ impl Kernel {
         Some(number)
     }
 
-    /// Begins an operation that is in the history, like those of clients. [`Kernel::hand_over`]
-    /// hands it to hosts until one has answered it, or [`Kernel::give_up`] ends it. `before` is
-    /// what the same operator has asked for last, if it was answered.
+    /// Records an operator's invocation in the history. Call [`Kernel::hand_over`] until a host
+    /// replies, or end it with [`Kernel::give_up`]. To reuse an operator, pass its last answered
+    /// operation as `before`.
     pub fn ask(&mut self, op: Value, before: Option<u64>) -> u64 {
         let event = HistoryEvent::Invoke { op: op.clone(), intended: self.core.now };
         let number = self.begin_submission(op, before, true);
@@ -62,22 +61,21 @@ impl Kernel {
             Some(before) => self.operator[before as usize].id.client,
             None => NodeId::operator(number as u32),
         };
-        // Of one operator the later operation has the higher number, as of a client.
+        // An operator's operation numbers increase, like a client's.
         let id = OpId { client, number: number + 1 };
         let so_far = Submission { accepted: None, answer: None };
-        self.operator.push(Submitted { id, op, so_far, is_open, is_doubtful: false });
+        self.operator.push(OperatorRequest { id, op, so_far, is_open, is_doubtful: false });
         number
     }
 
-    /// Which submission a host speaks of. Numbers that it has from a corrupted message may be
-    /// nobody's.
-    fn submitted(&mut self, id: OpId) -> Option<&mut Submitted> {
-        let place = usize::try_from(id.number).ok()?.checked_sub(1)?;
-        self.operator.get_mut(place).filter(|submitted| submitted.id == id)
+    /// Looks up a submission. An id from a corrupted message may not exist.
+    fn submitted(&mut self, id: OpId) -> Option<&mut OperatorRequest> {
+        let index = usize::try_from(id.number).ok()?.checked_sub(1)?;
+        self.operator.get_mut(index).filter(|submitted| submitted.id == id)
     }
 
-    /// Hands an operation to `host`, whoever had it before; false if the host is not up. What the
-    /// last one answered is forgotten.
+    /// Starts a new attempt at `host` and clears the previous reply. Returns false if the host is
+    /// down.
     pub fn hand_over(&mut self, number: u64, host: NodeId) -> bool {
         let found = self.core.hosts.get(host.index()).filter(|_| !host.is_client());
         if found.is_none_or(|host| !host.is_up) {
@@ -92,17 +90,17 @@ impl Kernel {
         true
     }
 
-    /// Nobody waits for the host any longer that was asked last: it may carry the operation out.
-    pub fn doubt(&mut self, number: u64) {
+    /// Abandons the latest attempt, which may still take effect.
+    pub fn abandon_attempt(&mut self, number: u64) {
         self.operator[number as usize].is_doubtful = true;
     }
 
-    /// Ends an operation that has not been answered: nobody knows what becomes of it.
+    /// Completes an unanswered operation as `info`.
     pub fn give_up(&mut self, number: u64) {
         self.end_submission(number, Outcome::Info);
     }
 
-    /// What has become of an operation.
+    /// The status of an operation.
     pub fn submission(&self, number: u64) -> &Submission<Value> {
         &self.operator[number as usize].so_far
     }
@@ -132,7 +130,7 @@ impl Kernel {
         }
     }
 
-    /// Ends an operation in the history, if it is there and has not ended yet.
+    /// Records the completion if the operation is pending in the history.
     fn end_submission(&mut self, number: u64, outcome: Outcome<Value>) {
         let submitted = &mut self.operator[number as usize];
         if std::mem::take(&mut submitted.is_open) {

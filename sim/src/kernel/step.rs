@@ -1,23 +1,23 @@
-//! Steps: calling a handler, and applying what it wants done.
+//! Steps: calls a handler and applies its effects.
 
 use std::time::Duration;
 
 use crate::disk::SyncId;
-use crate::effects::Effect;
+use crate::effects::RawEffect;
 use crate::id::NodeId;
 use crate::invariant::Watch;
 use crate::kernel::Kernel;
-use crate::kernel::core::{Core, Internal, Slot};
+use crate::kernel::core::{Core, InternalEvent, Slot};
+use crate::kernel::crash_points::StepEnd;
 use crate::kernel::host::Timer;
 use crate::kernel::messages::InFlight;
-use crate::kernel::sharp::StepEnd;
 use crate::nodes::{Event, Nodes};
-use crate::observer::Seen;
+use crate::observer::ObserverEvent;
 use crate::sim::RESTARTED;
 use crate::time::SimTime;
-use crate::trace::What;
+use crate::trace::TraceEvent;
 
-/// What an event is, in the digest: one number each, beside the host.
+/// Digest tags for events. The low bits hold the host number.
 pub(super) mod tag {
     pub(super) const TIMER: u64 = 1 << 56;
     pub(super) const BOOT: u64 = 2 << 56;
@@ -26,11 +26,11 @@ pub(super) mod tag {
     pub(super) const DIRECTOR: u64 = 5 << 56;
     pub(super) const DISK: u64 = 6 << 56;
     pub(in crate::kernel) const DISK_ERROR: u64 = 7 << 56;
-    pub(super) const SHARP: u64 = 8 << 56;
+    pub(super) const MID_WRITE_CRASH: u64 = 8 << 56;
 }
 
 impl Kernel {
-    /// Lets a handler of `host` run, and applies its effects.
+    /// Runs a handler of `host` and applies its effects.
     #[inline(always)]
     pub(super) fn handle(&mut self, host: NodeId, call: impl FnOnce(&mut dyn Nodes, &mut Core)) {
         self.core.running = Some(host);
@@ -80,93 +80,107 @@ impl Kernel {
         let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
         // The entry belongs to the event that is about to be counted.
         self.core.events += 1;
-        let parcel = self.core.parcel(slot);
-        self.core.trace(Some(to), What::Handled { from, kind: &kind, parcel }, &text);
+        let message_id = self.core.message_id(slot);
+        self.core.trace(Some(to), TraceEvent::Handled { from, kind: &kind, message_id }, &text);
         self.core.events -= 1;
     }
 
     pub(super) fn on_internal(&mut self, slot: u32) {
         match *self.core.internals.get(slot) {
-            Internal::Timer { host, entry, incarnation } => {
+            InternalEvent::Timer { host, entry, incarnation } => {
                 return self.on_timer(slot, host, entry, incarnation);
             }
-            Internal::Wake { host, incarnation } if self.lives(host, incarnation) => {
+            InternalEvent::Wake { host, incarnation }
+                if self.is_current_incarnation(host, incarnation) =>
+            {
                 self.core.hosts[host.index()].cold().waking = false;
                 self.drain_inbox(host);
             }
-            Internal::StepEnd { host, incarnation } if self.lives(host, incarnation) => {
+            InternalEvent::StepEnd { host, incarnation }
+                if self.is_current_incarnation(host, incarnation) =>
+            {
                 self.core.event(tag::STEP_END | u64::from(host.number()), 0);
                 self.on_step_end(host);
             }
-            Internal::SyncDone { host, incarnation, sync } if self.lives(host, incarnation) => {
+            InternalEvent::SyncDone { host, incarnation, sync }
+                if self.is_current_incarnation(host, incarnation) =>
+            {
                 if !self.is_synced(host, sync) && !self.stall(host, *self.core.internals.get(slot))
                 {
                     self.core.event(tag::SYNC | u64::from(host.number()), 0);
                     self.on_sync_done(host, sync);
                 }
             }
-            Internal::DiskFailed { host, incarnation } if self.lives(host, incarnation) => {
+            InternalEvent::DiskFailed { host, incarnation }
+                if self.is_current_incarnation(host, incarnation) =>
+            {
                 let it = &self.core.hosts[host.index()];
                 if it.ready_at > self.core.now || it.has_inbox() {
-                    return self.postpone(host, Slot::Internal(slot));
+                    return self.postpone(host, Slot::InternalEvent(slot));
                 }
-                self.tell_disk_error(host);
+                self.report_disk_error(host);
             }
-            Internal::SharpCrash { host, incarnation, hold } if self.lives(host, incarnation) => {
-                self.core.event(tag::SHARP | u64::from(host.number()), u64::from(hold.0));
-                self.strike(host, hold, None);
+            InternalEvent::MidWriteCrash { host, incarnation, hold }
+                if self.is_current_incarnation(host, incarnation) =>
+            {
+                self.core.event(tag::MID_WRITE_CRASH | u64::from(host.number()), u64::from(hold.0));
+                self.trigger_crash(host, hold, None);
             }
-            Internal::Disconnect { host, incarnation, .. } if self.lives(host, incarnation) => {
+            InternalEvent::Disconnect { host, incarnation, .. }
+                if self.is_current_incarnation(host, incarnation) =>
+            {
                 return self.on_disconnect(slot, host);
             }
             // Events for a previous incarnation are discarded and not counted.
-            Internal::Wake { .. }
-            | Internal::StepEnd { .. }
-            | Internal::SyncDone { .. }
-            | Internal::SharpCrash { .. }
-            | Internal::DiskFailed { .. }
-            | Internal::Disconnect { .. } => {}
-            Internal::Transmitted { from, to, turn } => self.on_transmitted(from, to, turn),
-            Internal::StreamArrival { from, to, turn } => self.on_stream_arrival(from, to, turn),
-            Internal::StreamRetry { from, to, turn } => self.on_stream_retry(from, to, turn),
-            Internal::DeadLink { from, to, turn } => self.on_dead_link(from, to, turn),
-            Internal::Boot { host, after } => {
+            InternalEvent::Wake { .. }
+            | InternalEvent::StepEnd { .. }
+            | InternalEvent::SyncDone { .. }
+            | InternalEvent::MidWriteCrash { .. }
+            | InternalEvent::DiskFailed { .. }
+            | InternalEvent::Disconnect { .. } => {}
+            InternalEvent::Transmitted { from, to, turn } => self.on_transmitted(from, to, turn),
+            InternalEvent::StreamArrival { from, to, turn } => {
+                self.on_stream_arrival(from, to, turn)
+            }
+            InternalEvent::StreamRetry { from, to, turn } => self.on_stream_retry(from, to, turn),
+            InternalEvent::DeadLink { from, to, turn } => self.on_dead_link(from, to, turn),
+            InternalEvent::Boot { host, after } => {
                 let it = &self.core.hosts[host.index()];
                 if !it.is_up && it.machine.incarnation == after {
                     self.boot(host);
                 }
             }
-            Internal::ClientWake { client, wake } => self.on_client_wake(client, wake),
-            Internal::ClientArrival { client } => self.on_client_arrival(client),
-            Internal::ClientRetry { client, op, attempt } => {
+            InternalEvent::ClientWake { client, wake } => self.on_client_wake(client, wake),
+            InternalEvent::ClientArrival { client } => self.on_client_arrival(client),
+            InternalEvent::ClientRetry { client, op, attempt } => {
                 self.on_client_retry(client, op, attempt);
             }
-            Internal::ClientTimeout { client, op } => self.on_client_timeout(client, op),
-            Internal::Director { tag } => {
+            InternalEvent::ClientTimeout { client, op } => self.on_client_timeout(client, op),
+            InternalEvent::Director { tag } => {
                 self.core.event(tag::DIRECTOR, tag);
-                self.core.attention.push(crate::kernel::Stop::Wake(tag));
+                self.core.pending_stops.push(crate::kernel::Stop::Wake(tag));
             }
         }
         self.core.internals.remove(slot);
     }
 
-    /// Whether this is still the life of the host that the event was meant for.
+    /// Whether the host is up and still in this incarnation.
     #[inline]
-    fn lives(&self, host: NodeId, incarnation: u32) -> bool {
+    fn is_current_incarnation(&self, host: NodeId, incarnation: u32) -> bool {
         let host = &self.core.hosts[host.index()];
         host.is_up && host.machine.incarnation == incarnation
     }
 
-    /// Boots a host: its memory is new, its disk is what survived.
+    /// Starts a new incarnation with fresh memory and the existing disk.
     pub(super) fn boot(&mut self, id: NodeId) {
         let host = &mut self.core.hosts[id.index()];
         host.machine.incarnation += 1;
         let incarnation = host.machine.incarnation;
         self.core.event(tag::BOOT | u64::from(id.number()), u64::from(incarnation));
-        self.core.trace(Some(id), What::Boot { incarnation }, &"");
+        self.core.trace(Some(id), TraceEvent::Boot { incarnation }, &"");
         self.handle(id, |nodes, core| {
             nodes.boot(id, core);
-            core.show(&Seen::Booted { host: id });
+            core.show(&ObserverEvent::Booted { host: id });
             if incarnation > 1 {
                 core.reach_by_name(RESTARTED);
             }
@@ -174,13 +188,13 @@ impl Kernel {
         });
     }
 
-    /// A handler has returned: applies its effects, now or when its busy time is over.
+    /// Applies a handler's effects, either now or after its busy time.
     #[inline(always)]
     fn step_over(&mut self, id: NodeId) {
         if self.core.hosts[id.index()].machine.is_slow || self.always_slow {
             self.slow_step_over(id);
-        } else if let [Effect::Send { to, message }] = self.core.effects[..] {
-            // Most steps send one message, which owns nothing to drop.
+        } else if let [RawEffect::Send { to, message }] = self.core.effects[..] {
+            // Fast path: most steps send one message. `RawEffect::Send` needs no drop.
             std::mem::forget(self.core.effects.pop());
             self.send(id, to, message, None);
         } else if !self.core.effects.is_empty() {
@@ -188,7 +202,7 @@ impl Kernel {
         }
     }
 
-    /// The step touched the disk or took time.
+    /// The slow path, for steps that access the disk, take time or may trigger a fault.
     #[inline(never)]
     fn slow_step_over(&mut self, id: NodeId) {
         let machine = &mut self.core.hosts[id.index()].machine;
@@ -198,7 +212,7 @@ impl Kernel {
             self.core.digest.fold2(tag::DISK | u64::from(id.number()), machine.disk_folded);
         }
         if self.always_slow {
-            self.special_step_over(id);
+            self.apply_step_faults(id);
         }
         let machine = &self.core.hosts[id.index()].machine;
         if machine.busy != Duration::ZERO || machine.reads.count != 0 {
@@ -217,7 +231,7 @@ impl Kernel {
         self.finish_step(id);
     }
 
-    /// The effects of a step that took time leave now, and the host goes on with its inbox.
+    /// Applies the deferred effects of a step that took time, then resumes the inbox.
     pub(super) fn finish_step(&mut self, id: NodeId) {
         let cold = self.core.hosts[id.index()].cold();
         cold.step_over = false;
@@ -225,7 +239,7 @@ impl Kernel {
             return;
         };
         self.core.effects = list;
-        self.core.hosts[id.index()].settle_ready();
+        self.core.hosts[id.index()].update_ready();
         self.core.running = Some(id);
         self.apply(id);
         self.core.running = None;
@@ -233,7 +247,7 @@ impl Kernel {
             cold.sync_failed_in_step = false;
         }
         self.wake_if_waiting(id);
-        self.go_on_stopping(id);
+        self.continue_stopping(id);
     }
 
     /// Applies the effects of a step in program order.
@@ -244,18 +258,19 @@ impl Kernel {
         }
         let mut list = std::mem::take(&mut self.core.effects);
         let mut gate = None;
-        let mut end = StepEnd::Lives;
+        let mut end = StepEnd::Completes;
         for effect in list.drain(..) {
             self.apply_one(id, effect, &mut gate, &mut end);
         }
         // Keeps the allocation; nothing can have been appended meanwhile.
         self.core.effects = list;
-        self.settle_step(id, gate, end);
+        self.conclude_step(id, gate, end);
     }
 
-    /// All effects of a step are applied; `gate` is what its last outputs wait for.
+    /// Ends a step after its effects are applied. `gate` is the sync that its last outputs wait
+    /// for.
     #[inline(always)]
-    pub(super) fn settle_step(&mut self, id: NodeId, gate: Option<SyncId>, end: StepEnd) {
+    pub(super) fn conclude_step(&mut self, id: NodeId, gate: Option<SyncId>, end: StepEnd) {
         if gate == Some(SyncId::NEVER) {
             self.drop_outputs(id, SyncId::NEVER);
         }
@@ -266,52 +281,55 @@ impl Kernel {
     pub(super) fn apply_one(
         &mut self,
         id: NodeId,
-        effect: Effect,
+        effect: RawEffect,
         gate: &mut Option<SyncId>,
         end: &mut StepEnd,
     ) {
         match effect {
-            Effect::Send { to, message } => self.send(id, to, message, *gate),
-            Effect::Broadcast { message } => self.send_copies(id, message, *gate),
-            Effect::SetTimer { timer, digest, after } => self.set_timer(id, timer, digest, after),
-            Effect::CancelTimer { timer } => {
+            RawEffect::Send { to, message } => self.send(id, to, message, *gate),
+            RawEffect::Broadcast { message } => self.send_copies(id, message, *gate),
+            RawEffect::SetTimer { timer, digest, after } => {
+                self.set_timer(id, timer, digest, after)
+            }
+            RawEffect::CancelTimer { timer } => {
                 self.core.hosts[id.index()].timers[timer as usize].armed = false;
             }
-            Effect::Work { timer, digest, time } => {
+            RawEffect::Work { timer, digest, time } => {
                 let takes = self.time_for_work(id, time);
                 self.set_timer(id, timer, digest, takes);
             }
-            Effect::Reply { answer } => self.send_reply(id, answer, *gate),
-            Effect::Accepted { id: op, position } => self.accepted(op, position),
-            Effect::Deliver(item) => {
+            RawEffect::Reply { answer } => self.send_reply(id, answer, *gate),
+            RawEffect::Accepted { id: op, position } => self.accepted(op, position),
+            RawEffect::Deliver(item) => {
                 let event = Event::Delivered { host: id, item: &*item };
                 self.nodes.observe(event, &mut self.core);
-                self.core.show(&Seen::Delivered { host: id, item: &*item });
+                self.core.show(&ObserverEvent::Delivered { host: id, item: &*item });
             }
-            Effect::Inner(inner) => {
+            RawEffect::Inner(inner) => {
                 let event = Event::Inner { host: id, inner: &inner };
                 self.nodes.observe(event, &mut self.core);
             }
-            // A narrow sync may join an earlier one than the gate already waits for.
-            Effect::Sync(request) => *gate = (*gate).max(self.gate(id, request)),
-            Effect::Reached(name) => self.core.reach_by_name(name),
-            Effect::Note(text) => self.core.trace(Some(id), What::Note, &text),
-            Effect::Crash => *end = StepEnd::Crashes,
-            Effect::DiskAt(_) | Effect::Nothing => {}
-            Effect::Cut { hold, operation } => *end = StepEnd::Struck { hold, operation },
+            // A file or directory sync may join an older sync, so keep the later of the two.
+            RawEffect::Sync(request) => *gate = (*gate).max(self.gate(id, request)),
+            RawEffect::Reached(name) => self.core.reach_by_name(name),
+            RawEffect::Note(text) => self.core.trace(Some(id), TraceEvent::Note, &text),
+            RawEffect::Crash => *end = StepEnd::Crashes,
+            RawEffect::DiskAt(_) | RawEffect::Nothing => {}
+            RawEffect::Cut { hold, operation } => *end = StepEnd::Interrupted { hold, operation },
         }
     }
 
     #[inline(always)]
     pub(super) fn end_step(&mut self, id: NodeId, end: StepEnd) {
         match end {
-            StepEnd::Lives => {}
+            StepEnd::Completes => {}
             StepEnd::Crashes => self.crash_by_itself(id),
-            StepEnd::Struck { hold, operation } => self.strike(id, hold, Some(operation)),
+            StepEnd::Interrupted { hold, operation } => {
+                self.trigger_crash(id, hold, Some(operation))
+            }
         }
     }
 
-    /// Sets the timer that the host knows by this number.
     #[inline(never)]
     fn set_timer(&mut self, id: NodeId, timer: u32, digest: u64, after: Duration) {
         let host = &mut self.core.hosts[id.index()];
@@ -331,9 +349,9 @@ impl Kernel {
         let entry = timer as usize;
         match host.timers.get_mut(entry) {
             Some(old) => {
-                // What the queue still holds comes up early enough, and is then put back. At the
-                // same time it would come up in the order of the old setting; and what is due may
-                // already wait in the inbox, among things that are due before this.
+                // Reuse the old queue entry only if it is strictly earlier: it will requeue itself.
+                // At an equal time it would keep its old sequence number. If it is already due, it
+                // may be in the inbox, ahead of events that must precede the new deadline.
                 let usable = now < old.queued_at && old.queued_at < at;
                 let (ticket, queued_at) = (old.ticket.filter(|_| usable), old.queued_at);
                 *old = Timer { ticket, queued_at, ..set };
@@ -341,7 +359,7 @@ impl Kernel {
             None => host.timers.push(set),
         }
         if self.core.tracer.is_some() {
-            self.trace_timer(id, timer, What::TimerSet { timer, at });
+            self.trace_timer(id, timer, TraceEvent::TimerSet { timer, at });
         }
         if stopped {
             self.note_stopped_timer(id, entry, after);
@@ -352,26 +370,26 @@ impl Kernel {
 
     #[cold]
     #[inline(never)]
-    fn trace_timer(&mut self, id: NodeId, timer: u32, what: What<'_>) {
+    fn trace_timer(&mut self, id: NodeId, timer: u32, what: TraceEvent<'_>) {
         let text = self.nodes.timer_text(id, timer);
         self.core.trace(Some(id), what, &text);
     }
 
-    /// Puts a timer into the queue at its time, in the order in which it was set.
+    /// Queues a timer with the sequence number it got when it was set.
     pub(super) fn queue_timer(&mut self, id: NodeId, entry: usize) {
         let host = &mut self.core.hosts[id.index()];
         let incarnation = host.machine.incarnation;
         let timer = &mut host.timers[entry];
-        let internal = Internal::Timer { host: id, entry: entry as u32, incarnation };
+        let internal = InternalEvent::Timer { host: id, entry: entry as u32, incarnation };
         let slot = self.core.internals.insert(internal);
         timer.ticket = Some(slot);
         timer.queued_at = timer.at;
-        let raw = Slot::Internal(slot).pack();
+        let raw = Slot::InternalEvent(slot).pack();
         self.core.queue.push(crate::queue::Key::pack(timer.at, timer.sequence, raw));
     }
 
     fn on_timer(&mut self, slot: u32, id: NodeId, entry: u32, incarnation: u32) {
-        if !self.lives(id, incarnation) {
+        if !self.is_current_incarnation(id, incarnation) {
             self.core.internals.remove(slot);
             return;
         }
@@ -383,7 +401,7 @@ impl Kernel {
             let current = timer.ticket == Some(slot);
             if current {
                 timer.ticket = None;
-                // One that stands still with its clock is queued when that goes on.
+                // A timer on a frozen clock is queued when the clock resumes.
                 if timer.armed && timer.at != SimTime::MAX {
                     self.queue_timer(id, entry as usize);
                 }
@@ -391,12 +409,12 @@ impl Kernel {
             return;
         }
         if host.ready_at > now || host.has_inbox() {
-            return self.postpone(id, Slot::Internal(slot));
+            return self.postpone(id, Slot::InternalEvent(slot));
         }
         self.fire_timer(slot, id, entry);
     }
 
-    /// The timer is due, and its host ready.
+    /// The timer must be due and its host ready.
     fn fire_timer(&mut self, slot: u32, id: NodeId, entry: u32) {
         self.core.internals.remove(slot);
         let timer = &mut self.core.hosts[id.index()].timers[entry as usize];
@@ -405,13 +423,13 @@ impl Kernel {
         let digest = timer.digest;
         self.core.event(tag::TIMER | u64::from(id.number()), digest);
         if self.core.tracer.is_some() {
-            self.trace_timer(id, entry, What::TimerFired { timer: entry });
+            self.trace_timer(id, entry, TraceEvent::TimerFired { timer: entry });
         }
         self.handle(id, |nodes, core| nodes.timer(id, entry, core));
     }
 
-    /// Something came for a host that cannot handle it now: down, paused, busy, or with older
-    /// things in its inbox.
+    /// Appends an event to the inbox of a host that is not ready. Drops it if the host is down or
+    /// the inbox is full.
     #[cold]
     pub(super) fn postpone(&mut self, id: NodeId, slot: Slot) {
         if !self.core.hosts[id.index()].is_up {
@@ -428,34 +446,34 @@ impl Kernel {
         self.wake_if_waiting(id);
     }
 
-    /// Whether this counts in a bounded inbox: what a host says to itself never crosses the
-    /// network, and what an operator submits neither, so neither is dropped there.
+    /// Whether the event counts towards the inbox limit. Loopback and operator messages bypass the
+    /// network and are exempt.
     fn came_by_network(&self, slot: Slot) -> bool {
         match slot {
-            // Nothing of a stream is dropped: its sender waits.
+            // Streams model flow control, so a full inbox never drops their messages.
             Slot::Message(slot) => {
                 let InFlight { from, to, on_network, .. } = *self.core.messages.get(slot);
                 on_network && !self.core.network.is_stream(from, to)
             }
-            Slot::Internal(_) => false,
+            Slot::InternalEvent(_) => false,
         }
     }
 
-    /// Makes sure that the inbox is looked at when the host is ready.
+    /// Schedules a wake-up if the inbox is not empty.
     pub(super) fn wake_if_waiting(&mut self, id: NodeId) {
         let now = self.core.now;
         let host = &mut self.core.hosts[id.index()];
         let (ready_at, incarnation) = (host.ready_at, host.machine.incarnation);
         let cold = host.cold();
-        // While it is paused or stopping, or while a step lasts, its end does this.
+        // A paused, busy or stopping host is woken when that state ends.
         if cold.inbox.is_empty() || cold.waking || cold.is_held() {
             return;
         }
         cold.waking = true;
-        self.core.push_internal(ready_at.max(now), Internal::Wake { host: id, incarnation });
+        self.core.push_internal(ready_at.max(now), InternalEvent::Wake { host: id, incarnation });
     }
 
-    /// Handles the first thing in the inbox, and comes back for the next.
+    /// Handles the first event in the inbox and schedules the next.
     fn drain_inbox(&mut self, id: NodeId) {
         let now = self.core.now;
         let host = &mut self.core.hosts[id.index()];
@@ -475,25 +493,25 @@ impl Kernel {
                 let message = *self.core.messages.get(slot);
                 self.deliver_message(slot, &message);
             }
-            Slot::Internal(slot) => self.handle_waiting_internal(slot),
+            Slot::InternalEvent(slot) => self.handle_waiting_internal(slot),
         }
         self.wake_if_waiting(id);
     }
 
-    /// A timer waited in the inbox, which may have been cancelled or set again meanwhile; or a
-    /// disk's error; or the news that a stream has broken.
+    /// Handles a timer, disk error or disconnect from the inbox. A timer may have been cancelled or
+    /// reset while it waited.
     fn handle_waiting_internal(&mut self, slot: u32) {
         let (host, entry) = match *self.core.internals.get(slot) {
-            Internal::Timer { host, entry, .. } => (host, entry),
-            Internal::DiskFailed { host, .. } => {
+            InternalEvent::Timer { host, entry, .. } => (host, entry),
+            InternalEvent::DiskFailed { host, .. } => {
                 self.core.internals.remove(slot);
-                return self.tell_disk_error(host);
+                return self.report_disk_error(host);
             }
-            Internal::Disconnect { .. } => return self.deliver_disconnect(slot),
-            other => unreachable!("{other:?} waits in no inbox"),
+            InternalEvent::Disconnect { .. } => return self.deliver_disconnect(slot),
+            other => unreachable!("{other:?} cannot be in an inbox"),
         };
         let timer = &self.core.hosts[host.index()].timers[entry as usize];
-        // Set again, it has another ticket.
+        // A timer that was reset has a different ticket.
         if timer.ticket == Some(slot) && timer.armed {
             return self.fire_timer(slot, host, entry);
         }

@@ -1,31 +1,31 @@
-//! Ordered streams at work: what leaves, waits, arrives in order, and breaks.
+//! Ordered streams: transmission, retransmission, in-order delivery and resets.
 
 use std::time::Duration;
 
 use crate::id::NodeId;
 use crate::kernel::Kernel;
-use crate::kernel::core::{Core, Internal, Slot};
+use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::InFlight;
-use crate::network::{Dropped, Fate, Item, Packet, Segment, StreamConfig, Waiting};
+use crate::network::{Delivery, Dropped, Frame, Outgoing, Packet, Segment, StreamConfig};
 use crate::sim::STREAM_BROKEN;
 use crate::time::SimTime;
-use crate::trace::What;
+use crate::trace::TraceEvent;
 
-/// What an event is, in the digest.
+/// The digest tag for disconnect events.
 const TAG: u64 = 9 << 56;
 
-/// What has become of an attempt to transmit a message.
+/// The result of one transmission attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
     Left,
-    /// It must be sent again.
+    /// The message must be retransmitted.
     Lost,
     /// The queue of its link is full.
     Full,
 }
 
 impl Kernel {
-    /// A message leaves its host on a stream. It opens if it must.
+    /// Sends a message on a stream, opening the stream if needed.
     pub(super) fn send_on_stream(&mut self, slot: u32) {
         let InFlight { from, to, kind, word, size, .. } = *self.core.messages.get(slot);
         let side = self.core.network.stream_side(from, to);
@@ -43,16 +43,16 @@ impl Kernel {
         let blocked = self.core.network.is_blocked(from, to);
         let lane = self.core.network.stream_side(from, to).out;
         let waits = blocked || !lane.held.is_empty();
-        lane.held.push_back(Waiting::Message(segment));
+        lane.held.push_back(Outgoing::Message(segment));
         if !waits {
             self.flush(from, to);
         }
     }
 
-    /// Transmits what waits, until something has to be sent again or there is no more room.
+    /// Transmits queued messages until one is lost or the link is full.
     fn flush(&mut self, from: NodeId, to: NodeId) {
         while let Some(first) = self.core.network.stream_side(from, to).out.held.front().copied() {
-            let Waiting::Message(segment) = first else {
+            let Outgoing::Message(segment) = first else {
                 if !self.close_lane(from, to) {
                     return;
                 }
@@ -76,54 +76,53 @@ impl Kernel {
         }
     }
 
-    /// The news that a process has ended leaves behind all that it said; false if some of that is
-    /// still in the transmitter of the link.
+    /// Sends the close after all earlier messages. Returns false if the link is still transmitting.
     fn close_lane(&mut self, from: NodeId, to: NodeId) -> bool {
         let idle = self.core.network.transmitter(from, to).is_idle();
         let lane = self.core.network.stream_side(from, to).out;
         if idle {
             lane.held.pop_front();
-            self.core.fly_reset(from, to);
+            self.core.send_reset(from, to);
         } else {
             lane.wants_room = true;
         }
         idle
     }
 
-    /// The first message that waits is due to be sent again: also at the deadline, because a link
-    /// that is free by then must not break its stream.
+    /// Retransmits the first queued message. This also runs at the `dead_link` deadline, so a
+    /// stream survives if its link has recovered by then.
     pub(super) fn on_stream_retry(&mut self, from: NodeId, to: NodeId, turn: u32) {
         let blocked = self.core.network.is_blocked(from, to);
         let lane = self.core.network.stream_side(from, to).out;
-        // While the link is held, nothing is lost; letting it go begins anew.
+        // A blocked link does not retransmit. Its release restarts transmission.
         if lane.retry_turn != turn || lane.losses == 0 || blocked {
             return;
         }
         self.flush(from, to);
     }
 
-    /// Something arrives, unless the stream has broken meanwhile.
+    /// Delivers the next frame, unless the stream broke in the meantime.
     pub(super) fn on_stream_arrival(&mut self, from: NodeId, to: NodeId, turn: u32) {
-        match self.core.network.stream_side(from, to).out.land(turn) {
+        match self.core.network.stream_side(from, to).out.receive_frame(turn) {
             None => {}
-            Some(Item::Reset) => {
-                // At once: what was sent after it may arrive at the same time.
+            Some(Frame::Reset) => {
+                // Notify immediately, because a later message may arrive at the same instant.
                 let side = self.core.network.stream_side(to, from);
                 side.end.reset_coming = side.back.brings_reset();
                 let slot = self.prepare_disconnect(to, from);
                 self.on_disconnect(slot, to);
             }
-            // Nobody listens: its machine says so.
-            Some(Item::Message(slot)) if !self.is_up(to) => {
+            // The process is down, so its machine responds with a reset.
+            Some(Frame::Message(slot)) if !self.is_up(to) => {
                 self.drop_arrival(Slot::Message(slot), "host_down");
                 self.reset(to, from);
             }
-            Some(Item::Message(slot)) => self.on_message(slot),
+            Some(Frame::Message(slot)) => self.on_message(slot),
         }
     }
 
-    /// The link has room again, or is free: what waits goes on.
-    pub(super) fn stream_has_room(&mut self, from: NodeId, to: NodeId) {
+    /// Resumes a stream that waited for room on its link.
+    pub(super) fn on_link_ready(&mut self, from: NodeId, to: NodeId) {
         if !self.core.network.has_stream(from, to) || self.core.network.is_blocked(from, to) {
             return;
         }
@@ -132,23 +131,23 @@ impl Kernel {
         }
     }
 
-    /// No fault cuts or clogs the link any more.
-    pub(super) fn stream_freed(&mut self, from: NodeId, to: NodeId) {
+    /// Resumes a stream after the last cut or clog of its link is released.
+    pub(super) fn resume_stream(&mut self, from: NodeId, to: NodeId) {
         if !self.core.network.has_stream(from, to) || self.core.network.is_blocked(from, to) {
             return;
         }
         let lane = self.core.network.stream_side(from, to).out;
         lane.losses = 0;
         if std::mem::take(&mut lane.reset_held) {
-            self.core.fly_reset(from, to);
+            self.core.send_reset(from, to);
         }
         self.flush(from, to);
     }
 
-    /// A fault loses nothing on these links any more. What was lost is sent again at once, lest a
-    /// pause that has doubled many times outlasts the heal; another fault may still lose it, so
-    /// the watch over its losses goes on.
-    pub(super) fn streams_eased(&mut self, links: &[(NodeId, NodeId)]) {
+    /// Retransmits immediately after a lossy fault ends. Otherwise the exponential backoff could
+    /// outlast the heal. The `dead_link` deadline stays, because another fault may still drop the
+    /// message.
+    pub(super) fn retransmit_now(&mut self, links: &[(NodeId, NodeId)]) {
         for &(from, to) in links {
             if self.core.network.has_stream(from, to)
                 && !self.core.network.is_blocked(from, to)
@@ -159,7 +158,7 @@ impl Kernel {
         }
     }
 
-    /// If the link is cut, the stream breaks when it has been for too long.
+    /// Starts the `dead_link` timeout if the link is cut.
     pub(super) fn watch_cut(&mut self, from: NodeId, to: NodeId) {
         if !self.core.network.is_cut(from, to) {
             return;
@@ -169,15 +168,15 @@ impl Kernel {
         lane.cut_turn = lane.cut_turn.wrapping_add(1);
         let turn = lane.cut_turn;
         let at = self.core.now.saturating_add(dead_link);
-        self.core.push_internal(at, Internal::DeadLink { from, to, turn });
+        self.core.push_internal(at, InternalEvent::DeadLink { from, to, turn });
     }
 
-    pub(super) fn stream_mended(&mut self, from: NodeId, to: NodeId) {
+    pub(super) fn on_cut_released(&mut self, from: NodeId, to: NodeId) {
         if self.core.network.has_stream(from, to) {
             let lane = self.core.network.stream_side(from, to).out;
             lane.cut_turn = lane.cut_turn.wrapping_add(1);
         }
-        self.stream_freed(from, to);
+        self.resume_stream(from, to);
     }
 
     pub(super) fn on_dead_link(&mut self, from: NodeId, to: NodeId, turn: u32) {
@@ -186,7 +185,7 @@ impl Kernel {
         }
     }
 
-    /// The network has given up: what is under way is gone, and both ends are told.
+    /// Breaks a stream after a timeout: drops its messages and notifies both ends.
     fn break_stream(&mut self, one: NodeId, other: NodeId) {
         let now = self.core.now;
         let (out, back, was_open) = self.core.network.stream_side(one, other).clear(now);
@@ -197,7 +196,7 @@ impl Kernel {
             let was_coming = std::mem::take(&mut end.reset_coming);
             if self.is_up(host) && (was_open || was_coming) {
                 let slot = self.prepare_disconnect(host, peer);
-                self.core.push(now, Slot::Internal(slot));
+                self.core.push(now, Slot::InternalEvent(slot));
             }
         }
         if was_open {
@@ -205,7 +204,7 @@ impl Kernel {
         }
     }
 
-    /// `host` has crashed: its streams are no more.
+    /// Resets the streams of a crashed host.
     pub(super) fn reset_streams_of(&mut self, host: NodeId) {
         for peer in self.core.network.stream_peers(host) {
             *self.core.network.stream_side(host, peer).end = Default::default();
@@ -215,8 +214,8 @@ impl Kernel {
         }
     }
 
-    /// `host` has ended in good order: its machine goes on with what it said, retransmissions and
-    /// all, and then closes its streams. What others say to it is lost.
+    /// Closes the streams of a host that stopped gracefully. Its outgoing messages are delivered
+    /// first, with retransmissions. Incoming messages are lost.
     pub(super) fn close_streams_of(&mut self, host: NodeId) {
         let now = self.core.now;
         for peer in self.core.network.stream_peers(host) {
@@ -234,8 +233,8 @@ impl Kernel {
         }
     }
 
-    /// The machine of `gone` has no connection with `peer` any more, and says so: the news takes
-    /// the mean latency of the link, and is told when it arrives. True if there was one.
+    /// Sends a reset from `gone` to `peer`, which takes the link's mean latency. Returns true if
+    /// the stream was open.
     fn reset(&mut self, gone: NodeId, peer: NodeId) -> bool {
         let now = self.core.now;
         let peer_is_up = self.is_up(peer);
@@ -250,17 +249,18 @@ impl Kernel {
             return was_open;
         }
         if let Some(at) = flying_until {
-            // The news that is on its way already will do.
-            self.core.fly(gone, peer, Item::Reset, at);
+            // Keep the arrival time of the reset that was already in flight.
+            self.core.send_frame(gone, peer, Frame::Reset, at);
         } else if held || self.core.network.is_blocked(gone, peer) {
             self.core.network.stream_side(gone, peer).out.reset_held = true;
         } else {
-            self.core.fly_reset(gone, peer);
+            self.core.send_reset(gone, peer);
         }
         was_open
     }
 
-    /// What a broken stream loses: into a cut what a cut has held, else on the way.
+    /// Drops the messages of a broken stream. Those blocked by a cut count as `cut`, the rest as
+    /// `lost`.
     fn count_broken(&mut self, from: NodeId, to: NodeId, dropped: Dropped) {
         let cut = self.core.network.is_cut(from, to);
         for slot in dropped.held {
@@ -268,41 +268,40 @@ impl Kernel {
             self.drop_arrival(Slot::Message(slot), why);
         }
         let queued = self.core.network.transmitter(from, to).abandon();
-        for slot in dropped.flying.into_iter().chain(queued) {
+        for slot in dropped.in_flight.into_iter().chain(queued) {
             self.drop_arrival(Slot::Message(slot), "lost");
         }
     }
 
-    /// `host` is to be told that its stream with `peer` is no more.
+    /// Creates a disconnect event for `host` and returns its slot.
     fn prepare_disconnect(&mut self, host: NodeId, peer: NodeId) -> u32 {
-        self.core.network.stream_side(host, peer).end.untold += 1;
+        self.core.network.stream_side(host, peer).end.pending_disconnects += 1;
         let incarnation = self.core.hosts[host.index()].machine.incarnation;
-        self.core.internals.insert(Internal::Disconnect { host, peer, incarnation })
+        self.core.internals.insert(InternalEvent::Disconnect { host, peer, incarnation })
     }
 
-    /// `host` is told, now or when it is ready.
+    /// Notifies `host` now, or when it is ready.
     pub(super) fn on_disconnect(&mut self, slot: u32, host: NodeId) {
         let it = &self.core.hosts[host.index()];
         if it.ready_at > self.core.now || it.has_inbox() {
-            self.postpone(host, Slot::Internal(slot));
+            self.postpone(host, Slot::InternalEvent(slot));
         } else {
             self.deliver_disconnect(slot);
         }
     }
 
     pub(super) fn deliver_disconnect(&mut self, slot: u32) {
-        let Internal::Disconnect { host, peer, .. } = self.core.internals.remove(slot) else {
-            unreachable!("a disconnect, as whoever called saw");
+        let InternalEvent::Disconnect { host, peer, .. } = self.core.internals.remove(slot) else {
+            unreachable!("the caller checked that the event is a disconnect");
         };
         self.core.event(TAG | u64::from(host.number()), u64::from(peer.number()));
-        self.core.network.stream_side(host, peer).end.untold -= 1;
-        self.core.trace(Some(host), What::Disconnected { peer }, &"");
+        self.core.network.stream_side(host, peer).end.pending_disconnects -= 1;
+        self.core.trace(Some(host), TraceEvent::Disconnected { peer }, &"");
         self.handle(host, |nodes, core| nodes.disconnect(host, peer, core));
     }
 }
 
 impl Core {
-    /// One attempt to transmit a message.
     fn transmit(&mut self, from: NodeId, to: NodeId, segment: Segment) -> Attempt {
         let Segment { slot, size, .. } = segment;
         if !self.network.admits(from, to, size) {
@@ -311,16 +310,20 @@ impl Core {
         let fate = self.network.route_segment((from, to), segment, self.now);
         let mut packet = Packet { slot: None, size, delay_ns: 0 };
         match fate {
-            Fate::Arrives(at) => {
+            Delivery::Arrives(at) => {
                 packet.delay_ns = at.nanos() - self.now.nanos();
                 packet.slot = Some(slot);
                 self.transmit_packet(from, to, packet);
                 Attempt::Left
             }
-            Fate::Lost | Fate::Cut | Fate::Clogged(_) | Fate::Queued(_) | Fate::Detour => {
+            Delivery::Lost
+            | Delivery::Cut
+            | Delivery::Clogged(_)
+            | Delivery::Queued(_)
+            | Delivery::SlowPath => {
                 self.transmit_packet(from, to, packet);
                 let lane = self.network.stream_side(from, to).out;
-                if let Some(Waiting::Message(first)) = lane.held.front_mut() {
+                if let Some(Outgoing::Message(first)) = lane.held.front_mut() {
                     first.attempts += 1;
                 }
                 Attempt::Lost
@@ -328,14 +331,14 @@ impl Core {
         }
     }
 
-    /// Whether the first message that waits has been lost again and again for `dead_link`.
+    /// Whether retransmissions of the first queued message have failed for `dead_link`.
     fn has_lost_for_too_long(&mut self, from: NodeId, to: NodeId) -> bool {
         let dead_link = self.network.stream_config().dead_link;
         let lane = self.network.stream_side(from, to).out;
         lane.losses > 0 && self.now >= lane.losing_since.saturating_add(dead_link)
     }
 
-    /// The first message that waits was lost: it is sent again after the time-out, which doubles.
+    /// Schedules a retransmission with exponential backoff.
     fn retransmit_later(&mut self, from: NodeId, to: NodeId) {
         let now = self.now;
         let StreamConfig { dead_link, retransmit } = self.network.stream_config();
@@ -349,17 +352,17 @@ impl Core {
         lane.losses += 1;
         lane.retry_turn = lane.retry_turn.wrapping_add(1);
         let turn = lane.retry_turn;
-        self.push_internal(at, Internal::StreamRetry { from, to, turn });
+        self.push_internal(at, InternalEvent::StreamRetry { from, to, turn });
     }
 
-    /// Puts something on its way, to arrive at `at` or behind what is there.
-    pub(super) fn fly(&mut self, from: NodeId, to: NodeId, item: Item, at: SimTime) {
-        let (at, turn) = self.network.stream_side(from, to).out.fly(item, at);
-        self.push_internal(at, Internal::StreamArrival { from, to, turn });
+    /// Schedules a frame to arrive at `at`, but not before earlier frames.
+    pub(super) fn send_frame(&mut self, from: NodeId, to: NodeId, item: Frame, at: SimTime) {
+        let (at, turn) = self.network.stream_side(from, to).out.send_frame(item, at);
+        self.push_internal(at, InternalEvent::StreamArrival { from, to, turn });
     }
 
-    fn fly_reset(&mut self, from: NodeId, to: NodeId) {
+    fn send_reset(&mut self, from: NodeId, to: NodeId) {
         let at = self.now.saturating_add_nanos(self.network.mean_latency_ns(from, to));
-        self.fly(from, to, Item::Reset, at);
+        self.send_frame(from, to, Frame::Reset, at);
     }
 }

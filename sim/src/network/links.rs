@@ -19,7 +19,7 @@ pub struct NodeSet(Arc<NodeSetData>);
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct NodeSetData {
-    /// Comes first, so that a comparison of different sets ends here.
+    /// The first field, so that comparing different sets usually stops here.
     digest: u64,
     given: Vec<NodeId>,
     sorted: Vec<NodeId>,
@@ -96,7 +96,7 @@ impl Product {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Links {
     pub(super) pairs: Vec<LinkId>,
-    /// Invariant: each has a link, and shares none with another product or with `pairs`.
+    /// Invariant: products are non-empty, and disjoint from each other and from `pairs`.
     pub(super) products: Vec<Product>,
 }
 

@@ -16,7 +16,7 @@ type Heal = fn(&mut World);
 /// What a host reads: its wall clock, and its monotonic clock, in nanoseconds.
 type Readings = Rc<RefCell<Vec<(i64, u128)>>>;
 
-/// Hosts that read their clocks on order, or set a timer to go off after so many milliseconds.
+/// Hosts that read their clocks on command, or set a timer for a given number of milliseconds.
 fn readers() -> (World, Readings) {
     let readings = Readings::default();
     let out = readings.clone();
@@ -228,7 +228,7 @@ fn heal_puts_clocks_right() {
     }
 }
 
-/// A clock that nobody looks at takes no event; every clock fault is in the digest, with its size.
+/// An unread clock causes no events. The digest includes every clock fault and its size.
 #[test]
 fn idle_clocks_cost_no_events_and_faults_are_in_the_digest() {
     let run = |fault: Option<ClockFault>| {

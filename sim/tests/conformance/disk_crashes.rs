@@ -1,11 +1,11 @@
-//! A crash together with every fault of a disk, and names that nobody synced.
+//! Crashes combined with each disk fault, and with unsynced file names.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
-use seedbed_sim::{CrashModel, Fault, Rate, Room, Trouble};
+use seedbed_sim::{CrashModel, FailureMode, Fault, Rate, SpaceLimit};
 
 use crate::puppet::{N1, N2, World, ms, obey, word};
 
@@ -25,7 +25,7 @@ struct After {
 /// What a host's file holds after this: it writes `AAAA` and syncs; the fault takes hold; it writes
 /// `BBBB` over three sectors and syncs; it writes `CC` and does not sync; it crashes and restarts,
 /// and the fault lets go. Where it `reads`, it does so before the crash and after the restart.
-fn crashed(trouble: Option<Trouble>, reads: bool) -> After {
+fn crashed(trouble: Option<FailureMode>, reads: bool) -> After {
     let seen = Rc::new(RefCell::new(Vec::new()));
     let seen_by_host = seen.clone();
     let mut world = World::tuned(
@@ -73,7 +73,7 @@ fn crashed(trouble: Option<Trouble>, reads: bool) -> After {
 }
 
 /// The same for a host that does not read.
-fn after_crash(trouble: Option<Trouble>) -> (Vec<u8>, bool) {
+fn after_crash(trouble: Option<FailureMode>) -> (Vec<u8>, bool) {
     let after = crashed(trouble, false);
     (after.bytes, after.said)
 }
@@ -96,13 +96,13 @@ fn synced_data_survives_a_crash_and_un_synced_data_does_not() {
 
 #[test]
 fn a_lost_write_is_gone_although_it_was_promised() {
-    let (bytes, said) = after_crash(Some(Trouble::LostWrites(Rate::ALWAYS)));
+    let (bytes, said) = after_crash(Some(FailureMode::LostWrites(Rate::ALWAYS)));
     assert_eq!((&*sectors(&bytes), said), ("AAA", true));
 }
 
 #[test]
 fn a_torn_write_is_there_in_part_although_it_was_promised() {
-    let (bytes, said) = after_crash(Some(Trouble::TornWrites(Rate::ALWAYS)));
+    let (bytes, said) = after_crash(Some(FailureMode::TornWrites(Rate::ALWAYS)));
     let found = sectors(&bytes);
     let (old, new) = found.split_at(3);
     assert_eq!((old, said), ("AAA", true));
@@ -111,14 +111,14 @@ fn a_torn_write_is_there_in_part_although_it_was_promised() {
 
 #[test]
 fn a_misdirected_write_has_destroyed_something_else() {
-    let (bytes, said) = after_crash(Some(Trouble::MisdirectedWrites(Rate::ALWAYS)));
+    let (bytes, said) = after_crash(Some(FailureMode::MisdirectedWrites(Rate::ALWAYS)));
     let found = sectors(&bytes);
     assert!(said && found.len() == 3 && found.contains('B'), "{found}");
 }
 
 #[test]
 fn rot_is_there_after_a_crash_until_it_is_lifted() {
-    let anywhere = Trouble::BitRot { within: Vec::new(), places: 9 };
+    let anywhere = FailureMode::BitRot { within: Vec::new(), places: 9 };
     let after = crashed(Some(anywhere), true);
     let [Ok(before), Ok(rotten)] = &after.reads[..] else {
         panic!("rot is no error: {:?}", after.reads);
@@ -135,20 +135,20 @@ fn rot_is_there_after_a_crash_until_it_is_lifted() {
 
 #[test]
 fn a_failed_sync_promises_nothing_and_loses_what_it_covered() {
-    let (bytes, said) = after_crash(Some(Trouble::FailedSyncs(Rate::next(1))));
+    let (bytes, said) = after_crash(Some(FailureMode::FailedSyncs(Rate::next(1))));
     assert_eq!((&*sectors(&bytes), said), ("AAA", false));
 }
 
 #[test]
 fn a_write_that_failed_promises_nothing() {
-    let (bytes, said) = after_crash(Some(Trouble::WriteErrors(Rate::next(1))));
+    let (bytes, said) = after_crash(Some(FailureMode::WriteErrors(Rate::next(1))));
     assert_eq!((&*sectors(&bytes[..1536]), said), ("AAA", false));
     assert_eq!(bytes.len(), 1536, "what was done of it was not synced");
 }
 
 #[test]
 fn a_full_disk_promises_nothing() {
-    let (bytes, said) = after_crash(Some(Trouble::Full(Room::Free(600))));
+    let (bytes, said) = after_crash(Some(FailureMode::Full(SpaceLimit::Free(600))));
     assert_eq!((&*sectors(&bytes), said), ("AAA", false));
 }
 
@@ -158,7 +158,7 @@ fn read_errors_are_seen_and_lose_nothing() {
     let before = [&sound.bytes[..], b"CC"].concat();
     assert!(sound.reads == [Ok(before), Ok(sound.bytes.clone())], "not what was written");
     for sticky in [false, true] {
-        let failing = Trouble::ReadErrors { rate: Rate::ALWAYS, sticky };
+        let failing = FailureMode::ReadErrors { rate: Rate::ALWAYS, sticky };
         let after = crashed(Some(failing), true);
         assert_eq!(after.reads, [Err(DiskErrorKind::Io), Err(DiskErrorKind::Io)]);
         assert!(after.said && after.bytes == sound.bytes, "nothing was lost");
@@ -167,10 +167,10 @@ fn read_errors_are_seen_and_lose_nothing() {
 
 #[test]
 fn slowness_loses_nothing_that_was_promised() {
-    let slow = Trouble::Slow { percent: 101, by: ms(0) };
+    let slow = FailureMode::Slow { percent: 101, by: ms(0) };
     let (bytes, said) = after_crash(Some(slow));
     assert_eq!((&*sectors(&bytes), said), ("AAABBB", false), "it came later");
-    let (bytes, said) = after_crash(Some(Trouble::Stuck));
+    let (bytes, said) = after_crash(Some(FailureMode::Stuck));
     assert_eq!((&*sectors(&bytes), said), ("AAA", false), "the crash was faster");
 }
 

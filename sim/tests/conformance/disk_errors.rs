@@ -5,15 +5,15 @@ use std::rc::Rc;
 
 use seedbed_sim::disk::DiskFault;
 use seedbed_sim::{
-    Config, Context, DiskConfig, DiskError, Distribution, Fault, Hosted, Hosts, LinkConfig,
-    Message, Node, NodeId, Observation, OpId, Rate, Service, Sim, Stop, Trouble,
+    Config, Context, DiskConfig, DiskError, Distribution, FailureMode, Fault, Hosted, Hosts,
+    LinkConfig, Message, Node, NodeId, Observation, OpId, Rate, Service, Sim, Stop,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::puppet::{Event, N1, N2, World, at, ms, word};
 
 fn next_sync_fails(world: &mut World, millis: u64) {
-    let fault = Fault::Disk(N1, DiskFault::new(Trouble::FailedSyncs(Rate::next(1)), 1));
+    let fault = Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));
     assert!(world.stop_at(millis).inject(fault).is_some());
 }
 
@@ -111,7 +111,7 @@ fn other_files_are_not_concerned() {
         ctx.sync();
         ctx.send(N2, word(order));
     });
-    let fault = DiskFault::new(Trouble::FailedSyncs(Rate::ALWAYS), 1).of_files("log");
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::ALWAYS), 1).of_files("log");
     world.stop_at(1).inject(Fault::Disk(N1, fault));
     world.order_at(5, N1, 0);
     assert_eq!(world.seen(20), ["16ms n2 has 0 of n1"]);
@@ -131,7 +131,7 @@ fn a_host_stops_although_its_syncs_fail() {
                 ctx.send(N2, word(order));
             }
         });
-        let always = DiskFault::new(Trouble::FailedSyncs(Rate::ALWAYS), 1);
+        let always = DiskFault::new(FailureMode::FailedSyncs(Rate::ALWAYS), 1);
         let failing = world.stop_at(1).inject(Fault::Disk(N1, always)).unwrap();
         world.order_at(5, N1, 1).order_at(6, N1, 2);
         assert!(world.stop_at(7).inject(fault).is_some());
@@ -142,7 +142,7 @@ fn a_host_stops_although_its_syncs_fail() {
         assert!(!world.sim.is_up(N1));
         world.until(2000);
         assert!(world.sim.events() <= before + 1, "nothing goes on");
-        assert!(!world.sim.is_up(N1), "nobody restarts it");
+        assert!(!world.sim.is_up(N1), "the host is not restarted");
         let left = world.sim.view().disk(N1).len("log");
         assert_eq!(left.unwrap_or(0), 0, "at most the name");
         assert_eq!(world.sim.disk_hits(N1, failing), 2);
@@ -204,12 +204,12 @@ impl Node for Stubborn {
 
 /// Hosts it under `in/`, with a file of its own.
 #[derive(Serialize)]
-struct Outer {
-    inner: Hosted<Stubborn>,
+struct Outer<S: Node = Stubborn> {
+    inner: Hosted<S>,
     delivered: usize,
 }
 
-impl Hosts<Stubborn> for Outer {
+impl<S: Node<Service = Numbers, Message = Told, Timer = (), Params = ()>> Hosts<S> for Outer<S> {
     fn message(message: Told) -> Told {
         message
     }
@@ -221,7 +221,7 @@ impl Hosts<Stubborn> for Outer {
     }
 }
 
-impl Node for Outer {
+impl<S: Node<Service = Numbers, Message = Told, Timer = (), Params = ()>> Node for Outer<S> {
     type Service = Numbers;
     type Message = Told;
     type Timer = ();
@@ -260,7 +260,7 @@ fn simulation<N: Node<Params = ()>>() -> Sim<N> {
         DiskConfig { sync: Distribution::Constant(10_000_000), ..DiskConfig::default() };
     let mut sim = Sim::new(config, ());
     sim.run(at(1));
-    let fault = Fault::Disk(N1, DiskFault::new(Trouble::FailedSyncs(Rate::next(1)), 1));
+    let fault = Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));
     assert!(sim.inject(fault).is_some());
     sim
 }
@@ -278,7 +278,7 @@ fn a_node_may_take_the_error_itself() {
     assert_eq!(sim.events() - before, 5);
     let view = sim.view();
     let node = view.node(N1).expect("it does not crash");
-    assert_eq!(node.errors, ["cannot sync \"log\": the device failed"]);
+    assert_eq!(node.errors, ["cannot sync \"log\": I/O error"]);
     assert_eq!(view.durable(N1).len("log"), Some(0), "the name, and nothing in it");
     assert_eq!(view.disk(N1).len("log"), Some(1));
     // Shown as handled twice: a request, and the error; the message has another host.
@@ -320,11 +320,20 @@ fn a_hosted_protocol_is_told_of_its_own_files() {
     assert!(sim.submit(N1, 5).is_some());
     sim.run(at(100));
     let outer = sim.view().node(N1).expect("it does not crash");
-    assert_eq!(outer.inner.errors, ["cannot sync \"log\": the device failed"]);
+    assert_eq!(outer.inner.errors, ["cannot sync \"log\": I/O error"]);
     assert_eq!(outer.delivered, 1);
-    let again = DiskFault::new(Trouble::FailedSyncs(Rate::next(1)), 1).of_files("own");
+    let again = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1).of_files("own");
     assert!(sim.inject(Fault::Disk(N1, again)).is_some());
     assert!(sim.submit(N1, 9).is_some());
     sim.run(at(200));
     assert!(!sim.is_up(N1), "its own file: the default");
+}
+
+#[test]
+fn a_sync_error_reaches_a_protocol_that_is_nested_twice() {
+    let mut sim = simulation::<Outer<Outer>>();
+    assert!(sim.submit(N1, 5).is_some());
+    sim.run(at(100));
+    let view = sim.view();
+    assert_eq!(view.node(N1).expect("it does not crash").inner.delivered, 1);
 }

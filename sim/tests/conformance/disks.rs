@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
-use seedbed_sim::{Chance, Distribution, Fault, HoldId, NodeId, Rate, Room, Trouble};
+use seedbed_sim::{Chance, Distribution, FailureMode, Fault, HoldId, NodeId, Rate, SpaceLimit};
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, obey, word};
 
-pub fn hold(world: &mut World, millis: u64, host: NodeId, trouble: Trouble) -> HoldId {
+pub fn hold(world: &mut World, millis: u64, host: NodeId, trouble: FailureMode) -> HoldId {
     let fault = Fault::Disk(host, DiskFault::new(trouble, 7));
     world.stop_at(millis).inject(fault).expect("a fault that changes something")
 }
@@ -87,7 +87,7 @@ fn a_slow_disk_takes_a_factor_longer_and_is_well_again_afterwards() {
             ctx.send(N2, word(order));
         }),
     );
-    let slow = hold(&mut world, 4, N1, Trouble::Slow { percent: 350, by: ms(2) });
+    let slow = hold(&mut world, 4, N1, FailureMode::Slow { percent: 350, by: ms(2) });
     world.order_at(5, N1, 1).order_at(60, N1, 0);
     assert_eq!(world.seen(90), ["43ms n2 has 1 of n1", "66500us n2 has 0 of n1"]);
     world.stop_at(100).release(slow);
@@ -99,7 +99,7 @@ fn a_slow_disk_takes_a_factor_longer_and_is_well_again_afterwards() {
 #[test]
 fn the_backlog_of_a_slow_disk_does_not_outlast_it() {
     let mut world = World::tuned(2, |_| {}, writer());
-    let slow = hold(&mut world, 4, N1, Trouble::Slow { percent: 10_000, by: Duration::ZERO });
+    let slow = hold(&mut world, 4, N1, FailureMode::Slow { percent: 10_000, by: Duration::ZERO });
     for order in 1..=4 {
         world.order_at(4 + order, N1, order);
     }
@@ -117,7 +117,7 @@ fn the_backlog_of_a_slow_disk_does_not_outlast_it() {
 fn a_disk_that_is_well_again_keeps_the_order_of_its_syncs() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 1).order_at(6, N1, 2);
-    let slow = hold(&mut world, 7, N1, Trouble::Slow { percent: 1000, by: Duration::ZERO });
+    let slow = hold(&mut world, 7, N1, FailureMode::Slow { percent: 1000, by: Duration::ZERO });
     world.order_at(8, N1, 3);
     world.stop_at(9).release(slow);
     world.order_at(10, N1, 4);
@@ -139,7 +139,7 @@ fn a_stuck_disk_answers_nothing_until_it_is_let_go() {
         ctx.send(N2, word(order));
     });
     world.order_at(5, N1, 1);
-    let stuck = hold(&mut world, 10, N1, Trouble::Stuck);
+    let stuck = hold(&mut world, 10, N1, FailureMode::Stuck);
     world.order_at(11, N1, 2).order_at(500, N1, 0).order_at(501, N1, 3);
     assert_eq!(world.seen(900), [""; 0]);
     assert_eq!(world.sim.view().durable(N1).len("log"), None);
@@ -161,7 +161,7 @@ fn a_stuck_disk_answers_nothing_until_it_is_let_go() {
 fn a_host_with_a_stuck_disk_may_crash_and_restart() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 1);
-    let stuck = hold(&mut world, 10, N1, Trouble::Stuck);
+    let stuck = hold(&mut world, 10, N1, FailureMode::Stuck);
     let crash = world.stop_at(20).inject(Fault::Crash(N1, Some(seedbed_sim::CrashModel::Strict)));
     world.stop_at(30).release(crash.unwrap());
     world.order_at(40, N1, 2);
@@ -196,7 +196,7 @@ fn a_disk_that_is_full_for_a_while() {
         let _ = ctx.disk().append("log", &[1; 100]);
     });
     world.order_at(5, N1, 0);
-    let full = hold(&mut world, 6, N1, Trouble::Full(Room::Free(30)));
+    let full = hold(&mut world, 6, N1, FailureMode::Full(SpaceLimit::Free(30)));
     world.order_at(7, N1, 0).order_at(8, N1, 0);
     world.until(9);
     assert_eq!(world.sim.view().disk(N1).len("log"), Some(130));
@@ -226,7 +226,7 @@ fn writes_are_lost_by_their_chance_on_the_host_that_is_held() {
         },
     );
     let chance = Rate::of(Chance::from_ratio(1, 5));
-    let lost = hold(&mut world, 1, N1, Trouble::LostWrites(chance));
+    let lost = hold(&mut world, 1, N1, FailureMode::LostWrites(chance));
     world.until(201);
     // 20,000 writes; three standard deviations of a fifth of them are 170.
     let hits = world.sim.disk_hits(N1, lost);
@@ -239,7 +239,7 @@ fn writes_are_lost_by_their_chance_on_the_host_that_is_held() {
     assert!(missing == hits || missing + 1 == hits, "{missing} of {hits}: the last leaves no gap");
     assert_eq!(zeros(N2), 0);
     let view = world.sim.view();
-    assert_eq!((view.disk_has_lied(N1), view.disk_has_lied(N2)), (true, false));
+    assert_eq!((view.disk_has_lost_writes(N1), view.disk_has_lost_writes(N2)), (true, false));
 }
 
 /// Rot is damage: it outlasts a heal, and is gone when its own fault lets go.
@@ -247,9 +247,9 @@ fn writes_are_lost_by_their_chance_on_the_host_that_is_held() {
 fn rot_outlasts_a_heal_and_nothing_else_does() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 1000);
-    let anywhere = Trouble::BitRot { within: Vec::new(), places: 1 };
+    let anywhere = FailureMode::BitRot { within: Vec::new(), places: 1 };
     let rot = hold(&mut world, 20, N1, anywhere.clone());
-    let slow = Trouble::Slow { percent: 100, by: ms(100) };
+    let slow = FailureMode::Slow { percent: 100, by: ms(100) };
     hold(&mut world, 21, N1, slow);
     let read = |world: &World| world.sim.view().disk(N1).read("log").unwrap().into_owned();
     let rotten = read(&world);
@@ -270,18 +270,18 @@ fn what_changes_nothing_takes_no_effect() {
     world.until(5);
     let before = world.print();
     let nothing = [
-        Trouble::LostWrites(Rate::of(Chance::NEVER)),
-        Trouble::FailedSyncs(Rate::next(0)),
-        Trouble::Slow { percent: 100, by: Duration::ZERO },
-        Trouble::BitRot { within: Vec::new(), places: 3 },
-        Trouble::BitRot { within: Vec::new(), places: 0 },
+        FailureMode::LostWrites(Rate::of(Chance::NEVER)),
+        FailureMode::FailedSyncs(Rate::next(0)),
+        FailureMode::Slow { percent: 100, by: Duration::ZERO },
+        FailureMode::BitRot { within: Vec::new(), places: 3 },
+        FailureMode::BitRot { within: Vec::new(), places: 0 },
     ];
     for trouble in nothing {
         let fault = Fault::Disk(N1, DiskFault::new(trouble.clone(), 1));
         assert_eq!(world.sim.inject(fault), None, "{trouble:?}");
     }
-    let nobody = NodeId::host(7);
-    let fault = Fault::Disk(nobody, DiskFault::new(Trouble::Stuck, 1));
+    let unknown = NodeId::host(7);
+    let fault = Fault::Disk(unknown, DiskFault::new(FailureMode::Stuck, 1));
     assert_eq!(world.sim.inject(fault), None);
     assert_eq!(world.print(), before);
 }
@@ -291,7 +291,7 @@ fn what_changes_nothing_takes_no_effect() {
 fn a_host_that_is_healed_has_a_sound_disk() {
     let mut world = World::tuned(3, |_| {}, writer());
     for host in [N1, N3] {
-        hold(&mut world, 5, host, Trouble::FailedSyncs(Rate::ALWAYS));
+        hold(&mut world, 5, host, FailureMode::FailedSyncs(Rate::ALWAYS));
     }
     world.stop_at(6).heal_core(&[N1]);
     world.order_at(10, N1, 1).order_at(10, N3, 2);
@@ -308,7 +308,7 @@ fn disk_faults_are_in_the_digest() {
     let run = |salt| {
         let mut world = World::tuned(2, |_| {}, writer());
         let half = Rate::of(Chance::from_ratio(1, 2));
-        let fault = Fault::Disk(N1, DiskFault::new(Trouble::LostWrites(half), salt));
+        let fault = Fault::Disk(N1, DiskFault::new(FailureMode::LostWrites(half), salt));
         assert!(world.stop_at(3).inject(fault).is_some());
         for millis in 0..20 {
             world.order_at(5 + millis, N1, 700);
@@ -359,7 +359,7 @@ fn strain_takes_the_time_of_its_bytes() {
         2,
         |config| config.hosts[0].disk.throughput = Some(1_000_000),
         obey(|ctx, _, order| {
-            ctx.disk().strain(order);
+            ctx.disk().charge_io(order);
             ctx.sync();
             ctx.send(N2, word(order));
         }),

@@ -45,7 +45,7 @@ fn a_slow_processor_takes_longer() {
     }
 }
 
-/// A host handles nothing while a step of it lasts: so many ms a step are so many steps a second.
+/// A host handles no events during a step, so the step duration limits its throughput.
 #[test]
 fn the_cost_of_a_step_bounds_the_rate() {
     let mut world = World::tuned(
@@ -87,7 +87,7 @@ fn slowness_says_when_it_had_an_effect() {
         loop {
             match world.sim.run(at(30)) {
                 Stop::Wake(_) => assert!(world.sim.submit(N1, 0).is_some()),
-                Stop::Struck(it) => {
+                Stop::TookEffect(it) => {
                     assert_eq!(it, hold);
                     struck += 1;
                 }
@@ -220,7 +220,7 @@ fn a_stop_may_be_overtaken() {
     assert!(world.sim.is_up(N1) && world.log.take().is_empty());
 }
 
-/// A spare host is nobody's peer, and down until it joins; then it knows the members.
+/// A spare host is down and is not a peer until it joins. It then knows the members.
 #[test]
 fn a_spare_host_boots_when_it_joins() {
     let peers = Rc::new(RefCell::new(Vec::new()));
@@ -348,7 +348,7 @@ fn work_beside_a_step_follows_the_processor() {
     let mut world = World::obeying(1, |ctx, _, _| ctx.work(1, ms(10)));
     let hold = inject(&mut world, 5, Fault::Slow(N1, slow(100_000, 0)));
     world.order_at(10, N1, 0);
-    assert_eq!(world.sim.run(at(50)), Stop::Struck(hold), "and the fault has had an effect");
+    assert_eq!(world.sim.run(at(50)), Stop::TookEffect(hold), "and the fault has had an effect");
     assert_eq!(world.seen(200), ["110ms n1 timer 1"]);
 }
 

@@ -78,7 +78,7 @@ fn judge(heard: &[(u64, Heard)], crashes: &[u64], sent: u64) -> Result<(), Strin
         }
     }
     let lost_at_the_end = expected < sent && !told && crashes.next().is_none();
-    if lost_at_the_end { Err(format!("{expected} of {sent}, and nobody was told")) } else { Ok(()) }
+    if lost_at_the_end { Err(format!("{expected} of {sent}, loss not reported")) } else { Ok(()) }
 }
 
 fn world() -> World {

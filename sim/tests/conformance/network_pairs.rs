@@ -16,7 +16,7 @@ const DELAY_NS: u64 = 300 * MS;
 const HELD_NS: u64 = 700 * MS;
 /// By how much a rule delays its message. Every sum of these three delays is another one.
 const RULE_NS: u64 = 100 * MS;
-/// A rule strikes one message in so many.
+/// A rule affects one in this many messages.
 const RULE_EVERY: u64 = 4;
 /// How long a throttled link takes for a byte: so little that waiting for a whole batch is told
 /// from those delays.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::{CrashModel, CrashPoint, Fault, HoldId, NodeId, SharpPoint, Stop};
+use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault, HoldId, NodeId, Stop};
 
 use crate::puppet::{N1, N2, N3, Word, World, at, ms, obey, word};
 
-fn point(at: SharpPoint, salt: u64) -> CrashPoint {
+fn point(at: CrashTiming, salt: u64) -> CrashPoint {
     CrashPoint { at, model: Some(CrashModel::Ordered), blank: false, salt }
 }
 
@@ -20,7 +20,7 @@ fn strike(world: &mut World, hold: HoldId, until: u64) -> Option<u64> {
     loop {
         match world.sim.run(at(until)) {
             Stop::Wake(_) => assert!(world.sim.submit(N1, 1).is_some()),
-            Stop::Struck(it) => {
+            Stop::TookEffect(it) => {
                 assert_eq!(it, hold);
                 return Some(world.sim.now().nanos() / 1_000_000);
             }
@@ -53,7 +53,7 @@ fn a_crash_in_a_step_keeps_a_prefix() {
         let hold = arm(
             &mut world,
             5,
-            CrashPoint { model: Some(CrashModel::Reorder), ..point(SharpPoint::Step, salt) },
+            CrashPoint { model: Some(CrashModel::Reorder), ..point(CrashTiming::Step, salt) },
         );
         // What the crash leaves of un-synced writes is another matter: here, all that it did.
         let view = world.sim.view().disk(N1).len("log");
@@ -97,16 +97,16 @@ fn it_waits_for_a_step_with_an_output() {
             ctx.send(N2, word(order));
         }
     });
-    let hold = arm(&mut world, 5, point(SharpPoint::Step, 0));
+    let hold = arm(&mut world, 5, point(CrashTiming::Step, 0));
     assert_eq!(strike(&mut world, hold, 30), None);
     world.sim.wake_at(at(40), 0);
     assert_eq!(world.sim.run(at(50)), Stop::Wake(0));
     world.sim.submit(N1, 2);
-    assert_eq!(world.sim.run(at(50)), Stop::Struck(hold));
+    assert_eq!(world.sim.run(at(50)), Stop::TookEffect(hold));
     assert_eq!(world.sim.now(), at(43));
 }
 
-/// Gated outputs wait for the disk, and die with the host: nobody hears what is not durable.
+/// Gated outputs wait for the disk and are lost in a crash, so they reveal only durable state.
 #[test]
 fn gated_outputs_die_with_the_step() {
     for salt in 0..50 {
@@ -115,7 +115,7 @@ fn gated_outputs_die_with_the_step() {
             ctx.sync();
             ctx.send(N2, word(1));
         });
-        let hold = arm(&mut world, 5, point(SharpPoint::Step, salt));
+        let hold = arm(&mut world, 5, point(CrashTiming::Step, salt));
         assert_eq!(strike(&mut world, hold, 20), Some(10));
         assert_eq!(world.seen(100), Vec::<String>::new());
     }
@@ -132,7 +132,7 @@ fn a_crash_in_a_write_strikes_while_it_is_in_flight() {
             ctx.sync();
             ctx.send(N2, word(1));
         });
-        let hold = arm(&mut world, 5, point(SharpPoint::Write, salt));
+        let hold = arm(&mut world, 5, point(CrashTiming::Write, salt));
         let struck = strike(&mut world, hold, 100).expect("a write");
         assert!((10..20).contains(&struck), "the sync takes 10 ms from 10 ms on: {struck}");
         moments[struck as usize - 10] += 1;
@@ -158,9 +158,9 @@ fn senders() -> World {
 #[test]
 fn a_crash_after_a_send_lets_nothing_follow() {
     let left = [
-        (SharpPoint::Send(None), vec!["11ms n2 has 1 of n1"], "a"),
-        (SharpPoint::Send(Some(0)), vec!["11ms n2 has 1 of n1"], "a"),
-        (SharpPoint::Send(Some(1)), vec!["11ms n2 has 1 of n1", "11ms n3 has 2 of n1"], "ab"),
+        (CrashTiming::Send(None), vec!["11ms n2 has 1 of n1"], "a"),
+        (CrashTiming::Send(Some(0)), vec!["11ms n2 has 1 of n1"], "a"),
+        (CrashTiming::Send(Some(1)), vec!["11ms n2 has 1 of n1", "11ms n3 has 2 of n1"], "ab"),
     ];
     for (sharp, heard, written) in left {
         let mut longest = Vec::new();
@@ -180,7 +180,7 @@ fn a_crash_after_a_send_lets_nothing_follow() {
         assert!(longest.len() <= written.len(), "{longest:?}");
     }
     let mut world = senders();
-    let hold = arm(&mut world, 5, point(SharpPoint::Send(Some(2)), 0));
+    let hold = arm(&mut world, 5, point(CrashTiming::Send(Some(2)), 0));
     assert_eq!(strike(&mut world, hold, 20), None);
     world.sim.release(hold);
     assert!(world.sim.is_up(N1));
@@ -190,7 +190,7 @@ fn a_crash_after_a_send_lets_nothing_follow() {
 #[test]
 fn a_crash_after_a_send_falls_into_a_broadcast_and_into_a_gate() {
     let mut world = World::obeying(3, |ctx, _, _| ctx.broadcast(word(1)));
-    let hold = arm(&mut world, 5, point(SharpPoint::Send(None), 0));
+    let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
     assert_eq!(strike(&mut world, hold, 20), Some(10));
     assert_eq!(world.seen(20), ["11ms n2 has 1 of n1"]);
     let mut world = World::obeying(3, |ctx, _, _| {
@@ -198,7 +198,7 @@ fn a_crash_after_a_send_falls_into_a_broadcast_and_into_a_gate() {
         ctx.sync();
         ctx.broadcast(word(1));
     });
-    let hold = arm(&mut world, 5, point(SharpPoint::Send(None), 0));
+    let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
     assert_eq!(strike(&mut world, hold, 30), Some(20));
     assert_eq!(world.seen(30), ["21ms n2 has 1 of n1"]);
     assert_eq!(world.sim.view().disk(N1).read("log").unwrap()[..], *b"promised");
@@ -209,13 +209,13 @@ fn a_crash_after_a_send_falls_into_a_broadcast_and_into_a_gate() {
 #[test]
 fn once_it_has_struck_it_is_a_crash() {
     let mut world = senders();
-    let hold = arm(&mut world, 5, point(SharpPoint::Send(None), 0));
+    let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
     strike(&mut world, hold, 20).unwrap();
-    assert_eq!(world.sim.inject(Fault::CrashAt(N1, point(SharpPoint::Step, 0))), None);
+    assert_eq!(world.sim.inject(Fault::CrashAt(N1, point(CrashTiming::Step, 0))), None);
     world.stop_at(30).release(hold);
     world.until(40);
     assert!(world.sim.is_up(N1));
-    let hold = arm(&mut world, 50, CrashPoint { blank: true, ..point(SharpPoint::Write, 0) });
+    let hold = arm(&mut world, 50, CrashPoint { blank: true, ..point(CrashTiming::Write, 0) });
     world.stop_at(60).heal();
     world.order_at(70, N1, 1).until(100);
     assert!(world.sim.is_up(N1));
@@ -226,7 +226,7 @@ fn once_it_has_struck_it_is_a_crash() {
 #[test]
 fn it_waits_through_another_crash() {
     let mut world = six();
-    let hold = arm(&mut world, 5, point(SharpPoint::Write, 0));
+    let hold = arm(&mut world, 5, point(CrashTiming::Write, 0));
     let other = world.stop_at(6).inject(Fault::Crash(N1, None)).unwrap();
     world.stop_at(7).release(other);
     let mut syncs = World::obeying(1, |ctx, _, _| {
@@ -234,7 +234,7 @@ fn it_waits_through_another_crash() {
         ctx.sync();
     });
     assert_eq!(strike(&mut world, hold, 20), None, "nothing is synced here");
-    let hold = arm(&mut syncs, 5, point(SharpPoint::Write, 3));
+    let hold = arm(&mut syncs, 5, point(CrashTiming::Write, 3));
     let other = syncs.stop_at(6).inject(Fault::Crash(N1, None)).unwrap();
     syncs.stop_at(7).release(other);
     assert!(strike(&mut syncs, hold, 20).is_some());
@@ -256,7 +256,7 @@ fn waiting_changes_nothing() {
         );
         world.stop_at(1);
         for host in hosts {
-            let sharp = SharpPoint::Send(Some(2));
+            let sharp = CrashTiming::Send(Some(2));
             let _ = world.sim.inject(Fault::CrashAt(*host, point(sharp, 1)));
         }
         for millis in 10..30 {

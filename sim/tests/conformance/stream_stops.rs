@@ -16,7 +16,7 @@ fn what_was_said_before_a_stop_arrives() {
         let expected = ["11ms n2 has 1", "11ms n2 has 2", "11ms n2 loses n1"];
         assert_eq!(world.told(50), expected);
         assert_eq!(world.sim.messages().lost, 1);
-        // From here on nobody listens.
+        // From here on no host listens.
         world.say(60, (N2, N1), 8, 1, 10);
         assert_eq!(world.told(1_000), ["62ms n2 loses n1"]);
         world.assert_fates();

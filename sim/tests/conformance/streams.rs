@@ -22,7 +22,7 @@ fn a_lost_message_is_late_and_holds_up_what_follows() {
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let hold = world.inject(0, Fault::Shape(vec![LINK].into(), always));
     world.say(10, LINK, 1, 1, 10).say(11, (N2, N1), 7, 1, 10).say(11, (N1, N3), 8, 1, 10);
-    // Sent at 10, 210 and 610 ms in vain.
+    // The transmissions at 10, 210 and 610 ms are lost.
     world.say(500, LINK, 2, 1, 10).release(700, hold);
     world.say(800, LINK, 3, 1, 10);
     let expected =
@@ -161,7 +161,7 @@ fn a_stream_is_whole_whatever_the_network_does() {
     assert_eq!((messages.corrupted, messages.misdirected), (0, 0));
 }
 
-/// What a cut holds leaves when it is mended in time; nobody is told anything.
+/// If a cut link recovers in time, its queued messages are sent and no error is reported.
 #[test]
 fn a_short_cut_only_delays() {
     let mut world = World::of_streams(2, |_| {});
@@ -299,7 +299,7 @@ fn the_news_of_a_crash_is_held_by_a_cut() {
     assert_eq!(told(11_000), ["1ms n2 has 0", "10010ms n1 loses n2"]);
 }
 
-/// Nobody listens on a host that is down: whoever speaks to it is told, a round trip later.
+/// Sending to a host that is down reports an error one round trip later.
 #[test]
 fn a_host_that_is_down_refuses() {
     let mut world = World::of_streams(2, |_| {});
@@ -405,7 +405,8 @@ fn breaks_are_in_the_digest() {
 #[test]
 fn a_desk_tells_a_node() {
     let habits = Rc::new(Habits { reconnect: Some(3), ..Habits::default() });
-    let mut desk = seedbed_sim::testing::Desk::<crate::talker::Talker>::new(N1, 2, habits, 0);
+    let mut desk =
+        seedbed_sim::testing::NodeHarness::<crate::talker::Talker>::new(N1, 2, habits, 0);
     desk.boot();
     assert_eq!(desk.disconnect(N2).len(), 1);
     assert_eq!(at(0), desk.now());

@@ -53,7 +53,7 @@ impl Message for Word {
 pub enum Order {
     /// Say the numbers from `first` on, `count` of them.
     Say { to: NodeId, first: u64, count: u64, bytes: u64 },
-    /// Handle nothing for so many milliseconds, and then have said something.
+    /// Block for this many milliseconds, then send a message.
     WorkAndSay(u64, NodeId),
     /// Answer a client.
     Answer,

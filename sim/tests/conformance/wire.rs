@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{Config, Entry, Fault, MessageCounts, NodeId, SimTime, Tracer, What};
+use seedbed_sim::{Config, Fault, MessageCounts, NodeId, SimTime, TraceEntry, TraceEvent, Tracer};
 
 use crate::puppet::{Event, N1, N2, Word, World};
 
@@ -52,27 +52,29 @@ struct Ledger {
 }
 
 impl Ledger {
-    fn record(&mut self, entry: &Entry<'_>) {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
         match entry.what {
-            What::Sent { parcel, fate, to: N2, .. } if entry.host == Some(N1) => {
-                self.parcels.insert(parcel, (self.stories.len(), false, entry.time));
+            TraceEvent::Sent { message_id, fate, to: N2, .. } if entry.host == Some(N1) => {
+                self.parcels.insert(message_id, (self.stories.len(), false, entry.time));
                 self.stories.push(Story { fate: fate.to_owned(), ..Story::default() });
             }
-            What::Copied { parcel, copy } => {
-                if let Some(&(index, _, sent)) = self.parcels.get(&parcel) {
+            TraceEvent::Copied { message_id, copy } => {
+                if let Some(&(index, _, sent)) = self.parcels.get(&message_id) {
                     self.stories[index].copied = true;
                     self.parcels.insert(copy, (index, true, sent));
                 }
             }
-            What::Corrupted { parcel } => self.tell(parcel, |story| story.corrupted = true),
-            What::Misdirected { parcel, to, .. } => {
-                self.tell(parcel, |story| story.astray = Some(to));
+            TraceEvent::Corrupted { message_id } => {
+                self.tell(message_id, |story| story.corrupted = true)
             }
-            What::Dropped { parcel, why: "undecodable", .. } => {
-                self.tell(parcel, |story| story.undecodable = true);
+            TraceEvent::Misdirected { message_id, to, .. } => {
+                self.tell(message_id, |story| story.astray = Some(to));
             }
-            What::Handled { parcel, .. } => {
-                if let Some((index, is_copy, sent)) = self.parcels.remove(&parcel) {
+            TraceEvent::Dropped { message_id, why: "undecodable", .. } => {
+                self.tell(message_id, |story| story.undecodable = true);
+            }
+            TraceEvent::Handled { message_id, .. } => {
+                if let Some((index, is_copy, sent)) = self.parcels.remove(&message_id) {
                     let after_ns = Some((entry.time - sent).as_nanos() as u64);
                     let story = &mut self.stories[index];
                     let place =
@@ -85,8 +87,8 @@ impl Ledger {
     }
 
     /// What happens to a copy is no part of the message's own story.
-    fn tell(&mut self, parcel: u32, change: impl Fn(&mut Story)) {
-        if let Some(&(index, false, _)) = self.parcels.get(&parcel) {
+    fn tell(&mut self, message_id: u32, change: impl Fn(&mut Story)) {
+        if let Some(&(index, false, _)) = self.parcels.get(&message_id) {
             change(&mut self.stories[index]);
         }
     }
@@ -95,14 +97,14 @@ impl Ledger {
 struct Listener(Rc<RefCell<Ledger>>);
 
 impl Tracer for Listener {
-    fn record(&mut self, entry: &Entry<'_>) {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
         self.0.borrow_mut().record(entry);
     }
 
     fn event_over(&mut self, _: u64, _: u64) {}
 }
 
-/// n1, n2 and whoever else there is; on each order n1 sends so many words to n2 at once.
+/// n1, n2 and any other hosts. On each command, n1 sends a batch of words to n2.
 pub struct Wire {
     pub world: World,
     ledger: Rc<RefCell<Ledger>>,

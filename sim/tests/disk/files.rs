@@ -41,7 +41,7 @@ fn an_operation_on_a_missing_file_says_which_and_why() {
     let mut disk = Disk::default();
     let error = disk.read("a").unwrap_err();
     assert_eq!((error.operation, error.kind), (DiskOperation::Read, DiskErrorKind::NotFound));
-    assert_eq!(error.to_string(), "cannot read \"a\": there is no such file");
+    assert_eq!(error.to_string(), "cannot read \"a\": no such file");
     let kinds = [disk.truncate("a", 0), disk.rename("a", "a"), disk.remove("a")]
         .map(|result| result.unwrap_err().operation);
     assert_eq!(kinds, [DiskOperation::Truncate, DiskOperation::Rename, DiskOperation::Remove]);

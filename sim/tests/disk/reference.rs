@@ -371,7 +371,7 @@ impl Harness {
         assert_eq!(files(self.disk.view()), self.reference.cache().files(), "cache");
         assert_eq!(files(self.disk.durable()), self.reference.durable().files(), "durable");
         for (view, named) in [self.disk.view(), self.disk.durable()].iter().zip(&mut self.named) {
-            let now = (view.named_at(), view.list("").map(str::to_owned).collect::<Vec<_>>());
+            let now = (view.names_version(), view.list("").map(str::to_owned).collect::<Vec<_>>());
             assert!(now.0 != named.0 || now.1 == named.1, "{named:?} became {now:?}");
             *named = now;
         }

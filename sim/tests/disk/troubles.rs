@@ -1,11 +1,11 @@
 //! What faults do to a disk, and what of it is left when they let go.
 
 use seedbed_sim::Chance;
-use seedbed_sim::disk::{DiskFault, Rate, Room, SECTOR_BYTES, Trouble};
+use seedbed_sim::disk::{DiskFault, FailureMode, Rate, SECTOR_BYTES, SpaceLimit};
 
 use super::*;
 
-fn hold(disk: &mut Disk, number: u32, trouble: Trouble) -> bool {
+fn hold(disk: &mut Disk, number: u32, trouble: FailureMode) -> bool {
     disk.hold(number, DiskFault::new(trouble, 0x5EED + u64::from(number)))
 }
 
@@ -23,24 +23,24 @@ fn durable_and_cached(disk: &Disk) -> [Vec<u8>; 2] {
 #[test]
 fn a_lost_write_is_acknowledged_and_never_on_the_platter() {
     let mut disk = with_durable("a", b"old+");
-    assert!(hold(&mut disk, 1, Trouble::LostWrites(Rate::next(1))));
+    assert!(hold(&mut disk, 1, FailureMode::LostWrites(Rate::next(1))));
     disk.append("a", b"lost").unwrap();
     assert_eq!(fails_to_sync(&mut disk), [""; 0]);
     assert_eq!(durable_and_cached(&disk), [b"old+".to_vec(), b"old+lost".to_vec()]);
-    assert_eq!((disk.hits(1), disk.has_lied()), (1, true));
+    assert_eq!((disk.hits(1), disk.has_lost_writes()), (1, true));
     // The next write is not lost, and no later sync makes up for the first.
     disk.append("a", b"kept").unwrap();
     assert_eq!(fails_to_sync(&mut disk), [""; 0]);
     assert_eq!(disk.read("a").unwrap(), &b"old+lostkept"[..]);
     assert_eq!(crash_strictly(&mut disk), CrashLoss::default());
     assert_eq!(disk.read("a").unwrap(), &b"old+\0\0\0\0kept"[..]);
-    assert!(disk.has_lied(), "for good");
+    assert!(disk.has_lost_writes(), "for good");
 }
 
 #[test]
 fn an_overwrite_that_is_lost_leaves_the_old_bytes() {
     let mut disk = with_durable("a", b"old!");
-    hold(&mut disk, 1, Trouble::LostWrites(Rate::ALWAYS));
+    hold(&mut disk, 1, FailureMode::LostWrites(Rate::ALWAYS));
     disk.write_at("a", 0, b"new").unwrap();
     sync(&mut disk, SyncScope::All);
     disk.release(1);
@@ -54,7 +54,7 @@ fn a_torn_write_leaves_old_and_new_sectors() {
     let mut outcomes = BTreeSet::new();
     for salt in 0..60 {
         let mut disk = with_durable("a", &vec![1; 4 * sector]);
-        let trouble = Trouble::TornWrites(Rate::ALWAYS);
+        let trouble = FailureMode::TornWrites(Rate::ALWAYS);
         assert!(disk.hold(1, DiskFault::new(trouble, salt)));
         disk.write_at("a", 100, &vec![2; 3 * sector]).unwrap();
         sync(&mut disk, SyncScope::All);
@@ -82,13 +82,13 @@ fn a_torn_write_leaves_old_and_new_sectors() {
 #[test]
 fn a_write_within_a_sector_is_not_torn_and_not_counted() {
     let mut disk = with_durable("a", &[1; 600]);
-    hold(&mut disk, 1, Trouble::TornWrites(Rate::next(1)));
+    hold(&mut disk, 1, FailureMode::TornWrites(Rate::next(1)));
     disk.write_at("a", 512, &[2; 80]).unwrap();
     sync(&mut disk, SyncScope::All);
-    assert_eq!((disk.hits(1), disk.has_lied()), (0, false));
+    assert_eq!((disk.hits(1), disk.has_lost_writes()), (0, false));
     disk.write_at("a", 500, &[3; 80]).unwrap();
     sync(&mut disk, SyncScope::All);
-    assert_eq!((disk.hits(1), disk.has_lied()), (1, true));
+    assert_eq!((disk.hits(1), disk.has_lost_writes()), (1, true));
 }
 
 #[test]
@@ -98,7 +98,8 @@ fn a_misdirected_write_lands_elsewhere_and_its_own_place_keeps_what_it_had() {
         let mut disk = with_durable("a", &[1; 1200]);
         disk.append("b", &[2; 700]).unwrap();
         sync(&mut disk, SyncScope::All);
-        let fault = DiskFault::new(Trouble::MisdirectedWrites(Rate::next(1)), salt).of_files("a");
+        let fault =
+            DiskFault::new(FailureMode::MisdirectedWrites(Rate::next(1)), salt).of_files("a");
         assert!(disk.hold(1, fault));
         disk.write_at("a", 520, &[9; 100]).unwrap();
         sync(&mut disk, SyncScope::All);
@@ -121,18 +122,18 @@ fn a_misdirected_write_lands_elsewhere_and_its_own_place_keeps_what_it_had() {
 #[test]
 fn a_misdirected_write_without_another_place_is_a_write() {
     let mut disk = with_durable("a", b"only");
-    hold(&mut disk, 1, Trouble::MisdirectedWrites(Rate::ALWAYS));
+    hold(&mut disk, 1, FailureMode::MisdirectedWrites(Rate::ALWAYS));
     disk.write_at("a", 0, b"done").unwrap();
     sync(&mut disk, SyncScope::All);
     assert_eq!(disk.durable().read("a").unwrap(), &b"done"[..]);
-    assert_eq!((disk.hits(1), disk.has_lied()), (0, false));
+    assert_eq!((disk.hits(1), disk.has_lost_writes()), (0, false));
 }
 
 #[test]
 fn a_write_that_is_lost_is_not_torn_as_well() {
     let mut disk = with_durable("a", &[1; 1024]);
-    hold(&mut disk, 1, Trouble::LostWrites(Rate::next(1)));
-    hold(&mut disk, 2, Trouble::TornWrites(Rate::next(1)));
+    hold(&mut disk, 1, FailureMode::LostWrites(Rate::next(1)));
+    hold(&mut disk, 2, FailureMode::TornWrites(Rate::next(1)));
     for (number, hits) in [(2, (1, 0)), (3, (1, 1))] {
         disk.write_at("a", 0, &[number; 1024]).unwrap();
         sync_quietly(&mut disk);
@@ -152,7 +153,7 @@ fn the_fingerprint_tells_where_a_misdirected_write_is() {
         disk.append("c", &[1; 512]).unwrap();
         sync(&mut disk, SyncScope::All);
         // The salt itself is not in the fingerprint.
-        let trouble = Trouble::MisdirectedWrites(Rate::next(1));
+        let trouble = FailureMode::MisdirectedWrites(Rate::next(1));
         assert!(disk.hold(1, DiskFault::new(trouble, salt)));
         disk.write_at("a", 0, &[9; 10]).unwrap();
         sync(&mut disk, SyncScope::All);
@@ -163,8 +164,8 @@ fn the_fingerprint_tells_where_a_misdirected_write_is() {
     assert_eq!((landings.len(), prints.len()), (2, 2));
 }
 
-fn rot(path: &str, range: Range<u64>, places: u32) -> Trouble {
-    Trouble::BitRot { within: vec![(path.to_owned(), range)], places }
+fn rot(path: &str, range: Range<u64>, places: u32) -> FailureMode {
+    FailureMode::BitRot { within: vec![(path.to_owned(), range)], places }
 }
 
 #[test]
@@ -181,10 +182,10 @@ fn rot_is_a_mask_that_stays_until_it_is_lifted() {
     assert_eq!(disk.durable().read("a").unwrap(), &b"0123456789"[..]);
     crash_strictly(&mut disk);
     assert_eq!(disk.read("a").unwrap(), rotten, "it is on the platter");
-    assert!(disk.is_rotten());
+    assert!(disk.has_bit_rot());
     disk.release(1);
     assert_eq!(disk.read("a").unwrap(), &b"0123456789"[..]);
-    assert!(!disk.is_rotten() && !disk.has_lied());
+    assert!(!disk.has_bit_rot() && !disk.has_lost_writes());
 }
 
 #[test]
@@ -200,7 +201,7 @@ fn a_write_over_rot_ends_it_once_it_is_on_the_platter() {
     sync(&mut disk, SyncScope::All);
     crash_strictly(&mut disk);
     assert_eq!(disk.read("a").unwrap(), &b"01!3"[..]);
-    assert!(!disk.is_rotten());
+    assert!(!disk.has_bit_rot());
 }
 
 #[test]
@@ -221,14 +222,14 @@ fn a_cursor_sees_rot_come_and_go() {
 #[test]
 fn rot_needs_bytes_and_strikes_only_where_it_may() {
     let mut disk = Disk::default();
-    assert!(!hold(&mut disk, 1, Trouble::BitRot { within: vec![], places: 1 }));
+    assert!(!hold(&mut disk, 1, FailureMode::BitRot { within: vec![], places: 1 }));
     disk.append("a", &[0; 100]).unwrap();
-    assert!(!hold(&mut disk, 1, Trouble::BitRot { within: vec![], places: 1 }), "un-synced");
+    assert!(!hold(&mut disk, 1, FailureMode::BitRot { within: vec![], places: 1 }), "un-synced");
     disk.append("raft/log", &[0; 1000]).unwrap();
     sync(&mut disk, SyncScope::All);
     assert!(!hold(&mut disk, 1, rot("a", 100..200, 1)));
     assert!(!hold(&mut disk, 1, rot("b", 0..1, 1)));
-    let fault = DiskFault::new(Trouble::BitRot { within: vec![], places: 40 }, 3);
+    let fault = DiskFault::new(FailureMode::BitRot { within: vec![], places: 40 }, 3);
     assert!(disk.hold(1, fault.of_files("raft/")));
     assert_eq!(disk.read("a").unwrap(), &[0; 100][..]);
     let rotten = disk.read("raft/log").unwrap().iter().filter(|byte| **byte != 0).count();
@@ -236,7 +237,7 @@ fn rot_needs_bytes_and_strikes_only_where_it_may() {
     disk.release(1);
     // No range is struck twice, so that there are never more places than ranges.
     let within = (0..20).map(|nth| ("raft/log".to_owned(), nth * 50..nth * 50 + 30)).collect();
-    assert!(hold(&mut disk, 2, Trouble::BitRot { within, places: 15 }));
+    assert!(hold(&mut disk, 2, FailureMode::BitRot { within, places: 15 }));
     let log = disk.read("raft/log").unwrap();
     let struck: Vec<usize> =
         log.chunks(50).map(|it| it.iter().filter(|b| **b != 0).count()).collect();
@@ -248,7 +249,7 @@ fn rot_needs_bytes_and_strikes_only_where_it_may() {
 fn a_sector_that_cannot_be_read_stays_so_until_it_is_written_or_let_go() {
     let mut disk = with_durable("a", &[7; 1024]);
     let once = Rate::next(1);
-    hold(&mut disk, 1, Trouble::ReadErrors { rate: once, sticky: true });
+    hold(&mut disk, 1, FailureMode::ReadErrors { rate: once, sticky: true });
     let error = disk.read_at("a", 600, 10).unwrap_err();
     assert_eq!((error.operation, error.kind), (DiskOperation::Read, DiskErrorKind::Io));
     for _ in 0..3 {
@@ -259,7 +260,7 @@ fn a_sector_that_cannot_be_read_stays_so_until_it_is_written_or_let_go() {
     assert!(disk.read("a").is_err());
     disk.write_at("a", 1000, b"new").unwrap();
     assert!(disk.read("a").is_ok());
-    hold(&mut disk, 2, Trouble::ReadErrors { rate: once, sticky: true });
+    hold(&mut disk, 2, FailureMode::ReadErrors { rate: once, sticky: true });
     assert!(disk.read("a").is_err());
     disk.release(2);
     assert!(disk.read("a").is_ok());
@@ -270,7 +271,7 @@ fn a_sector_that_cannot_be_read_stays_so_until_it_is_written_or_let_go() {
 fn a_passing_read_error_is_gone_at_the_next_try() {
     let mut disk = with_durable("a", b"fine");
     let half = Rate::of(Chance::from_ratio(1, 2));
-    hold(&mut disk, 1, Trouble::ReadErrors { rate: half, sticky: false });
+    hold(&mut disk, 1, FailureMode::ReadErrors { rate: half, sticky: false });
     let failed = (0..10_000).filter(|_| disk.read("a").is_err()).count();
     // Three standard deviations of 10,000 coins.
     assert!((4850..=5150).contains(&failed), "{failed} of 10,000");
@@ -284,7 +285,7 @@ fn a_failed_write_may_have_done_a_part() {
     let mut lengths = BTreeSet::new();
     for salt in 0..200 {
         let mut disk = with_durable("a", b"");
-        disk.hold(1, DiskFault::new(Trouble::WriteErrors(Rate::ALWAYS), salt));
+        disk.hold(1, DiskFault::new(FailureMode::WriteErrors(Rate::ALWAYS), salt));
         let error = disk.append("a", b"12345").unwrap_err();
         assert_eq!((error.operation, error.kind), (DiskOperation::Write, DiskErrorKind::Io));
         let written = disk.read("a").unwrap().into_owned();
@@ -300,7 +301,7 @@ fn a_failed_write_may_have_done_a_part() {
 #[test]
 fn a_failed_write_of_nothing_creates_no_file() {
     let mut disk = Disk::default();
-    hold(&mut disk, 1, Trouble::WriteErrors(Rate::ALWAYS));
+    hold(&mut disk, 1, FailureMode::WriteErrors(Rate::ALWAYS));
     assert!(disk.append("new", b"").is_err());
     assert!(!disk.view().exists("new"));
 }
@@ -308,16 +309,16 @@ fn a_failed_write_of_nothing_creates_no_file() {
 #[test]
 fn after_a_failed_sync_the_pages_count_as_clean() {
     let mut disk = with_durable("a", b"old+");
-    hold(&mut disk, 1, Trouble::FailedSyncs(Rate::next(1)));
+    hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.append("a", b"gone").unwrap();
-    assert_eq!(fails_to_sync(&mut disk), ["cannot sync \"a\": the device failed"]);
+    assert_eq!(fails_to_sync(&mut disk), ["cannot sync \"a\": I/O error"]);
     // Nothing is dirty, so nothing is to be synced: the second try succeeds and is worth nothing.
     assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
     assert_eq!(disk.read("a").unwrap(), &b"old+gone"[..]);
     disk.append("a", b"kept").unwrap();
     assert_eq!(fails_to_sync(&mut disk), [""; 0]);
     assert_eq!(disk.durable().read("a").unwrap(), &b"old+\0\0\0\0kept"[..]);
-    assert!(!disk.has_lied(), "it said so");
+    assert!(!disk.has_lost_writes(), "it said so");
     crash_strictly(&mut disk);
     assert_eq!(disk.read("a").unwrap(), &b"old+\0\0\0\0kept"[..]);
 }
@@ -325,7 +326,7 @@ fn after_a_failed_sync_the_pages_count_as_clean() {
 #[test]
 fn a_failed_sync_leaves_names_to_the_next_one() {
     let mut disk = Disk::default();
-    hold(&mut disk, 1, Trouble::FailedSyncs(Rate::next(1)));
+    hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.append("new", b"data").unwrap();
     assert_eq!(fails_to_sync(&mut disk).len(), 1);
     assert_eq!(disk.durable().len("new"), None);
@@ -339,7 +340,7 @@ fn a_failed_sync_leaves_names_to_the_next_one() {
 #[test]
 fn a_failed_sync_concerns_the_files_that_it_names() {
     let mut disk = with_durable("a", b"");
-    let fault = DiskFault::new(Trouble::FailedSyncs(Rate::ALWAYS), 1).of_files("b");
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::ALWAYS), 1).of_files("b");
     disk.hold(1, fault);
     disk.append("a", b"1").unwrap();
     assert_eq!(fails_to_sync(&mut disk), [""; 0]);
@@ -355,7 +356,7 @@ fn a_failed_sync_keeps_the_order_of_truncations_and_writes() {
     let mut disk = with_durable("a", &[1; 1000]);
     disk.append("b", b"").unwrap();
     sync(&mut disk, SyncScope::All);
-    let fault = DiskFault::new(Trouble::FailedSyncs(Rate::next(1)), 1).of_files("b");
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1).of_files("b");
     assert!(disk.hold(1, fault));
     disk.truncate("a", 0).unwrap();
     disk.write_at("a", 0, b"new").unwrap();
@@ -369,7 +370,7 @@ fn a_failed_sync_keeps_the_order_of_truncations_and_writes() {
 fn a_truncation_that_a_failed_sync_loses_is_undone_by_a_crash() {
     for len in [2, 6] {
         let mut disk = with_durable("a", b"0123");
-        hold(&mut disk, 1, Trouble::FailedSyncs(Rate::next(1)));
+        hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
         disk.truncate("a", len).unwrap();
         assert_eq!(fails_to_sync(&mut disk).len(), 1);
         assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
@@ -384,7 +385,7 @@ fn names_that_a_failed_sync_leaves_are_not_overtaken_by_syncs_in_flight() {
     let mut disk = with_durable("tmp1", b"old");
     disk.append("tmp2", b"new").unwrap();
     sync(&mut disk, SyncScope::All);
-    hold(&mut disk, 1, Trouble::FailedSyncs(Rate::next(1)));
+    hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.rename("tmp1", "state").unwrap();
     let first = starts(&mut disk, SyncScope::All);
     disk.append("tmp2", b"er").unwrap();
@@ -403,7 +404,7 @@ fn names_that_a_failed_sync_leaves_are_not_overtaken_by_syncs_in_flight() {
 #[test]
 fn an_error_says_which_sync_failed_of_those_that_complete_at_once() {
     let mut disk = with_durable("a", b"");
-    hold(&mut disk, 1, Trouble::FailedSyncs(Rate::next(1)));
+    hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.append("a", b"1").unwrap();
     let first = starts(&mut disk, SyncScope::All);
     disk.append("a", b"2").unwrap();
@@ -436,11 +437,14 @@ fn a_full_disk_takes_what_fits_and_no_more_until_something_goes() {
 fn a_disk_that_a_fault_fills_up_is_as_large_as_ever_afterwards() {
     let mut disk = with_durable("a", b"12345");
     disk.set_capacity(Some(20));
-    assert!(!hold(&mut disk, 1, Trouble::Full(Room::Capacity(20))), "it is no larger anyway");
-    assert!(hold(&mut disk, 2, Trouble::Full(Room::Free(2))));
+    assert!(
+        !hold(&mut disk, 1, FailureMode::Full(SpaceLimit::Capacity(20))),
+        "it is no larger anyway"
+    );
+    assert!(hold(&mut disk, 2, FailureMode::Full(SpaceLimit::Free(2))));
     assert!(disk.append("a", b"678").is_err());
     assert_eq!(disk.view().len("a"), Some(7));
-    assert!(!hold(&mut disk, 3, Trouble::Full(Room::Capacity(7))));
+    assert!(!hold(&mut disk, 3, FailureMode::Full(SpaceLimit::Capacity(7))));
     disk.release(2);
     disk.append("a", &[0; 13]).unwrap();
     assert!(disk.append("a", b"x").is_err());
@@ -451,12 +455,12 @@ fn a_slow_device_takes_longer_and_a_stuck_one_says_nothing() {
     let mut disk = with_durable("a", b"");
     assert_eq!((disk.device_time_ns(1000, 1), disk.is_stuck()), (1000, false));
     let by = std::time::Duration::from_nanos(7);
-    assert!(!hold(&mut disk, 1, Trouble::Slow { percent: 100, by: std::time::Duration::ZERO }));
-    assert!(hold(&mut disk, 1, Trouble::Slow { percent: 250, by }));
+    assert!(!hold(&mut disk, 1, FailureMode::Slow { percent: 100, by: std::time::Duration::ZERO }));
+    assert!(hold(&mut disk, 1, FailureMode::Slow { percent: 250, by }));
     assert_eq!(disk.device_time_ns(1000, 2), 2514);
-    assert!(hold(&mut disk, 2, Trouble::Slow { percent: 400, by }));
+    assert!(hold(&mut disk, 2, FailureMode::Slow { percent: 400, by }));
     assert_eq!(disk.device_time_ns(1000, 1), 10_014);
-    assert!(hold(&mut disk, 3, Trouble::Stuck) && disk.is_stuck());
+    assert!(hold(&mut disk, 3, FailureMode::Stuck) && disk.is_stuck());
     (1..4).for_each(|number| disk.release(number));
     assert_eq!((disk.device_time_ns(1000, 1), disk.is_stuck()), (1000, false));
 }
@@ -467,15 +471,15 @@ fn what_a_fault_does_follows_from_its_own_salt() {
         let mut disk = with_durable("a", b"");
         let third = Rate::of(Chance::from_ratio(1, 3));
         if other {
-            hold(&mut disk, 9, Trouble::ReadErrors { rate: third, sticky: false });
-            hold(&mut disk, 8, Trouble::LostWrites(Rate { times_max: Some(0), ..third }));
+            hold(&mut disk, 9, FailureMode::ReadErrors { rate: third, sticky: false });
+            hold(&mut disk, 8, FailureMode::LostWrites(Rate { times_max: Some(0), ..third }));
             hold(
                 &mut disk,
                 7,
-                Trouble::MisdirectedWrites(Rate::of(Chance::from_ratio(1, 1 << 30))),
+                FailureMode::MisdirectedWrites(Rate::of(Chance::from_ratio(1, 1 << 30))),
             );
         }
-        hold(&mut disk, 1, Trouble::LostWrites(third));
+        hold(&mut disk, 1, FailureMode::LostWrites(third));
         let mut lost = Vec::new();
         for _ in 0..300 {
             let before = disk.hits(1);
@@ -501,20 +505,20 @@ fn sync_quietly(disk: &mut Disk) {
 #[test]
 fn every_fault_moves_the_fingerprint() {
     let troubles = [
-        Trouble::LostWrites(Rate::ALWAYS),
-        Trouble::TornWrites(Rate::ALWAYS),
-        Trouble::MisdirectedWrites(Rate::ALWAYS),
-        Trouble::FailedSyncs(Rate::ALWAYS),
-        Trouble::WriteErrors(Rate::ALWAYS),
-        Trouble::ReadErrors { rate: Rate::ALWAYS, sticky: false },
-        Trouble::Full(Room::Free(3)),
-        Trouble::BitRot { within: vec![], places: 1 },
+        FailureMode::LostWrites(Rate::ALWAYS),
+        FailureMode::TornWrites(Rate::ALWAYS),
+        FailureMode::MisdirectedWrites(Rate::ALWAYS),
+        FailureMode::FailedSyncs(Rate::ALWAYS),
+        FailureMode::WriteErrors(Rate::ALWAYS),
+        FailureMode::ReadErrors { rate: Rate::ALWAYS, sticky: false },
+        FailureMode::Full(SpaceLimit::Free(3)),
+        FailureMode::BitRot { within: vec![], places: 1 },
     ];
     let mut prints = BTreeSet::new();
     for trouble in troubles.iter().map(Some).chain([None]) {
         let mut disk = with_durable("a", &[5; 2000]);
         // The fault itself, apart from what it does, is the same for each.
-        disk.hold(1, DiskFault::new(Trouble::Stuck, 0));
+        disk.hold(1, DiskFault::new(FailureMode::Stuck, 0));
         disk.release(1);
         if let Some(trouble) = trouble {
             hold(&mut disk, 1, trouble.clone());

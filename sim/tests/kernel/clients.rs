@@ -420,7 +420,7 @@ fn final_operations_are_repeated_until_they_are_ok() {
     assert_eq!((finals[1].event.clone(), given_up), (HistoryEvent::Info, ms(80)));
 }
 
-/// A run comes back when so many operations are `ok`.
+/// A run returns once the given number of operations are `ok`.
 #[test]
 fn operations_are_counted() {
     let ask = |_: &ClientView<'_>, _: Option<Outcome<u64>>| Next::Invoke(1, Target::Host(N1));
@@ -461,9 +461,9 @@ fn an_operator_submits() {
     assert_eq!(world.sim.submit(NodeId::host(9), 3), None);
 }
 
-/// An answer to an operation that nobody has asked is an error where it is made.
+/// A reply to an operation that was never invoked fails immediately.
 #[test]
-fn nobody_answers_what_was_not_asked() {
+fn a_reply_needs_a_request() {
     for client in [N2, C1] {
         let mut world = World::obeying(2, move |ctx, _, _| {
             ctx.reply(OpId { client, number: 1 }, 0);
@@ -471,7 +471,7 @@ fn nobody_answers_what_was_not_asked() {
         world.order_at(5, N1, 0);
         assert_eq!(world.sim.run(at(9)), Stop::Violation);
         let message = &world.sim.violations()[0].message;
-        assert!(message.contains(&format!("n1 answers {client}#1")), "{message}");
+        assert!(message.contains(&format!("n1 replies to {client}#1")), "{message}");
     }
 }
 

@@ -35,7 +35,7 @@ fn hosts_boot_together() {
     assert!(boots.iter().all(|(at, _)| at.is_zero()));
 }
 
-/// A host that was left out by a list of names is a gap: it never boots, is nobody's peer, and
+/// A host that was left out by a list of names is a gap: it never boots, is not a peer, and
 /// the others keep their numbers.
 #[test]
 fn a_gap_is_no_host() {

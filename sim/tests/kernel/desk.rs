@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_sim::clock::Drift;
-use seedbed_sim::testing::{Desk, Effect, EffectOf};
+use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 use seedbed_sim::{Answer, Context, CrashModel, LocalTime, Message, Node, NodeId, OpId, Service};
 use serde::{Deserialize, Serialize};
 
@@ -67,7 +67,7 @@ impl Node for Clerk {
 /// Each call returns the effects in program order, and nothing of them happens.
 #[test]
 fn a_desk_returns_effects_in_program_order() {
-    let mut desk = Desk::<Clerk>::new(ME, 3, 40, 0);
+    let mut desk = NodeHarness::<Clerk>::new(ME, 3, 40, 0);
     let after = Duration::from_millis(40);
     assert_eq!(desk.boot(), [Effect::SetTimer { timer: 3, after }]);
     let note = || Note("hello".to_owned());
@@ -99,7 +99,7 @@ fn a_desk_returns_effects_in_program_order() {
 /// The disk is a real one: what was synced survives a crash, the rest as the model says.
 #[test]
 fn a_desk_has_a_disk() {
-    let mut desk = Desk::<Clerk>::new(ME, 3, 40, 0);
+    let mut desk = NodeHarness::<Clerk>::new(ME, 3, 40, 0);
     desk.boot();
     desk.request(ID, "abc".to_owned());
     assert_eq!(desk.disk().durable().len("boots"), None);
@@ -120,7 +120,7 @@ fn a_desk_has_a_disk() {
 #[test]
 fn a_desk_has_roles_and_clocks() {
     let roles = ["worker", "coordinator", "worker"];
-    let mut desk = Desk::<Clerk>::with_roles(ME, &roles, 40, 0);
+    let mut desk = NodeHarness::<Clerk>::with_roles(ME, &roles, 40, 0);
     desk.boot();
     assert_eq!(desk.node().role, "coordinator");
     let now = desk.now();
@@ -157,7 +157,7 @@ fn effects_are_readable() {
 #[test]
 #[should_panic(expected = "n2 is up: crash it first")]
 fn a_desk_boots_what_is_down() {
-    let mut desk = Desk::<Clerk>::new(ME, 3, 40, 0);
+    let mut desk = NodeHarness::<Clerk>::new(ME, 3, 40, 0);
     desk.boot();
     desk.boot();
 }

@@ -1,8 +1,8 @@
 //! The digest of a run: the same for the same run, another for any other.
 
 use seedbed_sim::{
-    Chance, ClientConfig, CrashModel, Distribution, Entry, Fault, MessageAction, MessageRule,
-    Shaping, Stop, Tracer,
+    Chance, ClientConfig, CrashModel, Distribution, Fault, MessageAction, MessageRule, Shaping,
+    Stop, TraceEntry, Tracer,
 };
 
 use crate::asker::Asker;
@@ -33,7 +33,7 @@ const PLAIN: Twist = Twist {
 struct Deaf;
 
 impl Tracer for Deaf {
-    fn record(&mut self, entry: &Entry<'_>) {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
         assert!(!format!("{entry:?}").is_empty());
     }
 
@@ -128,7 +128,7 @@ fn one_bit_changes_the_digest() {
 }
 
 /// That holds where the bit changes nothing else: a timer that never fires, a message that is
-/// lost, a byte that nobody reads, a fault that nothing meets.
+/// lost, an unread byte, a fault without effect.
 #[test]
 fn a_bit_without_consequence_changes_the_digest() {
     let quiet = |timer_ns: u64, value: u64, byte: u8, cut_at: u64| {

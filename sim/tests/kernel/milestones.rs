@@ -1,6 +1,6 @@
 //! Milestones: when they are first reached, and when again after heal.
 
-use seedbed_sim::{Fault, Held, Milestone, SimTime, Stop};
+use seedbed_sim::{Fault, HostValue, Milestone, SimTime, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, Puppet, World, at, ms};
 
@@ -96,7 +96,7 @@ fn an_undeclared_milestone_is_an_error() {
     let mut world = World::obeying(1, |ctx, _, _| ctx.reached("typo"));
     world.order_at(5, N1, 0);
     assert_eq!(world.sim.run(at(9)), Stop::Violation);
-    assert!(world.sim.violations()[0].message.contains("the milestone `typo`"));
+    assert!(world.sim.violations()[0].message.contains("unknown milestone `typo`"));
 }
 
 /// Host by host: each host's first time, of what is a matter of single hosts, and only if asked
@@ -158,7 +158,7 @@ fn times_of_hosts_outlive_crashes_and_heal() {
 }
 
 /// Alike: when all that are up have the same, and that is as it must be. Who has nothing yet is
-/// like nobody.
+/// like no other host.
 #[test]
 fn hosts_are_alike_when_all_have_the_same() {
     let mut world = World::new(3, |state, _, event| {
@@ -167,14 +167,14 @@ fn hosts_are_alike_when_all_have_the_same() {
         }
     });
     world.sim.set_milestones(vec![
-        Milestone::alike("alike", "all have the same", has, |_, _| true),
-        Milestone::alike("five", "all have five", has, |_, common| common == 5),
+        Milestone::converged("alike", "all have the same", has, |_, _| true),
+        Milestone::converged("five", "all have five", has, |_, common| common == 5),
     ]);
-    fn has(node: &Puppet) -> Held {
+    fn has(node: &Puppet) -> HostValue {
         match node.state {
-            0 => Held::Nothing,
-            99 => Held::Absent,
-            state => Held::Digest(state),
+            0 => HostValue::Nothing,
+            99 => HostValue::Absent,
+            state => HostValue::Digest(state),
         }
     }
     world.order_at(5, N1, 4).order_at(6, N2, 4).order_at(7, N1, 5).order_at(8, N3, 4).until(10);
@@ -190,7 +190,7 @@ fn hosts_are_alike_when_all_have_the_same() {
     world.stop_at(30).heal();
     world.until(35);
     assert_eq!(times(&world, "alike"), (Some(at(11)), None), "n3 has forgotten it");
-    // Nobody waits for who takes no part, unless nobody does.
+    // Hosts that do not participate are ignored, unless no host participates.
     world.order_at(40, N3, 99).until(45);
     assert_eq!(times(&world, "five"), (Some(at(21)), Some(at(40))));
     assert_eq!(times(&world, "alike"), (Some(at(11)), Some(at(40))));

@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use seedbed_sim::rng::{Purpose, Streams, hash_name, mix};
 use seedbed_sim::{
-    Answer, Config, Context, Distribution, Fault, Hosted, Hosts, Item, LinkConfig, Message,
-    Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop, StreamConfig,
-    Transport, Upward, Watch, broken, lift,
+    Answer, Config, Context, Distribution, Fault, Hosted, HostedOutput, Hosts, Item, LinkConfig,
+    Message, Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop, StreamConfig,
+    Transport, Watch, broken, lift,
 };
 use serde::{Deserialize, Serialize};
 
@@ -132,20 +132,20 @@ impl<S: Numbered> Hosts<S> for Store<S> {
 }
 
 impl<S: Numbered> Store<S> {
-    fn take(&self, ctx: &mut Context<'_, Self>, upward: Vec<Upward<S>>) {
+    fn take(&self, ctx: &mut Context<'_, Self>, upward: Vec<HostedOutput<S>>) {
         for item in upward {
             let me = ctx.me();
             match item {
-                Upward::Delivered(number) => {
+                HostedOutput::Delivered(number) => {
                     self.story.borrow_mut().push(format!("{me} got {number}"));
                     ctx.deliver(number + 100);
                 }
-                Upward::Replied(id, Answer::Done(ret)) => {
+                HostedOutput::Replied(id, Answer::Done(ret)) => {
                     self.story.borrow_mut().push(format!("{me} may answer {ret}"));
                     ctx.reply(id, ret + 100);
                 }
-                Upward::Replied(id, answer) => ctx.answer(id, answer),
-                Upward::Accepted(id, position) => ctx.accepted(id, position + 100),
+                HostedOutput::Replied(id, answer) => ctx.answer(id, answer),
+                HostedOutput::Accepted(id, position) => ctx.accepted(id, position + 100),
             }
         }
     }
@@ -445,17 +445,17 @@ fn lifted_invariants_break_one_by_one() {
 /// what its host did are in one program order.
 #[test]
 fn a_crash_in_a_step_falls_into_a_hosted_protocol() {
-    use seedbed_sim::{CrashModel, CrashPoint, Fault, SharpPoint};
+    use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault};
     let (mut in_host, mut in_hosted) = (0, 0);
     for salt in 0..60 {
         let (mut sim, _) = world::<Store<Journal>>(2);
         declare(&mut sim, |store| &store.inner);
         sim.run(at(5));
         let model = Some(CrashModel::Reorder);
-        let point = CrashPoint { at: SharpPoint::Step, model, blank: false, salt };
+        let point = CrashPoint { at: CrashTiming::Step, model, blank: false, salt };
         let hold = sim.inject(Fault::CrashAt(N1, point)).unwrap();
         submit(&mut sim, 10, 1);
-        assert_eq!(sim.run(at(20)), Stop::Struck(hold));
+        assert_eq!(sim.run(at(20)), Stop::TookEffect(hold));
         sim.run(at(20));
         // The host's own message comes after its own write and before all that the inner one does;
         // what the inner one sends waits for the disk, and dies with the host.

@@ -277,7 +277,7 @@ impl<S: Numbers> World<S> {
             }
             stop @ (Stop::Wake(_)
             | Stop::Condition(_)
-            | Stop::Struck(_)
+            | Stop::TookEffect(_)
             | Stop::Violation
             | Stop::Limit(_)) => {
                 panic!("{stop:?}: {:?}", self.sim.violations())
@@ -289,7 +289,7 @@ impl<S: Numbers> World<S> {
     fn go_on(&mut self, millis: u64) -> Stop {
         loop {
             match self.sim.run(at(millis)) {
-                Stop::Struck(_) => {}
+                Stop::TookEffect(_) => {}
                 stop => return stop,
             }
         }

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Buggify, Chance, ClientConfig, Condition, Entry, Limit, Limits, Milestone, SimTime, Stop,
-    Tracer, What,
+    Buggify, Chance, ClientConfig, Condition, Limit, Limits, Milestone, SimTime, Stop, TraceEntry,
+    TraceEvent, Tracer,
 };
 
 use crate::asker::Asker;
@@ -85,13 +85,13 @@ fn limits_end_a_run() {
 struct Diary(Rc<RefCell<Vec<String>>>);
 
 impl Tracer for Diary {
-    fn record(&mut self, entry: &Entry<'_>) {
+    fn record(&mut self, entry: &TraceEntry<'_>) {
         let place = entry.host.map_or("all".to_owned(), |host| host.to_string());
         let what = match entry.what {
-            What::Sent { to, kind, fate, .. } => format!("sent {kind} to {to} {fate}"),
-            What::Handled { from, kind, .. } => format!("handled {kind} of {from}"),
-            What::Note => "note".to_owned(),
-            What::Boot { incarnation } => format!("boot {incarnation}"),
+            TraceEvent::Sent { to, kind, fate, .. } => format!("sent {kind} to {to} {fate}"),
+            TraceEvent::Handled { from, kind, .. } => format!("handled {kind} of {from}"),
+            TraceEvent::Note => "note".to_owned(),
+            TraceEvent::Boot { incarnation } => format!("boot {incarnation}"),
             other => format!("{other:?}"),
         };
         self.0.borrow_mut().push(format!("{} {place} {what} {}", entry.event, entry.text));
@@ -191,7 +191,7 @@ fn a_run_can_go_on_with_another_seed() {
         let of = |lines: &[String]| -> Vec<String> {
             lines.iter().filter(|line| line.contains(drawn)).cloned().collect()
         };
-        assert!(!of(&after).is_empty(), "nobody says `{drawn}`");
+        assert!(!of(&after).is_empty(), "no host reports `{drawn}`");
         assert_ne!(of(&after), of(&other), "`{drawn}` is drawn as before");
     }
     assert_eq!(drawing(Some(1))[1], other);

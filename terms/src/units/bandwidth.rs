@@ -1,4 +1,4 @@
-//! How fast a link carries bits, written as traffic control does.
+//! Link bandwidth, in the notation of Linux `tc`.
 
 use std::fmt;
 
@@ -22,10 +22,13 @@ impl Bandwidth {
     /// Reads `"1mbit"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Bandwidth, String> {
         match BANDWIDTH.parse(text)? {
-            0 => Err(format!("`{text}` carries nothing: write a `partition`")),
+            0 => Err(format!(
+                "invalid bandwidth `{text}`: must be greater than 0; use \
+                 `partition` to cut a link"
+            )),
             bits => Ok(Bandwidth(bits)),
         }
     }

@@ -1,4 +1,4 @@
-//! How many bytes a device moves in a second.
+//! Disk throughput.
 
 use std::fmt;
 
@@ -12,13 +12,18 @@ impl Throughput {
     /// Reads `"100MB/s"`.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with the text.
+    /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Throughput, String> {
         let Some(size) = text.strip_suffix("/s") else {
-            return Err(format!("`{text}` is no throughput: write a size and `/s`, as `100MB/s`"));
+            return Err(format!(
+                "invalid throughput `{text}`: write a size and `/s`, such as `100MB/s`"
+            ));
         };
         match Size::parse(size.trim_end())? {
-            Size(0) => Err(format!("`{text}` moves nothing: write a `disk_stuck`")),
+            Size(0) => Err(format!(
+                "invalid throughput `{text}`: must be greater than 0; use \
+                 `disk_stuck` to stop a disk"
+            )),
             Size(bytes) => Ok(Throughput(bytes)),
         }
     }

@@ -1,7 +1,7 @@
-//! A protocol that depends on something else than its seed, in one of five ways.
+//! A protocol that is non-deterministic in one of five ways.
 #![expect(
     clippy::disallowed_types,
-    reason = "this protocol does what is forbidden, so that a check can be seen to catch it"
+    reason = "deliberately non-deterministic, to test the determinism check"
 )]
 
 use std::cell::Cell;
@@ -13,20 +13,20 @@ use seedbed::protocols::{Protocol, Tolerance};
 use seedbed::sim::{Context, Invariant, Message, Node, NodeId, Op, OpId};
 use serde::{Deserialize, Serialize};
 
-/// Something to look at that is not the seed.
+/// A source of non-determinism.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Temptation {
-    /// The order in which a hash map hands out its keys.
+pub enum EntropySource {
+    /// The iteration order of a hash map.
     #[default]
     HashOrder,
     /// A counter that outlives a run.
     StaticCounter,
-    /// Where something is in memory.
+    /// A memory address.
     Address,
-    /// What time it is.
+    /// The system time.
     WallClock,
-    /// A counter that outlives a run, on this thread.
+    /// A thread-local counter that outlives a run.
     ThreadLocal,
 }
 
@@ -36,55 +36,55 @@ thread_local! {
     static CALLS: Cell<u64> = const { Cell::new(0) };
 }
 
-impl Temptation {
-    fn look(self) -> u64 {
+impl EntropySource {
+    fn sample(self) -> u64 {
         match self {
-            Temptation::HashOrder => {
+            EntropySource::HashOrder => {
                 let map: HashMap<u64, ()> = (0..32).map(|key| (key, ())).collect();
                 map.keys().fold(0, |folded: u64, key| folded.wrapping_mul(31).wrapping_add(*key))
             }
-            Temptation::StaticCounter => RUNS.fetch_add(1, Ordering::Relaxed),
-            Temptation::Address => std::ptr::from_ref(&RUNS).addr() as u64,
-            Temptation::WallClock => {
+            EntropySource::StaticCounter => RUNS.fetch_add(1, Ordering::Relaxed),
+            EntropySource::Address => std::ptr::from_ref(&RUNS).addr() as u64,
+            EntropySource::WallClock => {
                 let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
                 since.map_or(0, |since| since.as_nanos() as u64)
             }
-            Temptation::ThreadLocal => CALLS.replace(CALLS.get() + 1),
+            EntropySource::ThreadLocal => CALLS.replace(CALLS.get() + 1),
         }
     }
 }
 
-/// A host that tells the others what it saw, in its third message.
+/// A node whose third broadcast contains a non-deterministic value.
 #[derive(Clone, Debug, Serialize)]
 pub struct Cheat {
     said: u64,
     #[serde(skip)]
-    looks_at: Temptation,
+    looks_at: EntropySource,
 }
 
-/// What a host saw.
+/// The value that a node broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Message)]
 pub struct Saw(u64);
 
-/// The only timer: say something.
+/// The broadcast timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Speak;
 
-/// Its parameters.
+/// The scenario's `params`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Params {
-    /// What is looked at.
-    looks_at: Temptation,
+pub struct CheatParams {
+    /// The source of non-determinism to use.
+    looks_at: EntropySource,
 }
 
 impl Node for Cheat {
     type Service = ();
     type Message = Saw;
     type Timer = Speak;
-    type Params = Params;
+    type Params = CheatParams;
 
-    fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
+    fn boot(ctx: &mut Context<'_, Self>, params: &CheatParams) -> Self {
         ctx.set_timer(Speak, Duration::from_millis(10));
         Cheat { said: 0, looks_at: params.looks_at }
     }
@@ -93,7 +93,7 @@ impl Node for Cheat {
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: Speak) {
         self.said += 1;
-        ctx.broadcast(Saw(if self.said == 3 { self.looks_at.look() } else { 0 }));
+        ctx.broadcast(Saw(if self.said == 3 { self.looks_at.sample() } else { 0 }));
         if self.said < 5 {
             ctx.set_timer(Speak, Duration::from_millis(10));
         }
@@ -106,13 +106,13 @@ impl Node for Cheat {
 
 impl Protocol for Cheat {
     const NAME: &'static str = "cheat";
-    const ABOUT: &'static str = "looks at something that is not its seed";
+    const ABOUT: &'static str = "sends a value that does not depend on the seed";
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
+    fn invariants(_: &CheatParams) -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()
     }
 
-    fn tolerance(_: &Params, hosts: usize) -> Tolerance {
+    fn tolerance(_: &CheatParams, hosts: usize) -> Tolerance {
         Tolerance {
             crashes: hosts,
             amnesia: true,
@@ -123,7 +123,7 @@ impl Protocol for Cheat {
         }
     }
 
-    fn liveness_bound(_: &Params, _: usize) -> Duration {
+    fn liveness_bound(_: &CheatParams, _: usize) -> Duration {
         Duration::from_millis(10)
     }
 }

@@ -1,5 +1,5 @@
-//! The command line with protocols of its own: one that fails when it is told to, and one that
-//! looks at what no protocol may look at, in five ways. A check of determinism must catch each.
+//! The command line with two test protocols. `tiny` fails on demand. `cheat` is non-deterministic
+//! in five ways, each of which the determinism check must detect.
 
 mod cheat;
 mod tiny;

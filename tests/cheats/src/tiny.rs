@@ -1,4 +1,4 @@
-//! Hosts that count aloud: small enough to know every outcome.
+//! A minimal protocol with predictable outcomes: each host broadcasts the numbers 1 to 5.
 
 use std::time::Duration;
 
@@ -9,34 +9,34 @@ use seedbed::sim::{
 };
 use serde::{Deserialize, Serialize};
 
-/// One host.
+/// The state of one node.
 #[derive(Clone, Debug, Serialize)]
 pub struct Tiny {
-    params: Params,
+    params: TinyParams,
     count: u64,
 }
 
 /// The scenario's `params`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Params {
-    /// One host in so many says 99, which nobody may say; 0 for none.
+pub struct TinyParams {
+    /// With probability 1/N, a host sends 99 and violates `no-99`. 0 disables this.
     pub say_99_in: u64,
-    /// One host in so many panics; 0 for none.
+    /// With probability 1/N, a timer handler panics. 0 disables this.
     pub panic_in: u64,
-    /// One host in so many never returns from its handler; 0 for none.
+    /// With probability 1/N, a timer handler hangs. 0 disables this.
     pub hang_in: u64,
-    /// Whether making the invariants panics, which happens outside any handler.
+    /// Whether to panic while creating the invariants, outside any handler.
     pub panic_outside: bool,
     /// Whether checking the scenario panics.
     pub panic_in_check: bool,
 }
 
-/// A number.
+/// The value that a node broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Message)]
 pub struct Number(pub u64);
 
-/// The only timer: say the next number.
+/// The broadcast timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Next;
 
@@ -44,9 +44,9 @@ impl Node for Tiny {
     type Service = ();
     type Message = Number;
     type Timer = Next;
-    type Params = Params;
+    type Params = TinyParams;
 
-    fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
+    fn boot(ctx: &mut Context<'_, Self>, params: &TinyParams) -> Self {
         ctx.set_timer(Next, Duration::from_millis(10));
         Tiny { params: params.clone(), count: 0 }
     }
@@ -82,10 +82,10 @@ fn no_99() -> Box<dyn Invariant<Tiny>> {
 
 impl Protocol for Tiny {
     const NAME: &'static str = "tiny";
-    const ABOUT: &'static str = "hosts that count aloud";
+    const ABOUT: &'static str = "each host broadcasts the numbers 1 to 5";
     const TAKES_INPUTS: bool = true;
 
-    fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
+    fn invariants(params: &TinyParams) -> Vec<Box<dyn Invariant<Self>>> {
         assert!(!params.panic_outside, "told to panic");
         vec![no_99()]
     }
@@ -94,7 +94,7 @@ impl Protocol for Tiny {
         Vec::new()
     }
 
-    fn tolerance(_: &Params, hosts: usize) -> Tolerance {
+    fn tolerance(_: &TinyParams, hosts: usize) -> Tolerance {
         Tolerance {
             crashes: hosts,
             amnesia: true,
@@ -105,7 +105,7 @@ impl Protocol for Tiny {
         }
     }
 
-    fn liveness_bound(params: &Params, _: usize) -> Duration {
+    fn liveness_bound(params: &TinyParams, _: usize) -> Duration {
         assert!(!params.panic_in_check, "told to panic");
         Duration::from_millis(10)
     }

@@ -2,8 +2,8 @@
 
 use serde_json::Value as Json;
 
-use super::{Meaning, Problem, Translate, outcome, unknown, value};
-use crate::formats::untyped::Call;
+use super::{Translate, TranslateError, TypedCall, outcome, unknown, value};
+use crate::formats::untyped::UntypedCall;
 use crate::log::{LogOp, LogRet};
 use crate::value::Value;
 
@@ -11,12 +11,12 @@ impl Translate for LogOp<Value> {
     type Ret = LogRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("append", "the value; the end has its index, from 1"),
-        ("read", "the end has the log from index 1 on, nil for an entry that no client asked for"),
-        ("final-read", "the same, and it must have all that was acknowledged before"),
+        ("append", "the value; returns its index, from 1"),
+        ("read", "returns the log from index 1, with nil for internal entries"),
+        ("final-read", "like `read`, but must include all previously acknowledged appends"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let index = |json: &Json| {
             let index = json.as_u64().map(LogRet::Index);
             index.ok_or_else(|| format!("expected an index, from 1, found {json}"))
@@ -34,6 +34,6 @@ impl Translate for LogOp<Value> {
             "final-read" => (LogOp::Read { final_read: true }, outcome(call, log)?),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }

@@ -1,26 +1,24 @@
-//! What calls mean: from names and plain values to the operations of a model.
+//! Converts untyped calls to the operations of a model.
 //!
-//! A record of our own [`crate::json_lines`] already holds an operation of a model. Everybody
-//! else's has a name, such as `:cas`, and a value, such as `[1 2]`; [`Translate`] says for each
-//! kind of operation which names it goes by and what their values are. The rules for ends are
-//! the same everywhere:
+//! A [`crate::json_lines`] record already holds a model's operation. Other formats have a name,
+//! such as `:cas`, and a value, such as `[1 2]`. [`Translate`] defines the names and values that
+//! each model accepts. All models treat completions alike:
 //!
-//! - `ok` is an answer. What was asked counts as it was asked, whatever the end repeats of it.
-//! - `fail` means that the operation never took place, with three exceptions, which are answers:
-//!   a compare-and-set that failed without an error or because the comparison did; a read that
-//!   failed because there is nothing (`:not-found`), and a dequeue or pop that failed because
-//!   there is nothing (`:empty`).
-//! - `info`, and no end at all, mean that nobody knows.
+//! - `ok` carries a result. The arguments always come from the invocation.
+//! - `fail` means that the operation had no effect. Three failures count as results instead: a
+//!   compare-and-set with a comparison error or no error, a read with `:not-found`, and a dequeue
+//!   or pop with `:empty`.
+//! - `info` or a missing completion means that the outcome is unknown.
 //!
-//! Operations on one of many objects name it with `[key value]`, as Jepsen's independent tests
-//! do, or with a `:key` beside the value: see [`KeyedOp`].
+//! In a history of several objects, each operation names its object. It uses either `[key value]`,
+//! like Jepsen's independent tests, or a separate `:key`. See [`KeyedOp`].
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use super::jepsen::bare;
-use super::untyped::Call;
+use super::untyped::UntypedCall;
 use super::{Content, Source};
 use crate::history::{History, HistoryError, Kind, OperationId, Outcome};
 use crate::models::KeyedOp;
@@ -36,67 +34,66 @@ pub(crate) use operations::Operations;
 pub use scanned::IdOp;
 pub(super) use transactions::is_transaction;
 
-/// What a call means.
+/// A call converted to a model's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Meaning<O, R> {
-    /// What was asked.
+pub struct TypedCall<O, R> {
+    /// The operation.
     pub op: O,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome<R>,
 }
 
-/// Why a call means nothing.
+/// The reason why a call could not be converted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Problem {
-    /// What was asked is no operation: what was expected, and what was found.
-    Asked(String),
-    /// What came back is no answer to it.
-    Answered(String),
+pub enum TranslateError {
+    /// The invocation is invalid.
+    Invocation(String),
+    /// The result is invalid.
+    Completion(String),
 }
 
-impl From<String> for Problem {
-    fn from(problem: String) -> Problem {
-        Problem::Asked(problem)
+impl From<String> for TranslateError {
+    fn from(problem: String) -> TranslateError {
+        TranslateError::Invocation(problem)
     }
 }
 
-/// An operation that can be made of a name and values.
+/// An operation that can be built from an untyped call.
 pub trait Translate: Sized {
-    /// What it may be answered.
+    /// The result type.
     type Ret;
 
-    /// The names by which the operation goes in other formats, with what their values are, for
-    /// people.
+    /// The operation names in other tools' formats, each with a description of its value.
     const NAMES: &'static [(&'static str, &'static str)];
 
-    /// Says what a call means.
+    /// Converts a call.
     ///
     /// # Errors
-    /// If the name or a value is not one of [`Translate::NAMES`].
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem>;
+    /// If the name or a value does not match [`Translate::NAMES`].
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError>;
 }
 
-/// A typed history, and where its operations are in the file.
+/// A typed history with the line numbers of its operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Typed<O, R> {
     /// The operations.
     pub history: History<O, R>,
-    /// Whether the times are of a clock; if not, they only count the records.
+    /// Whether the times are real timestamps rather than record numbers.
     pub is_timed: bool,
-    /// For each operation the lines of its invocation and of its end, if it has one.
+    /// The line of each operation's invocation and, if present, its completion.
     pub lines: Vec<(usize, Option<usize>)>,
 }
 
 impl<O, R> Typed<O, R> {
-    /// Where an operation is.
+    /// The lines of an operation's invocation and completion.
     pub fn lines_of(&self, id: OperationId) -> (usize, Option<usize>) {
         self.lines[id.index()]
     }
 }
 
-/// Gives a history the types of a model's operations.
+/// Converts a history to a model's types.
 /// # Errors
-/// If an operation or an answer is none of the model's, with its line.
+/// If an operation or a result does not fit the model.
 pub fn typed<O>(source: &Source) -> Result<Typed<O, O::Ret>, HistoryError>
 where
     O: Translate + DeserializeOwned,
@@ -105,11 +102,12 @@ where
     Operations::of(source, false)?.typed()
 }
 
-/// Whether the operations of a history each name one of many objects.
+/// Whether the history covers several objects, identified by keys.
 ///
-/// Of our own records the first one tells. Of others all do: each has a key beside its value, or
-/// has `[key value]`, and one at least is a read, has `[key nil]`, or is a compare-and-set
-/// of one key: `[key [old new]]` or `[key old new]`.
+/// For `json-lines`, the first record decides. In other formats, either all calls have a separate
+/// key, or all have the form `[key value]`. A pair could also be a plain value, so at least one
+/// call must be unambiguous: a read, `[key nil]`, or a compare-and-set with `[key [old new]]` or
+/// `[key old new]`.
 pub fn is_keyed(source: &Source) -> bool {
     match &source.content {
         Content::JsonLines(text) => {
@@ -124,7 +122,7 @@ pub fn is_keyed(source: &Source) -> bool {
         Content::Calls(untyped) => {
             let calls = &untyped.calls;
             let is_beside = calls.iter().all(|call| call.key.is_some());
-            let names_key = |call: &Call| match call.argument.as_array().map(Vec::as_slice) {
+            let names_key = |call: &UntypedCall| match call.argument.as_array().map(Vec::as_slice) {
                 Some([_, of_key]) => Some(
                     of_key.is_null()
                         || call.f == "read"
@@ -140,25 +138,25 @@ pub fn is_keyed(source: &Source) -> bool {
     }
 }
 
-/// The names are those of the operation on one object; each value becomes `[key value]`.
+/// Accepts the same names as `O`, with each value wrapped as `[key value]`.
 impl<O: Translate> Translate for KeyedOp<Value, O> {
     type Ret = O::Ret;
 
     const NAMES: &'static [(&'static str, &'static str)] = O::NAMES;
 
-    fn translate(call: &Call) -> Result<Meaning<Self, O::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, O::Ret>, TranslateError> {
         let (key, call) = without_key(call)?;
-        let Meaning { op, outcome } = O::translate(&call)?;
-        Ok(Meaning { op: KeyedOp { key, op }, outcome })
+        let TypedCall { op, outcome } = O::translate(&call)?;
+        Ok(TypedCall { op: KeyedOp { key, op }, outcome })
     }
 }
 
-fn is_swap(call: &Call) -> bool {
+fn is_swap(call: &UntypedCall) -> bool {
     ["cas", "compare-and-set"].contains(&call.f.as_str())
 }
 
-/// Takes the key off a call: off its value and off its answer.
-fn without_key(call: &Call) -> Result<(Value, Call), Problem> {
+/// Strips the key from a call's argument and result.
+fn without_key(call: &UntypedCall) -> Result<(Value, UntypedCall), TranslateError> {
     let mut call = call.clone();
     if let Some(key) = call.key.take() {
         return Ok((value(&key)?, call));
@@ -173,7 +171,7 @@ fn without_key(call: &Call) -> Result<(Value, Call), Problem> {
         }
     };
     call.argument = argument;
-    // Some clients answer without the key.
+    // Some clients omit the key from the result.
     if let Some(end) = &mut call.end
         && let Json::Array(pair) = &end.value
         && pair.len() == 2
@@ -185,29 +183,29 @@ fn without_key(call: &Call) -> Result<(Value, Call), Problem> {
     Ok((value(&key)?, call))
 }
 
-/// What an end says of an operation; `answer` reads the value of one that is `ok`.
+/// The outcome of a call. `answer` parses the value of an `ok` completion.
 fn outcome<R>(
-    call: &Call,
+    call: &UntypedCall,
     answer: impl FnOnce(&Json) -> Result<R, String>,
-) -> Result<Outcome<R>, Problem> {
+) -> Result<Outcome<R>, TranslateError> {
     match &call.end {
         None => Ok(Outcome::Info),
         Some(end) => match end.kind {
-            Kind::Ok => answer(&end.value).map(Outcome::Ok).map_err(Problem::Answered),
+            Kind::Ok => answer(&end.value).map(Outcome::Ok).map_err(TranslateError::Completion),
             Kind::Fail => Ok(Outcome::Fail),
             Kind::Info | Kind::Invoke => Ok(Outcome::Info),
         },
     }
 }
 
-/// The same, where `fail` with one of these errors is an answer as well. `None` among them
-/// stands for no error at all.
+/// Like [`outcome`], but a `fail` with one of `errors` becomes the result `negative`. `None` in
+/// `errors` matches a `fail` without an error.
 fn outcome_or<R>(
-    call: &Call,
+    call: &UntypedCall,
     errors: &[Option<&str>],
     negative: R,
     answer: impl FnOnce(&Json) -> Result<R, String>,
-) -> Result<Outcome<R>, Problem> {
+) -> Result<Outcome<R>, TranslateError> {
     match &call.end {
         Some(end) if end.kind == Kind::Fail && errors.contains(&error_name(end.error.as_ref())) => {
             Ok(Outcome::Ok(negative))
@@ -216,7 +214,7 @@ fn outcome_or<R>(
     }
 }
 
-/// What an error is called: `:timeout`, or the first of `[:timeout "after 5 s"]`.
+/// The name of an error, given as `:timeout` or as `[:timeout "after 5 s"]`.
 fn error_name(error: Option<&Json>) -> Option<&str> {
     match error? {
         Json::String(name) => Some(bare(name)),
@@ -225,14 +223,13 @@ fn error_name(error: Option<&Json>) -> Option<&str> {
     }
 }
 
-/// Plain data as a value.
 fn value(json: &Json) -> Result<Value, String> {
     match json {
         Json::Null => Ok(Value::Nil),
         Json::Bool(truth) => Ok(Value::Bool(*truth)),
         Json::Number(number) => match number.as_i64() {
             Some(number) => Ok(Value::Int(number)),
-            None => Err(format!("expected an integer of 64 bits, found {number}")),
+            None => Err(format!("expected a 64-bit integer, found {number}")),
         },
         Json::String(text) => Ok(Value::Text(text.clone())),
         Json::Array(values) => values.iter().map(value).collect::<Result<_, _>>().map(Value::List),
@@ -240,7 +237,6 @@ fn value(json: &Json) -> Result<Value, String> {
     }
 }
 
-/// Two values in a list.
 fn pair<'a>(json: &'a Json, what: &str) -> Result<[&'a Json; 2], String> {
     match json.as_array().map(Vec::as_slice) {
         Some([first, second]) => Ok([first, second]),
@@ -248,12 +244,11 @@ fn pair<'a>(json: &'a Json, what: &str) -> Result<[&'a Json; 2], String> {
     }
 }
 
-/// A name that no operation has.
-fn unknown<T>(call: &Call, names: &[(&str, &str)]) -> Result<T, Problem> {
+fn unknown<T>(call: &UntypedCall, names: &[(&str, &str)]) -> Result<T, TranslateError> {
     Err(unknown_name(&call.f, names))
 }
 
-fn unknown_name(name: &str, names: &[(&str, &str)]) -> Problem {
+fn unknown_name(name: &str, names: &[(&str, &str)]) -> TranslateError {
     let names: Vec<&str> = names.iter().map(|(names, _)| *names).collect();
-    format!("`{name}` is no operation of this model, which has {}", names.join(", ")).into()
+    format!("unknown operation `{name}`: this model has {}", names.join(", ")).into()
 }

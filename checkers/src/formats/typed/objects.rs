@@ -2,15 +2,17 @@
 
 use serde_json::Value as Json;
 
-use super::{Meaning, Problem, Translate, outcome, outcome_or, pair, unknown, value, without_key};
-use crate::formats::untyped::Call;
+use super::{
+    Translate, TranslateError, TypedCall, outcome, outcome_or, pair, unknown, value, without_key,
+};
+use crate::formats::untyped::UntypedCall;
 use crate::models::{
     CounterOp, CounterRet, KvOp, KvRet, LockOp, LockRet, QueueOp, RegisterOp, RegisterRet, SetOp,
     SetRet, StackOp, TakeRet, VersionedKvOp, VersionedKvRet,
 };
 use crate::value::Value;
 
-/// Errors of a compare-and-set whose comparison failed. No error at all is the usual one.
+/// The errors that mean a failed comparison. Most histories give no error at all.
 const COMPARISON_FAILED: &[Option<&str>] = &[
     None,
     Some("cas-failed"),
@@ -19,22 +21,22 @@ const COMPARISON_FAILED: &[Option<&str>] = &[
     Some("precondition-failed"),
 ];
 
-/// Errors of a read of something that is not there.
+/// The errors that mean a missing key.
 const NOT_FOUND: &[Option<&str>] = &[Some("not-found"), Some("no-such-key")];
 
-/// Errors of taking from something empty.
+/// The errors that mean an empty queue or stack.
 const EMPTY: &[Option<&str>] = &[Some("empty")];
 
 impl Translate for RegisterOp<Value> {
     type Ret = RegisterRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("read", "the end has the value"),
+        ("read", "returns the value"),
         ("write", "the value"),
         ("cas, compare-and-set", "`[old new]`"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let read = |json: &Json| value(json).map(RegisterRet::Value);
         let (op, outcome) = match call.f.as_str() {
             "read" => {
@@ -54,7 +56,7 @@ impl Translate for RegisterOp<Value> {
             }
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
@@ -62,14 +64,14 @@ impl Translate for KvOp<Value, Value> {
     type Ret = KvRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("get, read", "`[key nil]`; the end has the value"),
+        ("get, read", "`[key nil]`; returns the value"),
         ("put, write", "`[key value]`"),
         ("append", "`[key value]`"),
         ("delete", "`[key nil]`"),
         ("cas, compare-and-set", "`[key [old new]]`"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (key, call) = &without_key(call)?;
         let key = key.clone();
         let read = |json: &Json| value(json).map(KvRet::Value);
@@ -90,7 +92,7 @@ impl Translate for KvOp<Value, Value> {
             }
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
@@ -98,15 +100,15 @@ impl Translate for VersionedKvOp<Value, Value> {
     type Ret = VersionedKvRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("get, read", "`[key nil]`; the end has `[value version]`, or nil if there is no such key"),
-        ("put, write", "`[key [value version]]`, and the version is the one that must be there"),
+        ("get, read", "`[key nil]`; returns `[value version]`, or nil if the key is missing"),
+        ("put, write", "`[key [value version]]`, with the expected current version"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (key, call) = &without_key(call)?;
         let key = key.clone();
         let version = |json: &Json| {
-            json.as_u64().ok_or_else(|| format!("expected a version, an integer, found {json}"))
+            json.as_u64().ok_or_else(|| format!("expected an integer version, found {json}"))
         };
         let read = |json: &Json| {
             if json.is_null() {
@@ -134,7 +136,7 @@ impl Translate for VersionedKvOp<Value, Value> {
             }
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
@@ -142,17 +144,17 @@ impl Translate for CounterOp {
     type Ret = CounterRet;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("read", "the end has the number; nil is 0"),
-        ("add, increment", "how much; 1 without a value"),
-        ("decrement", "how much less; 1 without a value"),
+        ("read", "returns the number; nil means 0"),
+        ("add, increment", "the amount; defaults to 1"),
+        ("decrement", "the amount to subtract; defaults to 1"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let number = |json: &Json| {
-            json.as_i64().ok_or_else(|| format!("expected an integer of 64 bits, found {json}"))
+            json.as_i64().ok_or_else(|| format!("expected a 64-bit integer, found {json}"))
         };
         let amount = |json: &Json| if json.is_null() { Ok(1) } else { number(json) };
-        // Of a counter that is not there yet.
+        // A counter that does not exist yet reads as nil.
         let count = |json: &Json| if json.is_null() { Ok(0) } else { number(json) };
         let done = |_: &Json| Ok(CounterRet::Done);
         let (op, outcome) = match call.f.as_str() {
@@ -160,12 +162,13 @@ impl Translate for CounterOp {
             "add" | "increment" => (CounterOp::Add(amount(&call.argument)?), outcome(call, done)?),
             "decrement" => {
                 let less = amount(&call.argument)?.checked_neg();
-                let less = less.ok_or_else(|| "a number that has no opposite".to_owned())?;
+                let less =
+                    less.ok_or_else(|| "the decrement overflows a 64-bit integer".to_owned())?;
                 (CounterOp::Add(less), outcome(call, done)?)
             }
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
@@ -175,11 +178,11 @@ impl Translate for SetOp<Value> {
     const NAMES: &'static [(&'static str, &'static str)] = &[
         ("add, broadcast, write", "the element"),
         ("remove", "the element"),
-        ("contains", "the element; the end has true or false"),
-        ("read", "the end has the elements, as a set or a list; nil is none"),
+        ("contains", "the element; returns true or false"),
+        ("read", "returns the elements as a set or a list; nil means empty"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let element = || value(&call.argument);
         let done = |_: &Json| Ok(SetRet::Done);
         let truth = |json: &Json| match json {
@@ -198,11 +201,11 @@ impl Translate for SetOp<Value> {
             "read" => (SetOp::Read, outcome(call, members)?),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
-/// What was taken; nil is nothing.
+/// The result of a dequeue or pop. Nil means empty.
 fn taken(json: &Json) -> Result<TakeRet<Value>, String> {
     match value(json)? {
         Value::Nil => Ok(TakeRet::Empty),
@@ -215,10 +218,10 @@ impl Translate for QueueOp<Value> {
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
         ("enqueue", "the element"),
-        ("dequeue", "the end has the element, or nil if there was none"),
+        ("dequeue", "returns the element, or nil if the queue is empty"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (op, outcome) = match call.f.as_str() {
             "enqueue" => {
                 let op = QueueOp::Enqueue(value(&call.argument)?);
@@ -227,7 +230,7 @@ impl Translate for QueueOp<Value> {
             "dequeue" => (QueueOp::Dequeue, outcome_or(call, EMPTY, TakeRet::Empty, taken)?),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
@@ -235,9 +238,9 @@ impl Translate for StackOp<Value> {
     type Ret = TakeRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] =
-        &[("push", "the element"), ("pop", "the end has the element, or nil if there was none")];
+        &[("push", "the element"), ("pop", "returns the element, or nil if the stack is empty")];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (op, outcome) = match call.f.as_str() {
             "push" => {
                 let op = StackOp::Push(value(&call.argument)?);
@@ -246,26 +249,25 @@ impl Translate for StackOp<Value> {
             "pop" => (StackOp::Pop, outcome_or(call, EMPTY, TakeRet::Empty, taken)?),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
-/// Without an owner all operations are of one owner, number 0: the lock then is a plain mutex,
-/// which anybody may release.
+/// The owner defaults to 0. Without owners, the lock is a plain mutex that any process may release.
 impl Translate for LockOp {
     type Ret = LockRet;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("acquire", "the owner, an integer; without one anybody may release the lock"),
+        ("acquire", "the owner, an integer; if omitted, any process may release the lock"),
         ("release", "the owner"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let owner = match &call.argument {
             Json::Null => 0,
             other => {
                 let number = other.as_u64().and_then(|number| u32::try_from(number).ok());
-                number.ok_or_else(|| format!("expected an owner, an integer, found {other}"))?
+                number.ok_or_else(|| format!("expected an integer owner, found {other}"))?
             }
         };
         let op = match call.f.as_str() {
@@ -273,6 +275,6 @@ impl Translate for LockOp {
             "release" => LockOp::Release(owner),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome: outcome(call, |_| Ok(LockRet::Done))? })
+        Ok(TypedCall { op, outcome: outcome(call, |_| Ok(LockRet::Done))? })
     }
 }

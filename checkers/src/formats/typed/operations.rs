@@ -1,5 +1,5 @@
-//! The operations of a file before they have the types of a model. Only [`Operations::typed`] is
-//! compiled for each type.
+//! The model-independent form of a file's operations. Only [`Operations::typed`] is compiled once
+//! per model.
 
 use std::borrow::Cow;
 
@@ -8,11 +8,13 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use super::super::jepsen::without_place;
-use super::super::untyped::{Call, End, Untyped};
+use super::super::jepsen::without_position;
+use super::super::untyped::{Completion, Untyped, UntypedCall};
 use super::super::{Content, Source};
-use super::{Meaning, Problem, Translate, Typed, without_key};
-use crate::history::{History, HistoryError, Kind, OperationId, Outcome, Record, ends_another};
+use super::{Translate, TranslateError, Typed, TypedCall, without_key};
+use crate::history::{
+    History, HistoryError, Kind, OperationId, Outcome, Record, completion_mismatch,
+};
 use crate::linearizable::Interner;
 use crate::models::KeyedOp;
 use crate::sorting::sort_by_key;
@@ -25,22 +27,22 @@ pub(crate) struct Operations<'a> {
     times: History<(), ()>,
     is_timed: bool,
     lines: Vec<(usize, Option<usize>)>,
-    contents: Vec<Operation<'a>>,
+    contents: Vec<KeyedContent<'a>>,
 }
 
-/// An operation with the key of the object that it is about; nil where there is one object.
+/// An operation and the key of its object. The key is nil in single-object histories.
 #[derive(Clone)]
-struct Operation<'a> {
+struct KeyedContent<'a> {
     key: Value,
-    content: Said<'a>,
+    content: Payload<'a>,
 }
 
 #[derive(Clone)]
-enum Said<'a> {
-    /// In our own format.
+enum Payload<'a> {
+    /// In `json-lines`.
     Json { op: Fragment<'a>, ret: Option<Fragment<'a>> },
     /// In the other formats.
-    Call(Cow<'a, Call>),
+    Call(Cow<'a, UntypedCall>),
 }
 
 /// JSON within a line.
@@ -64,7 +66,8 @@ impl<'a> Fragment<'a> {
 
     fn problem(self, error: &serde_json::Error) -> HistoryError {
         let column = self.column + error.column();
-        HistoryError::new(format!("column {column}: {}", without_place(error))).on_line(self.line)
+        HistoryError::new(format!("column {column}: {}", without_position(error)))
+            .on_line(self.line)
     }
 
     /// Compares JSON values; spaces do not matter.
@@ -84,9 +87,9 @@ struct RawKeyedOp<'a> {
 }
 
 impl<'a> Operations<'a> {
-    /// The operations of a source. With keys, each names the object that it is about.
+    /// Collects the operations of a source. If `has_keys` is set, each must name its object.
     /// # Errors
-    /// If the records do not pair, or if a key is missing.
+    /// If invocations and completions do not match, or a key is missing.
     pub fn of(source: &'a Source, has_keys: bool) -> Result<Operations<'a>, HistoryError> {
         match &source.content {
             Content::JsonLines(text) => Operations::of_json_lines(text, has_keys),
@@ -98,7 +101,7 @@ impl<'a> Operations<'a> {
         Operations { times: History::new(), is_timed, lines: Vec::new(), contents: Vec::new() }
     }
 
-    /// Adds a record, and returns the place of its operation.
+    /// Adds a record and returns the index of its operation.
     fn push(&mut self, record: Record<(), ()>, line: usize) -> Result<usize, HistoryError> {
         let kind = record.kind;
         let id = self.times.push(record).map_err(|error| error.on_line(line))?;
@@ -126,12 +129,12 @@ impl<'a> Operations<'a> {
             let place = operations.push(times, line)?;
             let ret = ret.map(|ret| Fragment::new(ret, text, line));
             let Some(begun) = operations.contents.get_mut(place) else {
-                operations.contents.push(Operation { key, content: Said::Json { op, ret } });
+                operations.contents.push(KeyedContent { key, content: Payload::Json { op, ret } });
                 continue;
             };
-            if let Said::Json { op: invoked, ret: answer } = &mut begun.content {
+            if let Payload::Json { op: invoked, ret: answer } = &mut begun.content {
                 if begun.key != key || !op.is_same(*invoked) {
-                    return Err(ends_another(process, kind).on_line(line));
+                    return Err(completion_mismatch(process, kind).on_line(line));
                 }
                 *answer = ret;
             }
@@ -150,7 +153,7 @@ impl<'a> Operations<'a> {
                 }
                 false => (Value::Nil, Cow::Borrowed(call)),
             };
-            operations.contents.push(Operation { key, content: Said::Call(call) });
+            operations.contents.push(KeyedContent { key, content: Payload::Call(call) });
         }
         for &(index, is_end) in &untyped.order {
             let call = &untyped.calls[index];
@@ -166,7 +169,10 @@ impl<'a> Operations<'a> {
 
     /// The operations that have `:final? true`.
     pub fn marked_final(&self) -> Vec<OperationId> {
-        let is_final = |index: &usize| matches!(&self.contents[*index].content, Said::Call(call) if call.is_final);
+        let is_final = |index: &usize| {
+            let payload = &self.contents[*index].content;
+            matches!(payload, Payload::Call(call) if call.is_final)
+        };
         (0..self.contents.len()).filter(is_final).map(OperationId::at).collect()
     }
 
@@ -193,9 +199,9 @@ impl<'a> Operations<'a> {
         Ok(parts)
     }
 
-    /// Reads the operations and answers as those of a model.
+    /// Converts the operations and results to a model's types.
     /// # Errors
-    /// If an operation or an answer is none of the model's, with its line.
+    /// If an operation or a result does not fit the model.
     pub fn typed<O>(self) -> Result<Typed<O, O::Ret>, HistoryError>
     where
         O: Translate + DeserializeOwned,
@@ -222,51 +228,53 @@ impl<'a> Operations<'a> {
     {
         let Operations { times, is_timed, lines, contents } = self;
         let history = times.with(|id, outcome| {
-            let Operation { key, content } = &contents[id.index()];
-            let Meaning { op, outcome } = content.read(&outcome)?;
+            let KeyedContent { key, content } = &contents[id.index()];
+            let TypedCall { op, outcome } = content.read(&outcome)?;
             Ok((name(key, op), outcome))
         })?;
         Ok(Typed { history, is_timed, lines })
     }
 }
 
-impl Said<'_> {
-    /// Reads the operation and its answer. `ended` is the outcome that the records give.
-    fn read<O>(&self, ended: &Outcome<()>) -> Result<Meaning<O, O::Ret>, HistoryError>
+impl Payload<'_> {
+    /// Parses the operation and its result. `ended` is the recorded outcome.
+    fn read<O>(&self, ended: &Outcome<()>) -> Result<TypedCall<O, O::Ret>, HistoryError>
     where
         O: Translate + DeserializeOwned,
         O::Ret: DeserializeOwned,
     {
         match self {
-            Said::Call(call) => O::translate(call)
+            Payload::Call(call) => O::translate(call)
                 .or_else(|problem| {
-                    // What looked like the key was a part of the answer.
+                    // Retry with the whole value: the stripped key may belong to the result.
                     let whole = call.end.as_ref().and_then(|end| end.whole_value.clone());
-                    let (Problem::Answered(_), Some(whole)) = (&problem, whole) else {
+                    let (TranslateError::Completion(_), Some(whole)) = (&problem, whole) else {
                         return Err(problem);
                     };
                     let mut call = call.clone().into_owned();
-                    call.end = call.end.map(|end| End { value: whole, ..end });
+                    call.end = call.end.map(|end| Completion { value: whole, ..end });
                     O::translate(&call).map_err(|_| problem)
                 })
                 .map_err(|problem| located(problem, call)),
-            Said::Json { op, ret } => {
+            Payload::Json { op, ret } => {
                 let op = op.read()?;
                 let outcome = match (ret, ended) {
                     (Some(ret), _) => Outcome::Ok(ret.read()?),
                     (None, Outcome::Fail) => Outcome::Fail,
                     (None, Outcome::Ok(()) | Outcome::Info) => Outcome::Info,
                 };
-                Ok(Meaning { op, outcome })
+                Ok(TypedCall { op, outcome })
             }
         }
     }
 }
 
-fn located(problem: Problem, call: &Call) -> HistoryError {
+fn located(problem: TranslateError, call: &UntypedCall) -> HistoryError {
     let (problem, place) = match (problem, &call.end) {
-        (Problem::Answered(problem), Some(end)) => (problem, end.place),
-        (Problem::Answered(problem) | Problem::Asked(problem), _) => (problem, call.place),
+        (TranslateError::Completion(problem), Some(end)) => (problem, end.place),
+        (TranslateError::Completion(problem) | TranslateError::Invocation(problem), _) => {
+            (problem, call.place)
+        }
     };
     HistoryError::new(problem).on_line(place.line)
 }

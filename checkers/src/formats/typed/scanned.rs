@@ -1,4 +1,4 @@
-//! Banks, identifiers and messages: what is scanned rather than searched.
+//! Banks, unique ids and message logs: the models that are checked in one pass.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,17 +6,17 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::{Meaning, Problem, Translate, outcome, pair, unknown, value, without_key};
+use super::{Translate, TranslateError, TypedCall, outcome, pair, unknown, value, without_key};
 use crate::formats::jepsen::bare;
-use crate::formats::untyped::Call;
+use crate::formats::untyped::UntypedCall;
 use crate::scans::{BankOp, BankRet, MessageOp, MessageRet};
 use crate::value::Value;
 
-/// What a client may ask of a source of unique identifiers; the answer is the identifier.
+/// The operation of a unique id generator. Its result is the id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum IdOp {
-    /// Give a new one.
+    /// Generate a new id.
     Generate,
 }
 
@@ -30,35 +30,35 @@ impl Translate for IdOp {
     type Ret = Value;
 
     const NAMES: &'static [(&'static str, &'static str)] =
-        &[("generate", "the end has the identifier")];
+        &[("generate", "returns the identifier")];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Value>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Value>, TranslateError> {
         match call.f.as_str() {
-            "generate" => Ok(Meaning { op: IdOp::Generate, outcome: outcome(call, value)? }),
+            "generate" => Ok(TypedCall { op: IdOp::Generate, outcome: outcome(call, value)? }),
             _ => unknown(call, Self::NAMES),
         }
     }
 }
 
 fn integer(json: &Json) -> Result<i64, String> {
-    json.as_i64().ok_or_else(|| format!("expected an integer of 64 bits, found {json}"))
+    json.as_i64().ok_or_else(|| format!("expected a 64-bit integer, found {json}"))
 }
 
 impl Translate for BankOp<Value> {
     type Ret = BankRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("read", "the end has a map from each account to its balance"),
+        ("read", "returns a map from each account to its balance"),
         ("transfer", "`{:from account, :to account, :amount 5}`"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (op, outcome) = match call.f.as_str() {
             "read" => (BankOp::Read, outcome(call, |json| balances(json).map(BankRet::Balances))?),
             "transfer" => (transfer(&call.argument)?, outcome(call, |_| Ok(BankRet::Done))?),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }
 
@@ -91,15 +91,15 @@ impl Translate for MessageOp<Value, Value> {
     type Ret = MessageRet<Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[
-        ("send", "`[key value]`; the end has `[key offset]`"),
-        ("poll", "`[key offset]`, from where on; the end has `[key [[offset value] ...]]`"),
+        ("send", "`[key value]`; returns `[key offset]`"),
+        ("poll", "`[key offset]`, with the start offset; returns `[key [[offset value] ...]]`"),
     ];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (key, call) = &without_key(call)?;
         let key = key.clone();
         let offset = |json: &Json| {
-            json.as_u64().ok_or_else(|| format!("expected an offset, an integer, found {json}"))
+            json.as_u64().ok_or_else(|| format!("expected an integer offset, found {json}"))
         };
         let messages = |json: &Json| {
             let list = json.as_array().ok_or_else(|| format!("expected messages, found {json}"))?;
@@ -117,6 +117,6 @@ impl Translate for MessageOp<Value, Value> {
             "poll" => (MessageOp::Poll(key, offset(&call.argument)?), outcome(call, messages)?),
             _ => return unknown(call, Self::NAMES),
         };
-        Ok(Meaning { op, outcome })
+        Ok(TypedCall { op, outcome })
     }
 }

@@ -2,31 +2,31 @@
 
 use serde_json::Value as Json;
 
-use super::{Meaning, Problem, Translate, outcome, value};
+use super::{Translate, TranslateError, TypedCall, outcome, value};
 use crate::formats::jepsen::bare;
-use crate::formats::untyped::Call;
+use crate::formats::untyped::UntypedCall;
 use crate::transactions::{Completed, MicroOp, Seen, TransactionOp};
 use crate::value::Value;
 
-/// Whatever the operation is called: its value tells.
+/// A transaction is recognized by its value. The operation name is ignored.
 impl Translate for TransactionOp<Value, Value> {
     type Ret = Completed<Value, Value>;
 
     const NAMES: &'static [(&'static str, &'static str)] = &[(
         "txn",
-        "micro-operations: `[:append key value]`, `[:w key value]`, `[:r key nil]`; at the end \
-         with what was read: nil, a value, or `[value ...]` of a list",
+        "micro-operations: `[:append key value]`, `[:w key value]`, `[:r key nil]`; the \
+         completion fills in each read with nil, a value or a list",
     )];
 
-    fn translate(call: &Call) -> Result<Meaning<Self, Self::Ret>, Problem> {
+    fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let op = TransactionOp::Transaction(micro_ops(&call.argument)?);
         let completed = |json: &Json| micro_ops(json).map(Completed);
-        Ok(Meaning { op, outcome: outcome(call, completed)? })
+        Ok(TypedCall { op, outcome: outcome(call, completed)? })
     }
 }
 
-/// Whether a call has micro-operations for its value.
-pub(in super::super) fn is_transaction(call: &Call) -> bool {
+/// Whether the argument of a call is a list of micro-operations.
+pub(in super::super) fn is_transaction(call: &UntypedCall) -> bool {
     call.argument.as_array().is_some_and(|parts| !parts.is_empty())
         && micro_ops(&call.argument).is_ok()
 }

@@ -1,18 +1,18 @@
-//! A value that is replaced and appended to, where everything written tells itself apart.
+//! A value with writes and appends whose arguments are all distinguishable.
 
 use std::fmt;
 
 use super::zones::{self, Cluster};
-use super::{Access, Contradiction, Decision, Interval};
+use super::{Access, CallInterval, Contradiction, Decision};
 use crate::models::{Append, Call};
 use crate::sorting::{sort_by_key, sort_by_words};
 
-/// Decides a value that begins as `missing`, whose bytes must be none, if `access` knows every
-/// call, and nothing written or appended begins with something else that is.
+/// Checks a value that starts as `missing`. Returns `None` unless `missing` is empty, `access`
+/// recognizes every call, and no written or appended value is a prefix of another.
 ///
-/// Then what was read can be taken apart in one way only. The longest value read of an *epoch*
-/// (which a write begins) says in which order appends took place; what was appended and never
-/// read took place outside of what reads saw, like a write that was never read.
+/// Each read then splits into writes and appends in exactly one way. A write starts an *epoch*, and
+/// the longest read of an epoch gives the order of its appends. An append that was never read is
+/// treated like a write that was never read.
 pub fn unique_appends<'a, V, O, R>(
     missing: &'a V,
     calls: &[Call<'a, O, R>],
@@ -34,7 +34,7 @@ where
                 if bytes.is_empty() && value != missing {
                     return None;
                 }
-                reads.push(Read { call, bytes });
+                reads.push(ReadBytes { call, bytes });
                 continue;
             }
             Access::Write(value) => (value, false),
@@ -42,8 +42,8 @@ where
         };
         tokens.push(Token { bytes: value.bytes()?, call, is_append });
     }
-    let code = Code::of(tokens)?;
-    let intervals: Vec<Interval> = calls.iter().map(Interval::of).collect();
+    let code = PrefixCode::of(tokens)?;
+    let intervals: Vec<CallInterval> = calls.iter().map(CallInterval::of).collect();
     match epochs(&code, reads) {
         Err(contradiction) => Some(Decision::Violated(contradiction)),
         Ok((mut clusters, is_read)) => {
@@ -57,7 +57,6 @@ where
     }
 }
 
-/// Something that a call wrote or appended.
 #[derive(Clone, Copy, Debug)]
 struct Token<'a> {
     bytes: &'a [u8],
@@ -66,28 +65,28 @@ struct Token<'a> {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Read<'a> {
+struct ReadBytes<'a> {
     call: usize,
     bytes: &'a [u8],
 }
 
-/// Tokens of which none begins with another, in the order of their bytes.
-struct Code<'a> {
+/// A prefix-free set of tokens, sorted by their bytes.
+struct PrefixCode<'a> {
     tokens: Vec<Token<'a>>,
 }
 
-impl<'a> Code<'a> {
-    fn of(mut tokens: Vec<Token<'a>>) -> Option<Code<'a>> {
+impl<'a> PrefixCode<'a> {
+    fn of(mut tokens: Vec<Token<'a>>) -> Option<PrefixCode<'a>> {
         sort_by_key(&mut tokens, |token| token.bytes);
-        // What begins with another token follows that one or others that do, too.
+        // In sorted order, a prefix of any token is also a prefix of its direct successor.
         let is_prefix_free =
             tokens.windows(2).all(|pair| !pair[1].bytes.starts_with(pair[0].bytes));
         let is_empty = tokens.first().is_some_and(|first| first.bytes.is_empty());
-        (is_prefix_free && !is_empty).then_some(Code { tokens })
+        (is_prefix_free && !is_empty).then_some(PrefixCode { tokens })
     }
 
-    /// The token, by its place, that `bytes` begin with. It is the last of those that are not
-    /// beyond `bytes`, for whatever lies between a prefix and the whole has that prefix as well.
+    /// The index of the token that `bytes` starts with. The set is prefix-free, so the only
+    /// candidate is the last token that sorts at or before `bytes`.
     fn first_of(&self, bytes: &[u8]) -> Option<usize> {
         let place = self.tokens.partition_point(|token| token.bytes <= bytes).checked_sub(1)?;
         bytes.starts_with(self.tokens[place].bytes).then_some(place)
@@ -96,23 +95,23 @@ impl<'a> Code<'a> {
 
 /// Stages of an epoch: its write is 0, its k-th append is 2k, and reads of k appends 2k + 1.
 fn stage(appends: usize, is_read: bool) -> u32 {
-    u32::try_from(appends * 2 + usize::from(is_read)).expect("a history in memory is shorter")
+    u32::try_from(appends * 2 + usize::from(is_read)).expect("fewer than 2^31 appends")
 }
 
-/// The epochs as clusters, the one of the beginning first, and which tokens are in them.
+/// One cluster per epoch, starting with the initial epoch, and whether each token was read.
 fn epochs(
-    code: &Code<'_>,
-    reads: Vec<Read<'_>>,
+    code: &PrefixCode<'_>,
+    reads: Vec<ReadBytes<'_>>,
 ) -> Result<(Vec<Cluster>, Vec<bool>), Contradiction> {
     let contradiction = |calls: Vec<usize>, why: &str| Contradiction { calls, why: why.to_owned() };
-    // By epoch, of which `None` is the first; within one, the longest read first.
-    let mut by_epoch: Vec<(Option<usize>, Read<'_>)> = Vec::with_capacity(reads.len());
+    // Sorted by epoch (`None` is the initial one), then by descending length.
+    let mut by_epoch: Vec<(Option<usize>, ReadBytes<'_>)> = Vec::with_capacity(reads.len());
     for read in reads {
         let first = code.first_of(read.bytes);
         if first.is_none() && !read.bytes.is_empty() {
             return Err(contradiction(
                 vec![read.call],
-                "nobody ever wrote what this read begins with",
+                "a read starts with a value that no operation wrote",
             ));
         }
         by_epoch.push((first.filter(|&place| !code.tokens[place].is_append), read));
@@ -125,7 +124,7 @@ fn epochs(
     for reads in by_epoch.chunk_by(|first, second| first.0 == second.0) {
         let (epoch, longest) = reads[0];
         let mut cluster = Cluster::default();
-        // Where each append of the longest read ends, after where the write ends.
+        // The end offsets of the write and of each append within the longest read.
         let mut ends = vec![0];
         if let Some(write) = epoch {
             cluster.add(0, code.tokens[write].call);
@@ -137,14 +136,14 @@ fn epochs(
             else {
                 return Err(contradiction(
                     vec![longest.call],
-                    "this read goes on with what nobody ever appended",
+                    "a read contains a value that no operation appended",
                 ));
             };
             let token = code.tokens[place];
             if let Some(before) = read_by[place].replace(longest.call) {
                 return Err(contradiction(
                     vec![token.call, before, longest.call],
-                    "what was appended once was read in two places",
+                    "a value was appended once but read at two positions",
                 ));
             }
             cluster.add(stage(ends.len(), false), token.call);

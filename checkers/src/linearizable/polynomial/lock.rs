@@ -1,14 +1,13 @@
-//! A lock whose owners do one thing at a time.
+//! A lock whose owners each have at most one call in flight.
 
-use super::{Decision, Interval};
+use super::{CallInterval, Decision};
 use crate::models::{Call, LockOp, LockRet};
 use crate::sorting::sort_by_words;
 
-/// Decides a lock, if nothing was refused, and each owner's calls follow each other, a pending one
-/// last.
+/// Checks a lock. Returns `None` if a call was refused or two calls of one owner overlap.
 ///
-/// An owner holds the lock at least from the end of its acquire to the invocation of its release,
-/// and need not hold it longer. A pending acquire need not have taken place.
+/// An owner holds the lock at least from the completion of its acquire to the invocation of its
+/// release. Pending acquires are ignored, because they need not take effect.
 pub fn owned_lock(calls: &[Call<'_, LockOp, LockRet>]) -> Option<Decision> {
     if calls.iter().any(|call| call.ret == Some(&LockRet::Refused)) {
         return None;
@@ -25,7 +24,7 @@ pub fn owned_lock(calls: &[Call<'_, LockOp, LockRet>]) -> Option<Decision> {
     if order.windows(2).any(overlaps) {
         return None;
     }
-    let intervals: Vec<Interval> = calls.iter().map(Interval::of).collect();
+    let intervals: Vec<CallInterval> = calls.iter().map(CallInterval::of).collect();
     let mut sections = Vec::new();
     for own in order.chunk_by(|&one, &other| owner_of(one) == owner_of(other)) {
         match sections_of(own, calls, &intervals) {
@@ -44,17 +43,17 @@ pub fn owned_lock(calls: &[Call<'_, LockOp, LockRet>]) -> Option<Decision> {
     Some(Decision::Linearizable)
 }
 
-/// A time in which an owner held the lock for certain.
+/// An interval in which an owner definitely held the lock.
 #[derive(Clone, Copy, Debug)]
-struct Section {
+struct CriticalSection {
     from_ns: u64,
-    /// `u64::MAX` if it was never given back.
+    /// `u64::MAX` if the lock was never released.
     to_ns: u64,
     acquire: usize,
     release: Option<usize>,
 }
 
-impl Section {
+impl CriticalSection {
     fn calls(self) -> impl Iterator<Item = usize> {
         [self.acquire].into_iter().chain(self.release)
     }
@@ -63,9 +62,9 @@ impl Section {
 fn sections_of(
     own: &[usize],
     calls: &[Call<'_, LockOp, LockRet>],
-    intervals: &[Interval],
-) -> Result<Vec<Section>, Decision> {
-    let mut sections: Vec<Section> = Vec::new();
+    intervals: &[CallInterval],
+) -> Result<Vec<CriticalSection>, Decision> {
+    let mut sections: Vec<CriticalSection> = Vec::new();
     let mut held: Option<usize> = None;
     for &index in own {
         match (calls[index].op, held) {
@@ -73,7 +72,7 @@ fn sections_of(
             (LockOp::Acquire(_), _) if calls[index].ret.is_none() => {}
             (LockOp::Release(_), Some(acquire)) => {
                 let (from_ns, to_ns) = (intervals[acquire].until_ns, intervals[index].invoked_ns);
-                sections.push(Section { from_ns, to_ns, acquire, release: Some(index) });
+                sections.push(CriticalSection { from_ns, to_ns, acquire, release: Some(index) });
                 held = None;
             }
             (LockOp::Acquire(_), Some(acquire)) => {
@@ -89,7 +88,7 @@ fn sections_of(
     }
     if let Some(acquire) = held {
         let from_ns = intervals[acquire].until_ns;
-        sections.push(Section { from_ns, to_ns: u64::MAX, acquire, release: None });
+        sections.push(CriticalSection { from_ns, to_ns: u64::MAX, acquire, release: None });
     }
     Ok(sections)
 }

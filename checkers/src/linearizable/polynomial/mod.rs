@@ -1,26 +1,27 @@
 //! Special cases that need no search.
 //!
-//! Linearizability is NP-complete, even for one register (Gibbons & Korach 1997). What makes it
-//! hard is not knowing which write a read has read. Where every value is written once, reads tell,
-//! and the question becomes one about intervals:
+//! Linearizability is NP-complete, even for one register (Gibbons & Korach 1997). The hard part is
+//! matching each read to a write. If every value is written once, that mapping is known, and
+//! comparing intervals is enough:
 //!
-//! - **Registers and appending stores** ([`unique_register`], [`unique_appends`]). A *cluster* is
-//!   a write with all that depends on it, in a known order. It must take place in one piece. With
-//!   f the earliest end in a cluster and s the latest invocation, it is in force from f to s
-//!   (*forward zone*, f < s), or fits into any instant of \[s, f\] (*backward zone*). A history is
-//!   linearizable if each cluster is by itself, no two forward zones overlap, and no backward zone
-//!   lies within a forward one (Gibbons & Korach 1997, section 4; Golab, Li & Shah 2011).
-//! - **Sets** ([`growing_set`], [`element_once`]): reads of all of a set that only grows are
-//!   ordered by inclusion, which is one cluster; of one element that is added once and removed
-//!   once, the same by zones.
+//! - **Registers and appending stores** ([`unique_register`], [`unique_appends`]). A *cluster* is a
+//!   write with all calls that depend on it. These calls are contiguous in any linearization. Let f
+//!   be the earliest completion in a cluster and s the latest invocation. If f < s, the cluster
+//!   spans \[f, s\] (a *forward zone*). Otherwise it fits at any instant of \[s, f\] (a *backward
+//!   zone*). A history is linearizable if each cluster is, no two forward zones overlap, and no
+//!   forward zone contains a backward zone (Gibbons & Korach 1997, section 4; Golab, Li & Shah
+//!   2011).
+//! - **Sets** ([`growing_set`], [`element_once`]). The reads of a grow-only set are ordered by
+//!   inclusion and form one cluster. So do the calls that see an element that is added and removed
+//!   once.
 //! - **Queues** ([`unique_queue`]): four forbidden patterns (Bouajjani, Emmi, Enea & Hamza, ICALP
 //!   2015), each found by sorting.
 //! - **Locks** ([`owned_lock`]): an owner holds the lock at least from the end of its acquire to
 //!   the invocation of its release; such intervals must not overlap.
 //!
-//! All take O(n log n). A pending operation that nobody saw is left out, for nothing depends on
-//! it; one that somebody saw has taken place, and its interval has no end. Each function answers
-//! `None` if the calls are not of its form: the search decides then.
+//! All take O(n log n) time. A pending operation is ignored unless its effect was observed. In that
+//! case it counts, with an unbounded interval. Each function returns `None` if its preconditions do
+//! not hold, and the search then decides.
 
 use crate::models::Call;
 
@@ -37,21 +38,21 @@ pub use queue::unique_queue;
 pub use register::unique_register;
 pub use sets::{element_once, growing_set};
 
-/// What a polynomial algorithm found.
+/// The result of a polynomial algorithm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
     /// The calls are linearizable.
     Linearizable,
-    /// They are not.
+    /// The calls are not linearizable.
     Violated(Contradiction),
 }
 
-/// Calls that cannot all be as they were recorded.
+/// Calls that contradict each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contradiction {
-    /// Their places among the calls that were given.
+    /// The indices of the calls in the input.
     pub calls: Vec<usize>,
-    /// What is wrong with them, in one sentence.
+    /// The contradiction, in one sentence.
     pub why: String,
 }
 
@@ -61,29 +62,28 @@ impl Decision {
     }
 }
 
-/// What a call does to one value, where it says so.
+/// The effect of a call on a single value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'a, V> {
-    /// It found this value.
+    /// The call read this value.
     Read(&'a V),
-    /// It replaced the value by this one, whatever it was.
+    /// The call wrote this value.
     Write(&'a V),
-    /// It appended this to the value.
+    /// The call appended this value.
     Append(&'a V),
-    /// It neither changed nor saw anything.
+    /// The call neither changed nor observed the value.
     Nothing,
 }
 
-/// The interval of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Interval {
+struct CallInterval {
     invoked_ns: u64,
-    /// `u64::MAX` without an end.
+    /// `u64::MAX` for a pending call.
     until_ns: u64,
 }
 
-impl Interval {
-    fn of<O, R>(call: &Call<'_, O, R>) -> Interval {
-        Interval { invoked_ns: call.invoked_ns, until_ns: call.until_ns }
+impl CallInterval {
+    fn of<O, R>(call: &Call<'_, O, R>) -> CallInterval {
+        CallInterval { invoked_ns: call.invoked_ns, until_ns: call.until_ns }
     }
 }

@@ -1,24 +1,27 @@
-//! A queue whose every value is enqueued once.
+//! A queue with unique values.
 
 use std::fmt;
 use std::hash::Hash;
 
-use super::{Decision, Interval};
+use super::{CallInterval, Decision};
 use crate::linearizable::table::Interner;
 use crate::models::{Call, QueueOp, TakeRet};
 use crate::sorting::sort_by_words;
 
-/// Decides a queue, if no value is enqueued twice and no dequeue is pending.
+/// Checks a queue. Returns `None` if a value is enqueued twice or a dequeue is pending.
 ///
-/// Such a history is wrong only if it has one of four patterns (Bouajjani, Emmi, Enea & Hamza,
-/// ICALP 2015, section 5): a value is dequeued that was not enqueued before; a value is dequeued
-/// twice; two values are enqueued one after the other and dequeued the other way round, or only
-/// the second is; the queue is found empty while at each instant some value is in it.
+/// Every violation matches one of four patterns (Bouajjani, Emmi, Enea & Hamza, ICALP 2015, section
+/// 5):
+///
+/// - A value is dequeued without an earlier enqueue.
+/// - A value is dequeued twice.
+/// - A value is dequeued while an older value is still in the queue.
+/// - A dequeue returns empty, although the queue is non-empty throughout the call.
 pub fn unique_queue<V: Eq + Hash + fmt::Debug>(
     calls: &[Call<'_, QueueOp<V>, TakeRet<V>>],
 ) -> Option<Decision> {
     let mut values: Interner<&V> = Interner::default();
-    let mut stays: Vec<Stay> = Vec::new();
+    let mut stays: Vec<QueueItem> = Vec::new();
     let mut empties = Vec::new();
     for (index, call) in calls.iter().enumerate() {
         match (call.op, call.ret) {
@@ -26,7 +29,7 @@ pub fn unique_queue<V: Eq + Hash + fmt::Debug>(
                 if values.intern(value) as usize != stays.len() {
                     return None;
                 }
-                stays.push(Stay { enqueue: index, dequeue: None });
+                stays.push(QueueItem { enqueue: index, dequeue: None });
             }
             (QueueOp::Dequeue, Some(TakeRet::Empty)) => empties.push(index),
             (QueueOp::Dequeue, Some(TakeRet::Value(_))) => {}
@@ -35,11 +38,11 @@ pub fn unique_queue<V: Eq + Hash + fmt::Debug>(
             }
         }
     }
-    let intervals: Vec<Interval> = calls.iter().map(Interval::of).collect();
+    let intervals: Vec<CallInterval> = calls.iter().map(CallInterval::of).collect();
     for (index, call) in calls.iter().enumerate() {
         let (QueueOp::Dequeue, Some(TakeRet::Value(value))) = (call.op, call.ret) else { continue };
         let Some(number) = values.find(&value) else {
-            return Some(Decision::violated([index], format!("nobody ever enqueued {value:?}")));
+            return Some(Decision::violated([index], format!("no operation enqueued {value:?}")));
         };
         let stay = &mut stays[number as usize];
         if let Some(first) = stay.dequeue.replace(index) {
@@ -57,21 +60,21 @@ pub fn unique_queue<V: Eq + Hash + fmt::Debug>(
     Some(violation.unwrap_or(Decision::Linearizable))
 }
 
-/// A value's time in the queue, by the calls that put it in and took it out.
+/// The calls that enqueued and dequeued one value.
 #[derive(Clone, Copy, Debug)]
-struct Stay {
+struct QueueItem {
     enqueue: usize,
     dequeue: Option<usize>,
 }
 
-impl Stay {
-    /// When the value had been put in for certain.
-    fn in_by_ns(self, intervals: &[Interval]) -> u64 {
+impl QueueItem {
+    /// The latest time at which the value can have entered the queue.
+    fn in_by_ns(self, intervals: &[CallInterval]) -> u64 {
         intervals[self.enqueue].until_ns
     }
 
-    /// Until when it had not been taken out for certain; `u64::MAX` if it never was.
-    fn out_from_ns(self, intervals: &[Interval]) -> u64 {
+    /// The earliest time at which the value can have left the queue; `u64::MAX` if it never did.
+    fn out_from_ns(self, intervals: &[CallInterval]) -> u64 {
         self.dequeue.map_or(u64::MAX, |dequeue| intervals[dequeue].invoked_ns)
     }
 
@@ -81,14 +84,14 @@ impl Stay {
 }
 
 /// Looks for two values that were enqueued in one order and dequeued in the other.
-fn out_of_order(stays: &[Stay], intervals: &[Interval]) -> Option<Decision> {
+fn out_of_order(stays: &[QueueItem], intervals: &[CallInterval]) -> Option<Decision> {
     let mut by_end = stays.to_vec();
     sort_by_words(&mut by_end, |stay| (stay.in_by_ns(intervals), 0));
     let mut by_begin = stays.to_vec();
     sort_by_words(&mut by_begin, |stay| (intervals[stay.enqueue].invoked_ns, 0));
     let mut ended = by_end.into_iter().peekable();
-    // Of the values that were in before, the one that stays longest.
-    let mut longest: Option<Stay> = None;
+    // Among the values enqueued earlier, the last to leave.
+    let mut longest: Option<QueueItem> = None;
     for stay in by_begin {
         let begin_ns = intervals[stay.enqueue].invoked_ns;
         while let Some(before) = ended.next_if(|before| before.in_by_ns(intervals) < begin_ns) {
@@ -100,7 +103,7 @@ fn out_of_order(stays: &[Stay], intervals: &[Interval]) -> Option<Decision> {
         let (Some(before), Some(dequeue)) = (longest, stay.dequeue) else { continue };
         let is_never_out = before.dequeue.is_none();
         if is_never_out || intervals[dequeue].until_ns < before.out_from_ns(intervals) {
-            let why = "two values left in another order than they came";
+            let why = "a value was dequeued ahead of an older one";
             let calls: Vec<usize> = before.calls().chain(stay.calls()).collect();
             return Some(Decision::violated(calls, why.to_owned()));
         }
@@ -108,16 +111,16 @@ fn out_of_order(stays: &[Stay], intervals: &[Interval]) -> Option<Decision> {
     None
 }
 
-/// Looks for a queue that was found empty while there was always something in it.
+/// Looks for a dequeue that returned empty although the queue was non-empty throughout.
 fn never_empty(
-    mut stays: Vec<Stay>,
+    mut stays: Vec<QueueItem>,
     empties: Vec<usize>,
-    intervals: &[Interval],
+    intervals: &[CallInterval],
 ) -> Option<Decision> {
     stays.retain(|stay| stay.in_by_ns(intervals) < stay.out_from_ns(intervals));
     sort_by_words(&mut stays, |stay| (stay.in_by_ns(intervals), 0));
-    // Times in which the queue was not empty, with the range of the values that prove it. One
-    // ends where the next value is in for certain only after the last is perhaps out.
+    // Maximal intervals in which the queue is definitely non-empty, each with the range of `stays`
+    // that proves it.
     let mut filled: Vec<(u64, u64, std::ops::Range<usize>)> = Vec::new();
     for (index, stay) in stays.iter().enumerate() {
         let (from_ns, to_ns) = (stay.in_by_ns(intervals), stay.out_from_ns(intervals));
@@ -130,19 +133,19 @@ fn never_empty(
         }
     }
     for empty in empties {
-        let Interval { invoked_ns, until_ns } = intervals[empty];
+        let CallInterval { invoked_ns, until_ns } = intervals[empty];
         let after = filled.partition_point(|time| time.0 < invoked_ns);
         let Some((_, to_ns, proof)) = after.checked_sub(1).map(|before| &filled[before]) else {
             continue;
         };
-        // A value that is never taken out stays beyond the end of time.
+        // A value that is never dequeued also covers the instant `u64::MAX`.
         let stays_on = stays[proof.clone()].iter().any(|stay| stay.dequeue.is_none());
         if until_ns < *to_ns || (stays_on && *to_ns == u64::MAX) {
-            let within = |stay: &&Stay| {
+            let within = |stay: &&QueueItem| {
                 stay.in_by_ns(intervals) <= until_ns && invoked_ns <= stay.out_from_ns(intervals)
             };
             let proof = stays[proof.clone()].iter().filter(within).flat_map(|stay| stay.calls());
-            let why = "the queue was found empty while some value was always in it".to_owned();
+            let why = "a dequeue returned empty, but the queue was not empty".to_owned();
             return Some(Decision::violated(proof.chain([empty]).collect::<Vec<_>>(), why));
         }
     }

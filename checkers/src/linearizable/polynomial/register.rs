@@ -1,15 +1,15 @@
-//! A register whose every value is written once.
+//! A register with unique values.
 
 use std::fmt;
 use std::hash::Hash;
 
 use super::zones::{self, Cluster};
-use super::{Access, Decision, Interval};
+use super::{Access, CallInterval, Decision};
 use crate::linearizable::table::Interner;
 use crate::models::Call;
 
-/// Decides a register that reads as `initial` until it is written, if no value is written twice
-/// and `access` knows every call.
+/// Checks a register that starts as `initial`. Returns `None` if a value is written twice or
+/// `access` does not recognize a call.
 pub fn unique_register<'a, V, O, R>(
     initial: &'a V,
     calls: &[Call<'a, O, R>],
@@ -18,7 +18,7 @@ pub fn unique_register<'a, V, O, R>(
 where
     V: Eq + Hash + fmt::Debug,
 {
-    // The cluster of a value has the value's number.
+    // `clusters` is indexed by the interned value.
     let mut values: Interner<&V> = Interner::default();
     values.intern(initial);
     let mut clusters = vec![Cluster::default()];
@@ -42,7 +42,7 @@ where
     let mut is_read = vec![false; clusters.len()];
     for (index, value) in reads {
         let Some(number) = values.find(&value) else {
-            return Some(Decision::violated([index], format!("nobody ever wrote {value:?}")));
+            return Some(Decision::violated([index], format!("no operation wrote {value:?}")));
         };
         is_read[number as usize] = true;
         clusters[number as usize].add(1, index);
@@ -52,6 +52,6 @@ where
             clusters[number].add(0, write);
         }
     }
-    let intervals: Vec<Interval> = calls.iter().map(Interval::of).collect();
+    let intervals: Vec<CallInterval> = calls.iter().map(CallInterval::of).collect();
     Some(zones::decide(&intervals, clusters))
 }

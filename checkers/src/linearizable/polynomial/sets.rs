@@ -1,16 +1,16 @@
-//! Sets that only grow, and elements that come and go once.
+//! Grow-only sets, and elements that are added and removed at most once.
 
 use std::fmt;
 use std::hash::Hash;
 
 use super::zones::{self, Cluster};
-use super::{Decision, Interval};
+use super::{CallInterval, Decision};
 use crate::linearizable::table::Interner;
 use crate::models::{Call, SetOp, SetRet};
 use crate::sorting::sort_by_words;
 
-/// Decides a set whose values are added once, never removed, and read all at once: such reads are
-/// ordered by inclusion, and adds lie between those that lack their value and those that have it.
+/// Checks a set with only unique adds and full reads. The reads are ordered by inclusion. Each add
+/// lies between the reads that lack its value and the reads that contain it.
 pub fn growing_set<V: Eq + Hash + fmt::Debug>(
     calls: &[Call<'_, SetOp<V>, SetRet<V>>],
 ) -> Option<Decision> {
@@ -34,8 +34,8 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
     }
     sort_by_words(&mut reads, |(_, members)| (members.len() as u64, 0));
     let mut cluster = Cluster::default();
-    // For each value, the stage of its add, which is below that of the first read (by size) that
-    // has it, and the last read that has it.
+    // For each value: the stage of its add, and the last read that contains it. The add comes just
+    // before the smallest such read.
     let mut stages = vec![(0_u32, usize::MAX); adds.len()];
     let mut stage = 0;
     let mut before: Option<(usize, &[V])> = None;
@@ -46,11 +46,14 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
         let mut old = 0;
         for value in members {
             let Some(number) = values.find(&value) else {
-                return Some(Decision::violated([index], format!("nobody ever added {value:?}")));
+                return Some(Decision::violated([index], format!("no operation added {value:?}")));
             };
             let (first, last) = &mut stages[number as usize];
             if *last == index {
-                return Some(Decision::violated([index], format!("{value:?} is there twice")));
+                return Some(Decision::violated(
+                    [index],
+                    format!("a read contains {value:?} twice"),
+                ));
             }
             match *first {
                 0 => *first = stage - 1,
@@ -60,8 +63,7 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
         }
         if let Some((before, fewer)) = before.filter(|(_, fewer)| fewer.len() > old) {
             let why = format!(
-                "one read has {} values and the other {}, but not all of the fewer are among the \
-                 more",
+                "a read of size {} is not a subset of a read of size {}",
                 fewer.len(),
                 members.len()
             );
@@ -77,13 +79,13 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
             (first, _) => cluster.add(first, add),
         }
     }
-    let intervals: Vec<Interval> = calls.iter().map(Interval::of).collect();
-    // In a cluster of its own: only the order within it matters.
+    let intervals: Vec<CallInterval> = calls.iter().map(CallInterval::of).collect();
+    // There is a single cluster, so only its internal order matters.
     Some(zones::decide(&intervals, vec![Cluster::default(), cluster]))
 }
 
-/// Decides one element of a set that is added at most once, and removed at most once by an
-/// operation that is known to have found it.
+/// Checks one element of a set. Requires at most one add and at most one successful remove, and
+/// that every remove reports whether it found the element.
 pub fn element_once<V: Eq>(calls: &[Call<'_, SetOp<V>, SetRet<V>>]) -> Option<Decision> {
     if calls.windows(2).any(|pair| pair[0].op.element() != pair[1].op.element()) {
         return None;
@@ -112,12 +114,12 @@ pub fn element_once<V: Eq>(calls: &[Call<'_, SetOp<V>, SetRet<V>>]) -> Option<De
             return None;
         }
     }
-    let intervals: Vec<Interval> = calls.iter().map(Interval::of).collect();
+    let intervals: Vec<CallInterval> = calls.iter().map(CallInterval::of).collect();
     let seen: Vec<usize> = there.iter().copied().chain(remove).collect();
     let add = add.filter(|&add| calls[add].ret.is_some() || !seen.is_empty());
     let Some(add) = add else {
         return Some(match seen.first() {
-            Some(&seen) => Decision::violated([seen], "nobody ever added the value".to_owned()),
+            Some(&seen) => Decision::violated([seen], "no operation added the value".to_owned()),
             None => Decision::Linearizable,
         });
     };
@@ -133,15 +135,15 @@ pub fn element_once<V: Eq>(calls: &[Call<'_, SetOp<V>, SetRet<V>>]) -> Option<De
     {
         return Some(decision);
     }
-    // The value is there at least from the first end to the last invocation among these.
+    // The value is present at least from the first completion to the last invocation of these.
     let known = || seen.iter().copied().chain([add]);
     let first = known().min_by_key(|&call| intervals[call].until_ns).expect("the add is known");
     let last = known().max_by_key(|&call| intervals[call].invoked_ns).expect("the add is known");
     for call in not_there {
-        let Interval { invoked_ns, until_ns } = intervals[call];
+        let CallInterval { invoked_ns, until_ns } = intervals[call];
         let is_before_end = remove.is_none() || until_ns < intervals[last].invoked_ns;
         if intervals[first].until_ns < invoked_ns && is_before_end {
-            let why = "the value was there all the time in which it was missed";
+            let why = "an operation missed a value that was in the set";
             return Some(Decision::violated([first, last, call], why.to_owned()));
         }
     }

@@ -1,29 +1,27 @@
-//! What the operations of a search act on: a model's states, or registers.
+//! The state machines of the search: a generic model, or registers.
 
 use crate::hashing::mix;
 use crate::linearizable::States;
 
-use super::super::accesses::{Accesses, NONE, Number, Source};
+use super::super::accesses::{AccessId, Accesses, NONE, ReadSource};
 use super::search::Machine;
 
-/// An operation of a model.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ModelOperation {
-    /// The part of the object that it is about, and its place among the calls of that part.
+    /// The operation's part of the history, and its index within that part.
     pub part: u32,
     pub place: u32,
     pub is_read_only: bool,
 }
 
-/// A model's object, part by part.
 pub(super) struct ModelMachine<'a> {
     pub operations: Vec<ModelOperation>,
-    /// The states of each part, and the number of the present one.
+    /// The state table and the current state of each part.
     pub parts: Vec<(Box<dyn States + 'a>, u32)>,
 }
 
 impl Machine for ModelMachine<'_> {
-    /// The part, and its state before.
+    /// The part and its previous state.
     type Undo = (u32, u32);
 
     fn apply(&mut self, number: u32) -> Option<(u32, u32)> {
@@ -48,44 +46,42 @@ impl Machine for ModelMachine<'_> {
     }
 }
 
-/// The key of a cell's content: states are known by the exclusive-or of such keys.
+/// A Zobrist key. A state's fingerprint is the XOR of the keys of its cells.
 fn cell_key(cell: u64, content: u64) -> u128 {
     let seed = mix(mix(cell ^ 0xA076_1D64_78BD_642F) ^ content);
     u128::from(mix(seed ^ 0xE703_7ED1_A0B4_28DB)) << 64 | u128::from(mix(!seed))
 }
 
-/// What a register holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Cell {
-    /// The write; [`NONE`] is the initial value, or one that nobody will read.
-    write: Number,
-    /// How many reads are to return it yet.
+    /// The current write; [`NONE`] for the initial value or a value without remaining readers.
+    write: AccessId,
+    /// The number of reads that must still return this write.
     readers: u32,
 }
 
-/// Registers, of which it is known (for some keys) which write each read returned. A write does
-/// not fit while the value that it overwrites has readers: they would come too late.
+/// Registers whose reads have known sources, for some keys. On those keys, a write waits until the
+/// current value has no remaining readers.
 pub(super) struct RegisterMachine<'a> {
     accesses: &'a Accesses,
-    sources: &'a [Source],
+    sources: &'a [ReadSource],
     /// For each key, whether the sources of all reads are known.
     is_known: Vec<bool>,
     /// For each write of a known key, how many reads return it.
     readers: Vec<u32>,
     known: Vec<Cell>,
-    /// For each other key, its value: by number, or [`NONE`] for the initial one.
+    /// The interned value of each other key; [`NONE`] for the initial value.
     values: Vec<u32>,
     value_key: u128,
 }
 
-/// What it takes to undo an access.
 pub(super) enum Undo {
     Known { key: u32, cell: Cell },
     Value { key: u32, value: u32 },
 }
 
 impl<'a> RegisterMachine<'a> {
-    pub fn new(accesses: &'a Accesses, sources: &'a [Source]) -> RegisterMachine<'a> {
+    pub fn new(accesses: &'a Accesses, sources: &'a [ReadSource]) -> RegisterMachine<'a> {
         let mut is_known = vec![true; accesses.key_count];
         for read in accesses.ambiguous_reads() {
             is_known[accesses.item(read).key as usize] = false;
@@ -94,23 +90,23 @@ impl<'a> RegisterMachine<'a> {
         let mut known = vec![Cell { write: NONE, readers: 0 }; accesses.key_count];
         for read in accesses.reads() {
             match sources[read as usize] {
-                Source::Write(write) => readers[write as usize] += 1,
-                Source::Initial => known[accesses.item(read).key as usize].readers += 1,
-                Source::Unknown => {}
+                ReadSource::Write(write) => readers[write as usize] += 1,
+                ReadSource::Initial => known[accesses.item(read).key as usize].readers += 1,
+                ReadSource::Unknown => {}
             }
         }
         let values = vec![NONE; accesses.key_count];
         RegisterMachine { accesses, sources, is_known, readers, known, values, value_key: 0 }
     }
 
-    fn apply_known(&mut self, number: Number) -> Option<Undo> {
+    fn apply_known(&mut self, number: AccessId) -> Option<Undo> {
         let item = self.accesses.item(number);
         let before = self.known[item.key as usize];
         let wanted = match (item.is_write, self.sources[number as usize]) {
             (true, _) => NONE,
-            (false, Source::Initial) => NONE,
-            (false, Source::Write(write)) => write,
-            (false, Source::Unknown) => unreachable!("the sources of this key are known"),
+            (false, ReadSource::Initial) => NONE,
+            (false, ReadSource::Write(write)) => write,
+            (false, ReadSource::Unknown) => unreachable!("the sources of this key are known"),
         };
         let after = match (item.is_write, before.readers) {
             (true, 0) => Cell { write: number, readers: self.readers[number as usize] },
@@ -125,7 +121,7 @@ impl<'a> RegisterMachine<'a> {
         Some(Undo::Known { key: item.key, cell: before })
     }
 
-    fn apply_value(&mut self, number: Number) -> Option<Undo> {
+    fn apply_value(&mut self, number: AccessId) -> Option<Undo> {
         let item = self.accesses.item(number);
         let before = self.values[item.key as usize];
         match (item.is_write, before) {
@@ -166,8 +162,8 @@ impl Machine for RegisterMachine<'_> {
         !self.accesses.item(number).is_write
     }
 
-    /// Known keys add nothing: a value that has readers yet is the only one of its key that was
-    /// written and has, so how far the sessions have come tells what it is.
+    /// Omits the known keys. Each has at most one written value with remaining readers, so the
+    /// session positions determine its state.
     fn fingerprint(&self) -> u128 {
         self.value_key
     }

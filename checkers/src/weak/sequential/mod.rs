@@ -1,47 +1,47 @@
-//! Sequential consistency: one order of all operations for all (Lamport 1979).
+//! Sequential consistency: all processes see one total order of operations (Lamport 1979).
 //!
-//! The operations of each session stay in their order, and each is answered as the object would
-//! answer if they were done one after the other. Real time does not count, so a store may answer
-//! from a stale replica for as long as all processes see one and the same story.
+//! The order must respect each session and produce the recorded results. It need not respect real
+//! time, so a store may read from a stale replica.
 //!
-//! Unlike linearizability it is not local: each of two keys may be sequentially consistent and the
-//! two together not, so the keys of a history are searched together. It is NP-complete, even for
-//! registers of unique values (Gibbons & Korach, "Testing shared memories", 1997). So:
+//! Unlike linearizability, this property is not local: two keys can each be consistent while the
+//! whole history is not. So all keys are searched together. The problem is NP-complete, even for
+//! registers with unique values (Gibbons & Korach, "Testing shared memories", 1997). The check has
+//! three stages:
 //!
-//! 1. A history that is linearizable is sequentially consistent, and that is seen key by key.
-//! 2. For registers, what must come before what is concluded first (`saturation.rs`): if a read
-//!    returned `v`, a write that precedes the read precedes `v`, and one that follows `v` follows
-//!    the read. Most violations are circles of such conclusions, found in polynomial time, and
-//!    told in words.
-//! 3. The rest is a search, depth first, over how far each session has come (`search.rs`), for any
-//!    model. What was concluded keeps it from most wrong turns; a write waits for the remaining
-//!    readers of the value that it would overwrite.
+//! 1. Check linearizability key by key. It implies sequential consistency.
+//! 2. For registers, derive ordering constraints (`saturation.rs`). If a read returned write `v`,
+//!    other writes before the read precede `v`, and writes after `v` follow the read. Most
+//!    violations appear as cycles here, in polynomial time.
+//! 3. Search the interleavings of the sessions depth first (`search.rs`). This works for any model.
+//!    For registers, the derived constraints prune most branches, and a write waits for the readers
+//!    of the current value.
 //!
-//! An operation of unknown fate is the last of its session, and may be left out.
+//! An operation with an unknown outcome is the last of its session, and may be omitted.
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, History, OperationId};
 use crate::linearizable::table::Interner;
-use crate::linearizable::{INITIAL, Portions};
+use crate::linearizable::{INITIAL, SplitHistory};
 use crate::models::Model;
+use crate::text::counted;
 use crate::verdict::{Explanation, Verdict};
 
 use super::accesses::Accesses;
-use super::clash::{Clash, Teller};
-use super::level::Level;
+use super::inconsistency::{Describer, Inconsistency};
+use super::level::ConsistencyLevel;
 use super::registers::Registers;
 
-mod freshness;
+mod fast_path;
 mod machines;
 mod saturation;
 mod search;
 
-use freshness::is_fresh;
+use fast_path::is_proven_linearizable;
 use machines::{ModelMachine, ModelOperation, RegisterMachine};
 use saturation::saturate;
-use search::{Found, Search, Session};
+use search::{InterleavingResult, InterleavingSearch, Session};
 
-/// How many of the operations that came next are named when a search has failed.
+/// The maximum number of blocked operations in the evidence.
 const NAMED: usize = 8;
 
 /// Judges whether a history of any object is sequentially consistent, by search alone.
@@ -50,18 +50,18 @@ pub fn sequential<M: Model>(
     history: &History<M::Op, M::Ret>,
     budget: Budget,
 ) -> Verdict {
-    judge_parts(&Portions::of(model, history), budget)
+    judge_parts(&SplitHistory::of(model, history), budget)
 }
 
 /// [`sequential`] for the parts of a history.
-pub(crate) fn judge_parts(parts: &Portions<'_>, budget: Budget) -> Verdict {
-    if is_fresh(parts, budget) {
+pub(crate) fn judge_parts(parts: &SplitHistory<'_>, budget: Budget) -> Verdict {
+    if is_proven_linearizable(parts, budget) {
         return Verdict::Pass;
     }
     let history = parts.history;
-    // By operation: its place in its part, and whether the order may leave it out.
+    // Each relevant operation, and whether the order may omit it.
     let mut counting: Vec<Option<(ModelOperation, bool)>> = vec![None; history.len()];
-    for (part, portion) in (0..).zip(&parts.portions) {
+    for (part, portion) in (0..).zip(&parts.parts) {
         let spans = portion.calls.0.spans();
         for (place, (id, span)) in (0..).zip(portion.ids.iter().zip(spans)) {
             if span.is_answered || !span.is_read_if_pending {
@@ -84,41 +84,44 @@ pub(crate) fn judge_parts(parts: &Portions<'_>, budget: Budget) -> Verdict {
         operations.push(operation);
         ids.push(id);
     }
-    let states = parts.portions.iter().map(|portion| (portion.calls.0.states(), INITIAL));
+    let states = parts.parts.iter().map(|portion| (portion.calls.0.states(), INITIAL));
     let machine = ModelMachine { operations, parts: states.collect() };
-    let found = Search::new(machine, &sessions, &|_| &[]).run(budget, &mut Spent::default());
+    let found =
+        InterleavingSearch::new(machine, &sessions, &|_| &[]).run(budget, &mut Spent::default());
     verdict_of(found, ids.len(), history, &|number| ids[number as usize])
 }
 
-/// Judges whether a history of registers is sequentially consistent. If it has other operations
-/// than reads and writes, this is [`sequential`].
+/// Checks whether a register history is sequentially consistent. Falls back to [`sequential`] if an
+/// operation is not a plain read or write.
 pub fn sequential_registers<M: Registers>(
     model: &M,
     history: &History<M::Op, M::Ret>,
     budget: Budget,
 ) -> Verdict {
-    let parts = Portions::of(model, history);
+    let parts = SplitHistory::of(model, history);
     match Accesses::of(model, history) {
         Ok(accesses) => judge_registers(&parts, &accesses, budget),
         Err(_) => judge_parts(&parts, budget),
     }
 }
 
-fn judge_registers(parts: &Portions<'_>, accesses: &Accesses, budget: Budget) -> Verdict {
-    if is_fresh(parts, budget) {
+fn judge_registers(parts: &SplitHistory<'_>, accesses: &Accesses, budget: Budget) -> Verdict {
+    if is_proven_linearizable(parts, budget) {
         return Verdict::Pass;
     }
     let history = parts.history;
     let (sources, mut spent) = (accesses.sources(), Spent::default());
-    let conclusions = match accesses.unfounded_read() {
-        Some(read) => Err(Clash::Unfounded(read)),
+    let conclusions = match accesses.thin_air_read() {
+        Some(read) => Err(Inconsistency::ThinAirRead(read)),
         None => saturate(accesses, &sources, &mut spent),
     };
     let clocks = match conclusions {
         Ok(clocks) => clocks,
-        Err(clash) => {
-            let teller = Teller { accesses, history };
-            return Verdict::Fail(teller.explain(Level::Sequential.name(), &clash));
+        Err(inconsistency) => {
+            let describer = Describer { accesses, history };
+            return Verdict::Fail(
+                describer.explain(ConsistencyLevel::Sequential.name(), &inconsistency),
+            );
         }
     };
     let sessions: Vec<Session> = accesses
@@ -131,27 +134,34 @@ fn judge_registers(parts: &Portions<'_>, accesses: &Accesses, budget: Budget) ->
         .collect();
     let machine = RegisterMachine::new(accesses, &sources);
     let before = |number| clocks.counts(number);
-    let found = Search::new(machine, &sessions, &before).run(budget, &mut spent);
+    let found = InterleavingSearch::new(machine, &sessions, &before).run(budget, &mut spent);
     verdict_of(found, accesses.len(), history, &|number| accesses.item(number).id)
 }
 
-/// Says what came of a search among `count` operations.
 fn verdict_of(
-    found: Found,
+    found: InterleavingResult,
     count: usize,
     history: &dyn AnyHistory,
     id_of: &dyn Fn(u32) -> OperationId,
 ) -> Verdict {
     match found {
-        Found::Order => Verdict::Pass,
-        Found::Nothing { longest, blocked } => {
+        InterleavingResult::Order => Verdict::Pass,
+        InterleavingResult::Nothing { longest, blocked } => {
             let mut ids = blocked.iter().take(NAMED).map(|&number| id_of(number));
+            let count = counted(count, "operation");
             let summary = format!(
-                "no order of the {count} operations fits, in which each process's are in its \
-                 order: at most {longest} fit, and then none of these, which come next"
+                "no valid order respects the order of each process: the longest covers {longest} \
+                 of {count}, and none of the following can come next"
             );
-            Verdict::Fail(Explanation::of(Level::Sequential.name(), summary, history, &mut ids))
+            Verdict::Fail(Explanation::of(
+                ConsistencyLevel::Sequential.name(),
+                summary,
+                history,
+                &mut ids,
+            ))
         }
-        Found::OutOf(limit) => Verdict::Unknown(format!("sequential: {limit}")),
+        InterleavingResult::OutOfBudget(limit) => {
+            Verdict::out_of_budget(format!("sequential: {limit}"))
+        }
     }
 }

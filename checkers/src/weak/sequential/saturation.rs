@@ -1,30 +1,30 @@
-//! What must come before what in every sequential order, as far as that is easily seen.
+//! Derives ordering constraints that every sequential order must satisfy.
 
 use crate::budget::Spent;
 
-use super::super::accesses::{Accesses, Number, Source};
-use super::super::clash::Clash;
+use super::super::accesses::{AccessId, Accesses, ReadSource};
 use super::super::clocks::{Clocks, WritesByKey};
-use super::super::graph::{Graph, Neighbours, Order, Why};
+use super::super::graph::{AccessGraph, LinkReason, Neighbours, SessionOrder};
+use super::super::inconsistency::Inconsistency;
 
-/// Adds links until nothing more follows: a write before a read precedes the write that the read
-/// returned, and a read precedes the writes that follow what it returned. Reads of unknown source
-/// give no links.
+/// Adds links until a fixed point is reached. Another write that precedes a read also precedes its
+/// source. A read precedes the writes that follow its source. Reads with an unknown source add no
+/// links.
 ///
 /// # Errors
-/// If that leads round in a circle, the circle.
+/// A cycle, if the links form one.
 pub(super) fn saturate(
     accesses: &Accesses,
-    sources: &[Source],
+    sources: &[ReadSource],
     spent: &mut Spent,
-) -> Result<Clocks, Clash> {
+) -> Result<Clocks, Inconsistency> {
     let (neighbours, writes) = (Neighbours::of(accesses), WritesByKey::of(accesses));
-    let mut graph = Graph::new(accesses, &neighbours, sources, Order::Everything);
+    let mut graph = AccessGraph::new(accesses, &neighbours, sources, SessionOrder::Everything);
     loop {
         spent.steps += (accesses.len() * accesses.sessions.len()) as u64;
         let clocks = match Clocks::of(&graph) {
             Ok(clocks) => clocks,
-            Err(member) => return Err(circle(&graph, member)),
+            Err(member) => return Err(cycle_through(&graph, member)),
         };
         let count = graph.found_count();
         for read in accesses.reads() {
@@ -36,14 +36,13 @@ pub(super) fn saturate(
     }
 }
 
-/// Adds what follows from one read. Of each session one write is enough: the session's order does
-/// the rest.
-fn add_links(graph: &mut Graph<'_>, clocks: &Clocks, writes: &WritesByKey, read: Number) {
+/// Adds the links of one read. One write per session is enough: session order implies the rest.
+fn add_links(graph: &mut AccessGraph<'_>, clocks: &Clocks, writes: &WritesByKey, read: AccessId) {
     let accesses = graph.accesses;
     let source = match graph.sources[read as usize] {
-        Source::Unknown => return,
-        Source::Initial => None,
-        Source::Write(source) => Some(source),
+        ReadSource::Unknown => return,
+        ReadSource::Initial => None,
+        ReadSource::Write(source) => Some(source),
     };
     for (session, writes) in writes.of_key(accesses.item(read).key) {
         let before = clocks.count(read, session);
@@ -53,7 +52,7 @@ fn add_links(graph: &mut Graph<'_>, clocks: &Clocks, writes: &WritesByKey, read:
             && write != source
             && !clocks.precedes(accesses, write, source)
         {
-            graph.add(write, source, Why::Overwritten(read));
+            graph.add(write, source, LinkReason::Overwritten(read));
         }
         let first = match source {
             None => 0,
@@ -64,16 +63,16 @@ fn add_links(graph: &mut Graph<'_>, clocks: &Clocks, writes: &WritesByKey, read:
         if let Some(&write) = writes.get(first)
             && !clocks.precedes(accesses, read, write)
         {
-            graph.add(read, write, Why::NotYet);
+            graph.add(read, write, LinkReason::ReadBeforeWrite);
         }
     }
 }
 
-fn circle(graph: &Graph<'_>, member: Number) -> Clash {
+fn cycle_through(graph: &AccessGraph<'_>, member: AccessId) -> Inconsistency {
     let links = graph.cycle(&[member]).expect("the member is on a cycle");
     let with_reasons = links.into_iter().map(|link| match link.why {
-        Why::Overwritten(read) => (link, graph.path(link.from, &[read], link.rank)),
-        Why::Session | Why::Read | Why::NotYet => (link, Vec::new()),
+        LinkReason::Overwritten(read) => (link, graph.path(link.from, &[read], link.rank)),
+        LinkReason::Session | LinkReason::Read | LinkReason::ReadBeforeWrite => (link, Vec::new()),
     });
-    Clash::Cycle(with_reasons.collect())
+    Inconsistency::Cycle(with_reasons.collect())
 }

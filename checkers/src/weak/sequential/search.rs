@@ -1,20 +1,18 @@
 //! The search for one order of all operations.
 //!
-//! A node is how far each session has come, and the state. From there the next operation of some
-//! session takes place. Those that can never change a state are taken at once, if they fit: an
-//! order in which they come later can be changed to have them now, for they are next in their
-//! session and nothing depends on them. Nodes seen before are not entered again.
+//! A search node consists of the position of each session and the state. Each step applies the next
+//! operation of one session. A read-only operation is applied as soon as it matches the state,
+//! because no other operation depends on it. Visited nodes are skipped.
 
 use crate::budget::{Budget, Spent};
 use crate::hashing::mix;
-use crate::linearizable::table::Numbers;
+use crate::linearizable::table::FingerprintMap;
 
-/// What the operations act on. They are known by numbers.
+/// A state machine with undo. Operations are identified by number.
 pub(super) trait Machine {
-    /// What it takes to undo an operation.
     type Undo;
 
-    /// Lets operation `number` take place, if it fits the state.
+    /// Applies operation `number` if its result matches the state.
     fn apply(&mut self, number: u32) -> Option<Self::Undo>;
 
     /// Undoes the last operation that was not undone.
@@ -23,11 +21,11 @@ pub(super) trait Machine {
     /// Whether the operation can never change a state.
     fn is_read_only(&self, number: u32) -> bool;
 
-    /// Tells states apart that differ, if the sessions have come equally far.
+    /// Distinguishes states that have the same session positions.
     fn fingerprint(&self) -> u128;
 }
 
-/// A session: operations in order, the last of which may not have taken place.
+/// The operations of one process. The last one may have an unknown outcome.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
     pub numbers: Vec<u32>,
@@ -40,52 +38,52 @@ impl Session {
     }
 }
 
-/// What came of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Found {
-    /// There is such an order.
+pub(super) enum InterleavingResult {
     Order,
-    /// There is none. The most operations that fit one after the other, and what came next in
-    /// each session then.
-    Nothing { longest: usize, blocked: Vec<u32> },
-    /// The budget did not suffice.
-    OutOf(String),
+    /// No order exists. Holds the length of the longest valid prefix, and each session's next
+    /// operation after it.
+    Nothing {
+        longest: usize,
+        blocked: Vec<u32>,
+    },
+    OutOfBudget(String),
 }
 
-/// A node on the way: how many operations had taken place, and from which number on operations
-/// are to be tried next. Numbers grow in the order of the history, and earlier ones are likelier.
+/// A stack frame: the number of applied operations, and the lowest operation to try next.
+/// Operations are tried in history order, which is the most likely to succeed.
 struct Node {
     taken: usize,
     from: u32,
 }
 
-pub(super) struct Search<'a, M: Machine> {
+pub(super) struct InterleavingSearch<'a, M: Machine> {
     machine: M,
     sessions: &'a [Session],
-    /// For each operation, how far each session must have come before it; empty is "not at all".
+    /// For each operation, the position that each session must reach first. Empty if unconstrained.
     before: &'a dyn Fn(u32) -> &'a [u32],
     positions: Vec<u32>,
     position_key: u128,
     missing: usize,
     taken: Vec<(usize, M::Undo)>,
-    seen: Numbers<u128>,
+    seen: FingerprintMap<u128>,
     longest: usize,
     blocked: Vec<u32>,
 }
 
-/// The key of a session's position: nodes are known by the exclusive-or of such keys.
+/// The Zobrist key of a session's position.
 fn key(session: usize, position: u32) -> u128 {
     let seed = mix((session as u64) << 32 | u64::from(position));
     u128::from(mix(seed ^ 0x5851_F42D_4C95_7F2D)) << 64 | u128::from(mix(!seed))
 }
 
-impl<'a, M: Machine> Search<'a, M> {
+impl<'a, M: Machine> InterleavingSearch<'a, M> {
     pub fn new(
         machine: M,
         sessions: &'a [Session],
         before: &'a dyn Fn(u32) -> &'a [u32],
-    ) -> Search<'a, M> {
-        Search {
+    ) -> InterleavingSearch<'a, M> {
+        InterleavingSearch {
             machine,
             sessions,
             before,
@@ -93,20 +91,20 @@ impl<'a, M: Machine> Search<'a, M> {
             position_key: 0,
             missing: sessions.iter().map(Session::required).sum(),
             taken: Vec::new(),
-            seen: Numbers::default(),
+            seen: FingerprintMap::default(),
             longest: 0,
             blocked: Vec::new(),
         }
     }
 
-    pub fn run(&mut self, budget: Budget, spent: &mut Spent) -> Found {
+    pub fn run(&mut self, budget: Budget, spent: &mut Spent) -> InterleavingResult {
         let mut nodes: Vec<Node> = Vec::new();
         if self.enter(&mut nodes, spent) {
-            return Found::Order;
+            return InterleavingResult::Order;
         }
         while let Some(node) = nodes.last_mut() {
             if let Some(limit) = spent.beyond(budget) {
-                return Found::OutOf(limit);
+                return InterleavingResult::OutOfBudget(limit);
             }
             spent.steps += self.sessions.len() as u64;
             let from = node.from;
@@ -121,14 +119,17 @@ impl<'a, M: Machine> Search<'a, M> {
             };
             node.from = number + 1;
             if self.take(session) && self.enter(&mut nodes, spent) {
-                return Found::Order;
+                return InterleavingResult::Order;
             }
         }
-        Found::Nothing { longest: self.longest, blocked: std::mem::take(&mut self.blocked) }
+        InterleavingResult::Nothing {
+            longest: self.longest,
+            blocked: std::mem::take(&mut self.blocked),
+        }
     }
 
-    /// Takes what can be taken at once; then goes on from here, unless this node is known. Says
-    /// whether everything has taken place.
+    /// Applies eligible reads, and then pushes the node unless it was visited. Returns true if the
+    /// order is complete.
     fn enter(&mut self, nodes: &mut Vec<Node>, spent: &mut Spent) -> bool {
         self.take_reads(spent);
         if self.missing == 0 {
@@ -166,7 +167,6 @@ impl<'a, M: Machine> Search<'a, M> {
         self.sessions[session].numbers.get(self.positions[session] as usize).copied()
     }
 
-    /// Lets the session's next operation take place, if it may.
     fn take(&mut self, session: usize) -> bool {
         let Some(number) = self.next_of(session) else { return false };
         let before = (self.before)(number);
@@ -181,7 +181,7 @@ impl<'a, M: Machine> Search<'a, M> {
 
     fn back_to(&mut self, count: usize) {
         while self.taken.len() > count {
-            let (session, undo) = self.taken.pop().expect("there are more than that");
+            let (session, undo) = self.taken.pop().expect("`taken` is longer than `count`");
             self.machine.undo(undo);
             self.move_session(session, -1);
         }
@@ -189,7 +189,7 @@ impl<'a, M: Machine> Search<'a, M> {
 
     fn move_session(&mut self, session: usize, by: i32) {
         let old = self.positions[session];
-        let new = old.checked_add_signed(by).expect("what was taken is undone once");
+        let new = old.checked_add_signed(by).expect("each step is undone at most once");
         self.position_key ^= key(session, old) ^ key(session, new);
         self.positions[session] = new;
         if (old.max(new) as usize) <= self.sessions[session].required() {

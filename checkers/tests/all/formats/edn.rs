@@ -1,4 +1,4 @@
-//! The notation, piece by piece.
+//! The EDN parser.
 
 use seedbed_checkers::formats::edn::{DEPTH_MAX, Edn, EdnReader};
 
@@ -14,7 +14,7 @@ fn refused(text: &str) -> String {
     loop {
         match reader.next_value() {
             Ok(Some(_)) => {}
-            Ok(None) => panic!("`{text}` was taken"),
+            Ok(None) => panic!("`{text}` was accepted"),
             Err(error) => return error.to_string(),
         }
     }
@@ -113,7 +113,7 @@ fn collections() {
 }
 
 #[test]
-fn tags_and_what_is_skipped() {
+fn tags_comments_and_discards() {
     let tagged = |tag: &str, value| Edn::Tagged(tag.to_owned(), Box::new(value));
     let cases = [
         (r#"#inst "2026-01-01""#, tagged("inst", text("2026-01-01"))),
@@ -133,7 +133,7 @@ fn tags_and_what_is_skipped() {
 }
 
 #[test]
-fn values_know_their_lines() {
+fn values_have_line_numbers() {
     let mut reader = EdnReader::new("\n{:a\n 1}\n ; x\n\n\"s\nt\" 3");
     let mut lines = Vec::new();
     while let Some((line, _)) = reader.next_value().unwrap() {
@@ -152,24 +152,24 @@ fn values_know_their_lines() {
 fn errors_name_line_and_column() {
     let cases = [
         ("{:a 1\n :b", "line 1, column 1: `{` is not closed"),
-        ("{:a 1\n :b}", "line 1, column 1: a map with a key that has no value"),
+        ("{:a 1\n :b}", "line 1, column 1: a key in this map has no value"),
         ("[1\n  2", "line 1, column 1: `[` is not closed"),
         ("é [1 }", "line 1, column 6: expected a value, found `}`"),
         ("1\n ]", "line 2, column 2: expected a value, found `]`"),
-        ("\"abc", "line 1, column 1: a string that is not closed"),
-        (r#" "a\q""#, r"line 1, column 4: `\q` is no escape in a string"),
+        ("\"abc", "line 1, column 1: unterminated string"),
+        (r#" "a\q""#, r"line 1, column 4: invalid escape `\q` in a string"),
         (r#""\u12g4""#, r"line 1, column 2: `\u` needs four hexadecimal digits"),
-        ("12x", "line 1, column 1: `12x` is no number"),
-        ("0x", "line 1, column 1: `0x` is no number"),
-        ("1/", "line 1, column 1: `1/` is no number"),
-        ("1.2.3", "line 1, column 1: `1.2.3` is no number"),
-        (":", "line 1, column 1: a colon without the name of a keyword"),
+        ("12x", "line 1, column 1: invalid number `12x`"),
+        ("0x", "line 1, column 1: invalid number `0x`"),
+        ("1/", "line 1, column 1: invalid number `1/`"),
+        ("1.2.3", "line 1, column 1: invalid number `1.2.3`"),
+        (":", "line 1, column 1: expected a keyword name after `:`"),
         ("a@b", "line 1, column 1: expected a value, found `a@b`"),
         ("#", "line 1, column 1: expected a set, a tag or `#_` after `#`"),
         ("#_ ", "line 1, column 1: nothing follows `#_`, which skips a value"),
-        ("#inst", "line 1, column 1: the tag `#inst` is followed by no value"),
-        ("#:a [1]", "line 1, column 1: `#:a` is followed by no map"),
-        (r"\nonsense", r"line 1, column 1: `\nonsense` is no character"),
+        ("#inst", "line 1, column 1: expected a value after the tag `#inst`"),
+        ("#:a [1]", "line 1, column 1: expected a map after `#:a`"),
+        (r"\nonsense", r"line 1, column 1: invalid character `\nonsense`"),
         ("\\", "line 1, column 1: nothing follows the backslash"),
     ];
     for (written, problem) in cases {

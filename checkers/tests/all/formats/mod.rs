@@ -1,4 +1,4 @@
-//! Histories in the formats of others.
+//! History formats of other tools.
 
 mod edn;
 mod reading;

@@ -1,6 +1,6 @@
-//! From text to calls: what each format says, who did what, and what comes first.
+//! Parsing each format into calls: values, processes and ordering.
 
-use seedbed_checkers::formats::untyped::{Call, Untyped};
+use seedbed_checkers::formats::untyped::{Untyped, UntypedCall};
 use seedbed_checkers::formats::{Content, Format, Source, read};
 use seedbed_checkers::{Kind, Process};
 
@@ -13,7 +13,7 @@ fn untyped(text: &str) -> Untyped {
     assert_eq!(sources.len(), 1);
     match sources.remove(0).content {
         Content::Calls(untyped) => untyped,
-        Content::JsonLines(_) => panic!("typed from the start"),
+        Content::JsonLines(_) => panic!("expected untyped calls"),
     }
 }
 
@@ -21,9 +21,9 @@ fn refused(text: &str) -> String {
     read(text, None).expect_err("an error").to_string()
 }
 
-/// A call in one line: who, what, asked; end and answer.
-fn line(call: &Call) -> String {
-    let Call { process, f, key, argument, invoked_ns, place, end, .. } = call;
+/// Formats the invocation and completion of a call on one line.
+fn line(call: &UntypedCall) -> String {
+    let UntypedCall { process, f, key, argument, invoked_ns, place, end, .. } = call;
     let key = key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
     let begin = format!("{process} {f}{key} {argument} at {invoked_ns} on {}", place.line);
     match end {
@@ -86,7 +86,7 @@ fn the_same_in_json() {
     assert_eq!(lines(&untyped(json)), expected);
     let stream = json.trim_matches(['[', ']', '\n']).replace("},", "}");
     expected = expected.map(|line| {
-        // Without the line of the bracket every record is one line higher.
+        // Removing the opening bracket moves every record up one line.
         let words = line.split(" on ").map(str::to_owned).collect::<Vec<String>>();
         let mut text = words[0].clone();
         for word in &words[1..] {
@@ -146,7 +146,7 @@ fn names_become_numbers() {
 }
 
 #[test]
-fn times_decide_where_they_never_go_back() {
+fn timestamps_are_used_if_monotonic() {
     let history = |times: [&str; 4]| {
         let [a, b, c, d] = times;
         let text = format!(
@@ -158,7 +158,7 @@ fn times_decide_where_they_never_go_back() {
             .order
             .iter()
             .map(|(call, is_end)| match &untyped.calls[*call] {
-                Call { end: Some(end), .. } if *is_end => end.time_ns,
+                UntypedCall { end: Some(end), .. } if *is_end => end.time_ns,
                 call => call.invoked_ns,
             })
             .collect();
@@ -168,7 +168,7 @@ fn times_decide_where_they_never_go_back() {
     assert_eq!(history([":time 5", ":time 5", "", ":time 9"]), (vec![0, 1, 2, 3], 0));
     assert_eq!(history([":time 0", ":time 0", ":time 0", ":time 0"]), (vec![0, 1, 2, 3], 0));
     assert_eq!(history([":time -1", ":time 0", ":time 0", ":time 0"]), (vec![0, 1, 2, 3], 0));
-    // Back by one tick: from then on the lines decide, and times are as near as that allows.
+    // If a timestamp decreases, line order takes precedence and the times are adjusted to match.
     assert_eq!(history([":time 5", ":time 4", ":time 4", ":time 9"]), (vec![5, 6, 7, 9], 1));
 }
 
@@ -205,7 +205,7 @@ fn cases_have_intervals() {
     assert_eq!(sources[0].workload.as_deref(), Some("register-ops"));
     let of = |source: &Source| match &source.content {
         Content::Calls(untyped) => lines(untyped),
-        Content::JsonLines(_) => panic!("typed from the start"),
+        Content::JsonLines(_) => panic!("expected untyped calls"),
     };
     let expected = [
         r#"c0 write of "x" 1 at 4 on 2: info 1 at 4 on 2"#,
@@ -236,32 +236,35 @@ fn an_empty_text_is_an_empty_history() {
 fn errors_say_where_and_what() {
     let invoke = "{:process 0 :type :invoke :f :read}\n";
     let cases = [
-        ("hello\n", "this looks like no history: it begins with `hello`; known formats are"),
+        ("hello\n", "unknown history format: the file begins with `hello`; known formats are"),
         (
             &format!("{invoke}{invoke}"),
             "line 2: process 0 invokes `read` while its `read` of line 1 is outstanding",
         ),
         (
             &format!("{invoke}{{:process :a :type :ok :f :read}}"),
-            "line 2: process a ends `read` (`ok`), but has invoked nothing that could end",
+            "line 2: process a completes `read` (`ok`) without an invocation",
         ),
         (
             &format!("{invoke}{{:process 0 :type :ok :f :write}}"),
-            "line 2: process 0 ends `write`, but it invoked `read` on line 1",
+            "line 2: process 0 completes `write`, but it invoked `read` on line 1",
         ),
         (
             &format!("{invoke}{{:process 0 :type :oke}}"),
-            "line 2: `type` is invoke, ok, fail or info: found \":oke\"",
+            "line 2: `type` must be invoke, ok, fail or info: found \":oke\"",
         ),
-        ("{:process [] :type :ok}", "line 1: `process` says who: a number or a name, found []"),
-        ("{:process 0 :type :invoke :f 3}", "line 1: `f` is the name of an operation: found 3"),
+        ("{:process [] :type :ok}", "line 1: `process` must be a number or a name: found []"),
+        (
+            "{:process 0 :type :invoke :f 3}",
+            "line 1: `f` must be the name of an operation: found 3",
+        ),
         (&format!("{invoke}\n [1 2]"), "line 3: expected an operation, a map such as {:type"),
         ("{:process 0", "line 1: column 1: `{` is not closed"),
         ("[", "line 1: column 2: expected a value, found the end of the text"),
-        (&format!("[{invoke}] 3"), "line 2: something follows the list of operations"),
+        (&format!("[{invoke}] 3"), "line 2: unexpected data after the list of operations"),
         ("{\"process\": 0,", "line 1: column 14: EOF while parsing an object"),
-        ("{\"process\": 0}\n3", "line 1: `type` is invoke, ok, fail or info: found nothing"),
-        ("[{\"type\": 0}]", "line 1: `type` is invoke, ok, fail or info: found 0"),
+        ("{\"process\": 0}\n3", "line 1: `type` must be invoke, ok, fail or info: found nothing"),
+        ("[{\"type\": 0}]", "line 1: `type` must be invoke, ok, fail or info: found 0"),
         (
             "INFO  jepsen.util - 0 :invoke :read nil\nINFO  jepsen.util - x :ok :read 1\n",
             "line 2: expected the number of a process, found `x` in `x :ok :read 1`",
@@ -298,9 +301,6 @@ fn formats_have_names() {
         assert!(!format.about().is_empty());
     }
     let error = "edn".parse::<Format>().unwrap_err();
-    assert!(
-        error.contains("there is no format `edn`: there are json-lines, jepsen-edn"),
-        "{error}"
-    );
+    assert!(error.contains("unknown format `edn`: use one of json-lines, jepsen-edn"), "{error}");
     assert_eq!(Kind::Ok.to_string(), "ok");
 }

@@ -1,13 +1,13 @@
-//! Whatever the text is, a reader returns: with a history, or with an error that has a place.
+//! For any input, a parser returns a history or an error. It never panics or hangs.
 
 use seedbed_checkers::formats::{Format, read};
 
 use crate::support::cases::cases;
 
-/// A small generator of its own: the cases must be the same everywhere.
-struct Draw(u64);
+/// SplitMix64, so that every machine tests the same cases.
+struct Rng(u64);
 
-impl Draw {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -75,16 +75,16 @@ fn a_text_may_be_cut_anywhere() {
 
 #[test]
 fn characters_may_change_anywhere() {
-    let mut draw = Draw(1);
+    let mut rng = Rng(1);
     let replacements: Vec<char> =
         "{}[]()#_:;\"\\,. \n09-+/NMxénitrue\0\u{feff}😀".chars().collect();
     for _ in 0..cases(20_000) {
-        let mut text: Vec<char> = SAMPLES[draw.below(SAMPLES.len())].chars().collect();
-        for _ in 0..=draw.below(4) {
-            let at = draw.below(text.len());
-            match draw.below(3) {
-                0 => text[at] = replacements[draw.below(replacements.len())],
-                1 => text.insert(at, replacements[draw.below(replacements.len())]),
+        let mut text: Vec<char> = SAMPLES[rng.below(SAMPLES.len())].chars().collect();
+        for _ in 0..=rng.below(4) {
+            let at = rng.below(text.len());
+            match rng.below(3) {
+                0 => text[at] = replacements[rng.below(replacements.len())],
+                1 => text.insert(at, replacements[rng.below(replacements.len())]),
                 _ => {
                     text.remove(at);
                 }
@@ -96,9 +96,9 @@ fn characters_may_change_anywhere() {
 
 #[test]
 fn noise_is_refused_or_read() {
-    let mut draw = Draw(2);
+    let mut rng = Rng(2);
     for _ in 0..cases(20_000) {
-        let bytes: Vec<u8> = (0..draw.below(60)).map(|_| draw.next().to_le_bytes()[0]).collect();
+        let bytes: Vec<u8> = (0..rng.below(60)).map(|_| rng.next().to_le_bytes()[0]).collect();
         survives(&String::from_utf8_lossy(&bytes));
     }
 }

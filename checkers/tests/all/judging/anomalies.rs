@@ -1,4 +1,4 @@
-//! The collection of anomalies, in every form in which it may be handed in.
+//! Checks the cases of `anomalies.json` in every supported input format.
 
 use seedbed_checkers::Verdict;
 use seedbed_checkers::formats::read;
@@ -11,7 +11,7 @@ fn cases() -> Vec<Value> {
     serde_json::from_str(&data("anomalies.json")).unwrap()
 }
 
-/// The operations of a case as (process, kind, f, key, value, start, end).
+/// One operation of a case.
 struct Step {
     process: u64,
     kind: &'static str,
@@ -66,7 +66,7 @@ fn without_answers(micro_ops: &Value) -> Value {
     asked.collect()
 }
 
-/// The two records of each step, in order of time; at one time in the order of the case.
+/// The invocation and completion of each step, sorted by time. Ties keep the order of the case.
 fn records<'a>(steps: &'a [Step]) -> Vec<(u64, bool, &'a Step)> {
     let mut records: Vec<(u64, usize, bool, &'a Step)> = Vec::new();
     for (number, step) in steps.iter().enumerate() {
@@ -89,7 +89,6 @@ fn edn(value: &Value) -> String {
     }
 }
 
-/// As Jepsen writes it.
 fn as_edn(steps: &[Step]) -> String {
     let line = |(time, is_end, step): &(u64, bool, &Step)| {
         let (kind, value) =
@@ -103,7 +102,7 @@ fn as_edn(steps: &[Step]) -> String {
     records(steps).iter().map(line).collect()
 }
 
-/// The same in JSON, in one array.
+/// Jepsen's records as one JSON array.
 fn as_json(steps: &[Step]) -> String {
     let records = records(steps).into_iter().map(|(time, is_end, step)| {
         let (kind, value) =
@@ -117,7 +116,6 @@ fn as_json(steps: &[Step]) -> String {
     Value::Array(records.collect()).to_string()
 }
 
-/// Our own records. A process that goes on after an `info` has a new name.
 fn as_json_lines(steps: &[Step]) -> String {
     let mut text = String::new();
     for (time, is_end, step) in records(steps) {
@@ -147,7 +145,7 @@ fn names(case: &Value, list: &str) -> Vec<String> {
     names.iter().map(|name| name.as_str().unwrap().to_owned()).collect()
 }
 
-/// Judges a text at every level that the case knows; says how many verdicts there were.
+/// Checks `text` at every undisputed level of the case, and returns the number of verdicts.
 fn check(case: &Value, model: &str, form: &str, text: &str) -> usize {
     let model = ModelKind::named(model).unwrap();
     let disputed = names(case, "disputed");
@@ -181,8 +179,8 @@ fn every_case_gets_its_verdicts_in_every_form() {
             _ => &["register", "cas-register", "kv"],
         };
         let steps = steps(&case);
-        // Without times there is no order of records that says nothing: only our own format and
-        // cases can say that everything was concurrent.
+        // In Jepsen's formats, line order implies real-time order. They cannot express an untimed
+        // case, in which all operations are concurrent.
         let is_timed = steps.iter().any(|step| step.start > 0 || step.end.is_some());
         for model in models {
             count += check(&case, model, "case", &case.to_string());
@@ -193,6 +191,7 @@ fn every_case_gets_its_verdicts_in_every_form() {
         }
         count += check(&case, models[models.len() - 1], "json-lines", &as_json_lines(&steps));
     }
-    // 753 of transactions and 98 of registers are undisputed; no case may get lost.
+    // Guards against skipped cases. There are 753 undisputed verdicts for transactions and 98 for
+    // registers.
     assert!(count > 3_000, "only {count} verdicts");
 }

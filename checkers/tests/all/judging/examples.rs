@@ -1,5 +1,5 @@
-//! Each model has a history that shows its operations in our own format, the same in Jepsen's,
-//! and one that is wrong.
+//! Each model has three examples: a valid history in seedbed's format, the same history in Jepsen's
+//! format, and a history with a violation.
 
 use std::fmt;
 
@@ -23,9 +23,12 @@ fn examples_hold_at_every_level() {
             let name = level.name();
             match &judgement.verdict {
                 Verdict::Pass => {}
-                // The example swaps, and these levels know reads and writes only.
+                // The example uses compare-and-set, but these levels support only reads and writes.
                 Verdict::Unknown(reason) if ["cas-register", "kv"].contains(&model.name) => {
-                    assert!(reason.contains("reads and writes of registers only"), "{reason}");
+                    assert!(
+                        reason.message.contains("only reads and writes of registers"),
+                        "{reason}"
+                    );
                 }
                 other => panic!("{} {name}: {other}", model.name),
             }
@@ -35,7 +38,7 @@ fn examples_hold_at_every_level() {
 }
 
 #[test]
-fn what_is_wrong_is_found_with_its_lines() {
+fn violations_report_their_lines() {
     for model in MODELS {
         let good = judged(&data(&format!("models/{}-good.edn", model.name)), model.name).unwrap();
         assert_eq!(good.verdict, Verdict::Pass, "{}", model.name);
@@ -51,7 +54,7 @@ fn what_is_wrong_is_found_with_its_lines() {
     }
 }
 
-/// The two forms of the same history are the same typed history.
+/// Asserts that both formats of the example parse to the same typed history.
 fn same<O>(model: &str)
 where
     O: Translate + DeserializeOwned + PartialEq + Clone + fmt::Debug,
@@ -79,7 +82,7 @@ fn examples_mean_the_same_in_both_formats() {
     same::<TransactionOp<Value, Value>>("rw-register");
     same::<MessageOp<Value, Value>>("message-log");
     same::<IdOp>("unique-ids");
-    // Of a lock and of a bank, Jepsen's refusals are no answers.
+    // Lock and bank are omitted: Jepsen records a refusal as a failure, not as a result.
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What calls mean, and what is said of those that mean nothing.
+//! Translation of untyped calls into model operations, and the errors for invalid calls.
 
 use seedbed_checkers::formats::typed::typed;
 use seedbed_checkers::{
@@ -10,7 +10,7 @@ use seedbed_checkers::judge::{ModelKind, Question, judge};
 
 use super::{judged, one_source};
 
-/// One call with its end.
+/// An invocation and its completion, in EDN.
 fn call(f: &str, asked: &str, end: &str) -> String {
     format!("{{:process 0 :type :invoke :f :{f} :value {asked}}}\n{{:process 0 :f :{f} {end}}}\n")
 }
@@ -30,7 +30,7 @@ fn a_failed_comparison_is_an_answer() {
         (":type :fail :error nil", Outcome::Ok(RegisterRet::Swapped(false))),
         (":type :fail :error :did-not-succeed", Outcome::Ok(RegisterRet::Swapped(false))),
         (":type :fail :error [:cas-failed 7]", Outcome::Ok(RegisterRet::Swapped(false))),
-        // Nobody compared anything.
+        // These errors do not show that the comparison ran.
         (":type :fail :error :connection-refused", Outcome::Fail),
         (":type :fail :error [:no-leader]", Outcome::Fail),
         (":type :fail :error 500", Outcome::Fail),
@@ -56,7 +56,7 @@ fn a_read_that_failed_says_nothing() {
     }
     let write = RegisterOp::Write(Value::from(":x"));
     assert_eq!(register("write", ":x", ":type :fail"), (write.clone(), Outcome::Fail));
-    // What was asked counts, whatever the end says.
+    // The written value comes from the invocation, not the completion.
     let done = Outcome::Ok(RegisterRet::Done);
     assert_eq!(register("write", ":x", ":type :ok :value [4 \"rev\"]"), (write, done));
 }
@@ -111,7 +111,7 @@ fn keys_come_in_pairs_or_beside() {
     assert_eq!(operations[1].outcome, Outcome::Ok(RegisterRet::Value(Value::Int(1))));
     assert_eq!(operations[2].outcome, Outcome::Ok(RegisterRet::Swapped(false)));
     assert!(judged(&pairs, "register").unwrap().verdict.is_pass());
-    // An answer may lack the key.
+    // A completion may omit the key.
     let bare = call("read", "[:k nil]", ":type :ok :value 1")
         + &call("write", "[:k 1]", ":type :ok :value nil");
     assert!(matches!(judged(&bare, "register").unwrap().verdict, Verdict::Fail(_)));
@@ -124,7 +124,7 @@ fn keys_come_in_pairs_or_beside() {
 }
 
 #[test]
-fn pairs_are_no_keys_where_something_is_asked_without_one() {
+fn pairs_are_not_keyed_if_a_call_has_no_key() {
     let text = call("cas", "[nil 1]", ":type :ok :value [nil 1]")
         + &call("read", "nil", ":type :ok :value 1")
         + &call("cas", "[1 nil]", ":type :ok :value [1 nil]")
@@ -132,7 +132,7 @@ fn pairs_are_no_keys_where_something_is_asked_without_one() {
     assert!(judged(&text, "cas-register").unwrap().verdict.is_pass());
 }
 
-/// Scans see the keys too: element 1 of set 7 is not element 1 of set 8.
+/// Element 1 of set 7 is distinct from element 1 of set 8.
 #[test]
 fn scans_take_each_key_for_itself() {
     let sets = |member: &str| {
@@ -150,12 +150,12 @@ fn scans_take_each_key_for_itself() {
     assert_eq!(judged(&sets("2")).counts.ok, 4);
     let wrong = judged(&sets("1"));
     let Verdict::Fail(explanation) = &wrong.verdict else { panic!("{wrong:?}") };
-    assert!(explanation.summary.starts_with("of key 8: "), "{}", explanation.summary);
+    assert!(explanation.summary.starts_with("key 8: "), "{}", explanation.summary);
     assert!(wrong.evidence_lines.contains(&(7, Some(8))), "{wrong:?}");
 }
 
 #[test]
-fn a_missing_key_is_what_gets_say_it_is() {
+fn the_value_of_missing_keys_is_inferred() {
     let missing = |value: &str| {
         call("get", "[1 nil]", &format!(":type :ok :value [1 {value}]"))
             + &call("append", "[1 \"a\"]", ":type :ok :value [1 \"a\"]")
@@ -173,7 +173,7 @@ fn errors_name_the_line_what_was_found_and_what_was_expected() {
         (
             "register",
             call("inc", "1", ":type :ok"),
-            "line 1: `inc` is no operation of this model, which has read, write, cas",
+            "line 1: unknown operation `inc`: this model has read, write, cas",
         ),
         ("register", call("cas", "1", ":type :ok"), "line 1: expected `[old new]`, found 1"),
         (
@@ -189,17 +189,17 @@ fn errors_name_the_line_what_was_found_and_what_was_expected() {
         (
             "versioned-kv",
             call("get", "[1 nil]", ":type :ok :value [1 [2 :x]]"),
-            "line 2: expected a version, an integer, found \":x\"",
+            "line 2: expected an integer version, found \":x\"",
         ),
         (
             "counter",
             call("add", "\"x\"", ":type :ok"),
-            "line 1: expected an integer of 64 bits, found \"x\"",
+            "line 1: expected a 64-bit integer, found \"x\"",
         ),
         (
             "counter",
             call("read", "nil", ":type :ok :value :x"),
-            "line 2: expected an integer of 64 bits, found \":x\"",
+            "line 2: expected a 64-bit integer, found \":x\"",
         ),
         (
             "set",
@@ -214,7 +214,7 @@ fn errors_name_the_line_what_was_found_and_what_was_expected() {
         (
             "lock",
             call("acquire", ":me", ":type :ok"),
-            "line 1: expected an owner, an integer, found \":me\"",
+            "line 1: expected an integer owner, found \":me\"",
         ),
         (
             "log",
@@ -255,7 +255,7 @@ fn errors_name_the_line_what_was_found_and_what_was_expected() {
             "register",
             "{\"time_ns\":1,\"process\":\"c1\",\"kind\":\"ok\",\"op\":\"read\",\"ret\":\"done\"}"
                 .into(),
-            "line 1: c1 ends (`ok`) an operation, but none is outstanding",
+            "line 1: c1 has a completion (`ok`) without an invocation",
         ),
     ];
     for (model, text, problem) in cases {

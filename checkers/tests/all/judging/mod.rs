@@ -1,4 +1,4 @@
-//! Histories as they come from outside: read, given a meaning, judged.
+//! Parsing, translating and checking external histories.
 
 mod anomalies;
 mod examples;
@@ -10,7 +10,7 @@ mod workloads;
 use seedbed_checkers::formats::{Source, read};
 use seedbed_checkers::judge::{Judgement, ModelKind, Question, judge};
 
-/// A file of `tests/data`.
+/// Reads a file in `tests/data`.
 pub(crate) fn data(name: &str) -> String {
     let path = format!("{}/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
@@ -22,7 +22,7 @@ pub(crate) fn one_source(text: &str) -> Source {
     sources.remove(0)
 }
 
-/// Judges the only history of a text as a history of a model.
+/// Checks the single history in `text` against `model`.
 pub(crate) fn judged(text: &str, model: &str) -> Result<Judgement, String> {
     let question = Question::of(ModelKind::named(model).expect("a model"));
     judge(&one_source(text), &question).map_err(|error| error.to_string())

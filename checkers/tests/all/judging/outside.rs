@@ -1,4 +1,4 @@
-//! Histories as other tools and their clients write them, each with a thing that was misread once.
+//! Regression tests for histories from other tools that seedbed once misread.
 
 use seedbed_checkers::Verdict;
 use seedbed_checkers::judge::{Judgement, ModelKind, Question, judge};
@@ -9,7 +9,7 @@ fn outside(name: &str) -> String {
     data(&format!("outside/{name}"))
 }
 
-/// Judges a file as a history of a model, at the usual level or at the one after a blank.
+/// Checks a file. `model` is `MODEL [LEVEL]`.
 fn judged_as(name: &str, model: &str) -> Judgement {
     let (model, level) = model.split_once(' ').unwrap_or((model, ""));
     let model = ModelKind::named(model).expect("a model");
@@ -19,7 +19,7 @@ fn judged_as(name: &str, model: &str) -> Judgement {
 }
 
 #[test]
-fn what_is_right_passes() {
+fn valid_histories_pass() {
     let right = [
         ("failed-cas.edn", "cas-register"),
         ("history.txt", "register"),
@@ -49,7 +49,7 @@ fn what_is_right_passes() {
 }
 
 #[test]
-fn what_is_wrong_fails() {
+fn invalid_histories_fail() {
     let wrong = [
         ("only-ends.edn", "list-append"),
         ("kafka-lost.edn", "message-log"),
@@ -72,7 +72,7 @@ fn notes_say_what_else_a_file_may_mean() {
     assert!(notes("began-with-0.edn", "register").contains("passes with `--initial 0`"));
     assert!(notes("number-read-as-text.edn", "register").contains("83 was written as a number"));
     let cut_off = one_source(&outside("cut-off.edn"));
-    assert_eq!(cut_off.notes, ["the last record, on line 2, is cut off and left out"]);
+    assert_eq!(cut_off.notes, ["the last record, on line 2, is cut off and was ignored"]);
     let transactions = one_source(&outside("transactions-by-other-names.edn"));
     assert_eq!(transactions.operation_names(), ["txn"]);
     assert_eq!(judged_as("nothing-succeeded.edn", "register").counts.ok, 0);
@@ -82,18 +82,18 @@ fn notes_say_what_else_a_file_may_mean() {
     assert_eq!(explanation.summary, "c1 acquired the lock while c0 held it");
 }
 
-/// Knossos' `:read` and `:write`, of registers that hold 0 at first.
+/// The file uses Knossos' `:read` and `:write` on registers whose initial value is 0.
 #[test]
 fn transactions_may_begin_with_a_value() {
     let source = one_source(&outside("read-write-micro-ops.edn"));
     let mut question = Question::of(ModelKind::named("rw-register").expect("a model"));
     let found = judge(&source, &question).unwrap().verdict;
-    assert!(matches!(found, Verdict::Fail(_)), "nobody wrote the 0: {found}");
+    assert!(matches!(found, Verdict::Fail(_)), "no transaction wrote 0: {found}");
     question.initial = Some(0.into());
     assert_eq!(judge(&source, &question).unwrap().verdict, Verdict::Pass);
 }
 
-/// Each form is judged, not only read: with another value the same file is wrong.
+/// Shows that the files are really checked: changing one value makes each fail.
 #[test]
 fn a_changed_answer_is_found_in_every_form() {
     let changes = [
@@ -116,15 +116,15 @@ fn a_changed_answer_is_found_in_every_form() {
     }
 }
 
-/// Whichever way a failed compare-and-set is read, this is wrong.
+/// The history is invalid under either interpretation of a failed compare-and-set.
 #[test]
-fn a_violation_in_both_readings_is_one() {
+fn a_violation_under_both_interpretations_fails() {
     let text = outside("failed-cas.edn").replace(":read, :value 1", ":read, :value 7");
     let judgement = judged(&text, "cas-register").unwrap();
-    assert!(matches!(judgement.verdict, Verdict::Fail(_)), "nobody wrote 7");
+    assert!(matches!(judgement.verdict, Verdict::Fail(_)), "no operation wrote 7");
 }
 
-/// Thousands of writes lie between a stale read and what it returns.
+/// The evidence stays small although thousands of writes precede the stale read.
 #[test]
 fn a_stale_read_is_shown_with_few_operations() {
     let mut text = String::new();
@@ -136,7 +136,7 @@ fn a_stale_read_is_shown_with_few_operations() {
     }
     text += "{:process 1, :type :invoke, :f :read}\n{:process 1, :type :ok, :f :read, :value 2}";
     let Verdict::Fail(explanation) = judged(&text, "register").unwrap().verdict else {
-        panic!("the last write is of 4");
+        panic!("the last value written is 4");
     };
     assert_eq!(explanation.operations.len(), 3, "{explanation:?}");
 }

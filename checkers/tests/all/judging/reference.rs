@@ -1,4 +1,4 @@
-//! The reference page is made from the code.
+//! Keeps the generated model reference up to date.
 
 use seedbed_checkers::judge::reference_page;
 

@@ -1,21 +1,19 @@
-//! The levels by their definitions, over all orders that there are: slow, and written apart from
-//! the checker.
+//! Brute-force reference implementations of the isolation levels, independent of the checker.
 //!
-//! *Adya*: for some choice of the indeterminate transactions and some order of the versions of
-//! each key, the serialization graph has none of the cycles that the level forbids. *Biswas and
-//! Enea*: for some choice and some order of the commits, the axiom of the level holds.
+//! Both try every subset of the indeterminate transactions as committed. A level holds if:
+//! - Adya: some version order gives a serialization graph with no forbidden cycle.
+//! - Biswas and Enea: some commit order satisfies the level's axiom.
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers::transactions::{Level, MicroOp, Seen};
+use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Seen};
 
-use super::history::{Fate, Txn};
+use super::history::{Txn, TxnOutcome};
 use super::relation::{Relation, permutations};
 
 /// A version: `None` is the initial state.
 type Version = Option<i64>;
 
-/// A read of a key, by a transaction, of a state.
 struct Read {
     txn: usize,
     position: usize,
@@ -29,13 +27,13 @@ impl Read {
     }
 }
 
-/// One choice of what is committed.
+/// A history with one choice of committed transactions.
 struct World<'t> {
     txns: &'t [Txn],
     committed: Vec<usize>,
-    /// By key and value, who wrote it and whether it was the last of its transaction there.
+    /// Maps (key, value) to the writer, and whether this was its last write to the key.
     writers: BTreeMap<(String, i64), (usize, bool)>,
-    /// By key, all committed values by transaction, in program order.
+    /// The committed (transaction, value) pairs of each key, in program order.
     written: BTreeMap<String, Vec<(usize, i64)>>,
     reads: Vec<Read>,
     session: Relation,
@@ -43,19 +41,19 @@ struct World<'t> {
     lists: bool,
 }
 
-/// What a world has wrong with it whatever the order.
+/// Anomalies that do not depend on the version or commit order.
 #[derive(Clone, Copy, Default)]
 struct Flaws {
-    /// Impossible at every level.
+    /// Forbidden at every level.
     nonsense: bool,
-    /// Impossible from read committed on.
+    /// Forbidden at read committed and above.
     dirty: bool,
-    /// Impossible from read atomic on.
+    /// Forbidden at read atomic and above.
     internal: bool,
 }
 
-/// Whether a history is at each level, by the definition over dependency graphs.
-pub fn adya(txns: &[Txn], lists: bool) -> BTreeMap<Level, bool> {
+/// Decides each level with Adya's dependency graphs.
+pub fn adya(txns: &[Txn], lists: bool) -> BTreeMap<IsolationLevel, bool> {
     over_worlds(txns, lists, |world, holds| {
         let flaws = world.flaws();
         if flaws.nonsense {
@@ -74,9 +72,8 @@ pub fn adya(txns: &[Txn], lists: bool) -> BTreeMap<Level, bool> {
     })
 }
 
-/// The same by the axioms over commit orders; consistent view, parallel snapshot isolation and
-/// cursor stability have none there.
-pub fn axioms(txns: &[Txn], lists: bool) -> BTreeMap<Level, bool> {
+/// Decides each level with the commit-order axioms. Omits levels that have no axiom.
+pub fn axioms(txns: &[Txn], lists: bool) -> BTreeMap<IsolationLevel, bool> {
     let mut verdicts = over_worlds(txns, lists, |world, holds| {
         let flaws = world.flaws();
         if flaws.nonsense || flaws.dirty {
@@ -98,34 +95,38 @@ pub fn axioms(txns: &[Txn], lists: bool) -> BTreeMap<Level, bool> {
     verdicts
 }
 
-fn is_uncommitted(level: Level) -> bool {
+fn is_uncommitted(level: IsolationLevel) -> bool {
     matches!(
         level,
-        Level::ReadUncommitted | Level::StrongSessionReadUncommitted | Level::StrongReadUncommitted
+        IsolationLevel::ReadUncommitted
+            | IsolationLevel::StrongSessionReadUncommitted
+            | IsolationLevel::StrongReadUncommitted
     )
 }
 
-fn needs_internal(level: Level) -> bool {
+fn needs_internal(level: IsolationLevel) -> bool {
     !is_uncommitted(level)
         && !matches!(
             level,
-            Level::ReadCommitted
-                | Level::StrongSessionReadCommitted
-                | Level::StrongReadCommitted
-                | Level::CursorStability
-                | Level::MonotonicAtomicView
+            IsolationLevel::ReadCommitted
+                | IsolationLevel::StrongSessionReadCommitted
+                | IsolationLevel::StrongReadCommitted
+                | IsolationLevel::CursorStability
+                | IsolationLevel::MonotonicAtomicView
         )
 }
 
-fn has_axiom(level: Level) -> bool {
+fn has_axiom(level: IsolationLevel) -> bool {
     !is_uncommitted(level)
         && !matches!(
             level,
-            Level::CursorStability | Level::ConsistentView | Level::ParallelSnapshotIsolation
+            IsolationLevel::CursorStability
+                | IsolationLevel::ConsistentView
+                | IsolationLevel::ParallelSnapshotIsolation
         )
 }
 
-fn order_of(level: Level) -> (bool, bool) {
+fn order_of(level: IsolationLevel) -> (bool, bool) {
     let name = level.name();
     let real_time =
         name.starts_with("strict") || name.starts_with("strong") && !name.contains("session");
@@ -136,15 +137,17 @@ fn order_of(level: Level) -> (bool, bool) {
 fn over_worlds(
     txns: &[Txn],
     lists: bool,
-    mut judge: impl FnMut(&World<'_>, &mut BTreeMap<Level, bool>),
-) -> BTreeMap<Level, bool> {
-    let mut holds: BTreeMap<Level, bool> = Level::ALL.map(|level| (level, false)).into();
-    let unknown: Vec<usize> = (0..txns.len()).filter(|&txn| txns[txn].fate == Fate::Info).collect();
+    mut judge: impl FnMut(&World<'_>, &mut BTreeMap<IsolationLevel, bool>),
+) -> BTreeMap<IsolationLevel, bool> {
+    let mut holds: BTreeMap<IsolationLevel, bool> =
+        IsolationLevel::ALL.map(|level| (level, false)).into();
+    let unknown: Vec<usize> =
+        (0..txns.len()).filter(|&txn| txns[txn].outcome == TxnOutcome::Info).collect();
     for chosen in 0..1_u32 << unknown.len() {
-        let committed = |txn: &usize| match txns[*txn].fate {
-            Fate::Ok => true,
-            Fate::Fail => false,
-            Fate::Info => {
+        let committed = |txn: &usize| match txns[*txn].outcome {
+            TxnOutcome::Ok => true,
+            TxnOutcome::Fail => false,
+            TxnOutcome::Info => {
                 let place = unknown.iter().position(|other| other == txn).unwrap();
                 chosen >> place & 1 == 1
             }
@@ -177,7 +180,7 @@ impl<'t> World<'t> {
         for &before in &world.committed {
             for &after in &world.committed {
                 let (first, second) = (&txns[before], &txns[after]);
-                if first.fate != Fate::Ok || before == after {
+                if first.outcome != TxnOutcome::Ok || before == after {
                     continue;
                 }
                 if first.process == second.process && before < after {
@@ -204,7 +207,7 @@ impl<'t> World<'t> {
                     self.written.entry(key.clone()).or_default().push((txn, *value));
                 }
             }
-            MicroOp::Read(key, seen) if self.txns[txn].fate == Fate::Ok => {
+            MicroOp::Read(key, seen) if self.txns[txn].outcome == TxnOutcome::Ok => {
                 let state = match seen {
                     Seen::Nothing => Vec::new(),
                     Seen::Value(value) => vec![*value],
@@ -216,13 +219,14 @@ impl<'t> World<'t> {
         }
     }
 
-    /// A transaction of unknown fate whose write was seen is committed.
+    /// Whether a read saw an indeterminate transaction that this world treats as aborted.
     fn leaves_out_something_seen(&self) -> bool {
         self.reads.iter().any(|read| {
             read.state.iter().any(|value| {
                 let writer = self.writers.get(&(read.key.clone(), *value));
                 writer.is_some_and(|&(writer, _)| {
-                    self.txns[writer].fate == Fate::Info && !self.committed.contains(&writer)
+                    self.txns[writer].outcome == TxnOutcome::Info
+                        && !self.committed.contains(&writer)
                 })
             })
         })
@@ -245,14 +249,14 @@ impl<'t> World<'t> {
                 let newest = place + 1 == read.state.len();
                 flaws.dirty |= newest && !last && *writer != read.txn;
             }
-            // Elle: a circle of one transaction is one.
-            flaws.dirty |= self.is_of_the_future(read);
+            // As in Elle, a transaction that depends on itself forms a cycle.
+            flaws.dirty |= self.is_future_read(read);
             flaws.internal |= !self.is_internal(read);
         }
         flaws
     }
 
-    /// Whether a read agrees with what its transaction did before.
+    /// Whether a read is consistent with the earlier operations of its transaction.
     fn is_internal(&self, read: &Read) -> bool {
         let ops = &self.txns[read.txn].ops;
         let mut expected: Option<Vec<i64>> = None;
@@ -283,8 +287,8 @@ impl<'t> World<'t> {
         }
     }
 
-    /// Whether a read shows what its transaction writes later.
-    fn is_of_the_future(&self, read: &Read) -> bool {
+    /// Whether a read returns a value that its own transaction writes later.
+    fn is_future_read(&self, read: &Read) -> bool {
         self.txns[read.txn].ops[read.position..].iter().any(|op| match op {
             MicroOp::Append(key, value) | MicroOp::Write(key, value) => {
                 *key == read.key && read.state.contains(value)
@@ -293,9 +297,9 @@ impl<'t> World<'t> {
         })
     }
 
-    /// All orders of the committed versions of each key: of elements with those of one
-    /// transaction in program order, or of the last values of a register. Where no order of a
-    /// list fits its reads all are given, and the second part says so.
+    /// All version orders of the committed writes. A transaction's appends stay in program order,
+    /// and only its last write to a register counts. If no order matches the reads of a list,
+    /// returns all orders and `true`.
     fn version_orders(&self) -> (Vec<BTreeMap<String, Vec<i64>>>, bool) {
         let mut orders = vec![BTreeMap::new()];
         let mut contradictory = false;
@@ -336,7 +340,7 @@ impl<'t> World<'t> {
         (orders, contradictory)
     }
 
-    /// Whether all reads of a list are prefixes of an order, aborted elements aside.
+    /// Whether all reads of a list are prefixes of `order`, ignoring aborted elements.
     fn agrees(&self, key: &str, order: &[i64]) -> bool {
         self.reads.iter().filter(|read| read.key == key).all(|read| {
             let committed = read.state.iter().filter(|value| order.contains(value));
@@ -385,7 +389,7 @@ impl<'t> World<'t> {
         graph
     }
 
-    /// Whether an order of commits gives the lists that were read.
+    /// Whether a commit order produces the lists that were read.
     fn fits(&self, order: &[usize]) -> bool {
         !self.lists
             || self.written.iter().all(|(key, written)| {
@@ -402,7 +406,7 @@ impl<'t> World<'t> {
     }
 
     /// Biswas and Enea, OOPSLA 2019, figure 2.
-    fn keeps_axiom(&self, level: Level, order: &[usize]) -> bool {
+    fn keeps_axiom(&self, level: IsolationLevel, order: &[usize]) -> bool {
         let place = |txn: usize| order.iter().position(|&other| other == txn).unwrap();
         let (session, real_time) = order_of(level);
         let before = |one: usize, two: usize| {
@@ -447,7 +451,7 @@ impl<'t> World<'t> {
 
     fn sees(
         &self,
-        level: Level,
+        level: IsolationLevel,
         read: &Read,
         seen: usize,
         base: &Relation,
@@ -468,30 +472,30 @@ impl<'t> World<'t> {
             })
         };
         match level {
-            Level::ReadCommitted
-            | Level::StrongSessionReadCommitted
-            | Level::StrongReadCommitted => false,
-            Level::MonotonicAtomicView => self.reads.iter().any(|earlier| {
+            IsolationLevel::ReadCommitted
+            | IsolationLevel::StrongSessionReadCommitted
+            | IsolationLevel::StrongReadCommitted => false,
+            IsolationLevel::MonotonicAtomicView => self.reads.iter().any(|earlier| {
                 earlier.txn == reader
                     && earlier.position < read.position
                     && self.writer(&earlier.key, earlier.version()) == Some(seen)
             }),
-            Level::ReadAtomic => base.has(seen, reader),
-            Level::Causal | Level::SessionCausal => past.has(seen, reader),
-            Level::Prefix | Level::SessionPrefix => prefix(),
-            Level::SnapshotIsolation
-            | Level::StrongSessionSnapshotIsolation
-            | Level::StrongSnapshotIsolation => prefix() || conflict(),
-            Level::RepeatableRead
-            | Level::Serializable
-            | Level::StrongSessionSerializable
-            | Level::StrictSerializable => forward(seen, reader),
-            Level::ReadUncommitted
-            | Level::StrongSessionReadUncommitted
-            | Level::StrongReadUncommitted
-            | Level::CursorStability
-            | Level::ConsistentView
-            | Level::ParallelSnapshotIsolation => unreachable!("{level} has no axiom"),
+            IsolationLevel::ReadAtomic => base.has(seen, reader),
+            IsolationLevel::Causal | IsolationLevel::SessionCausal => past.has(seen, reader),
+            IsolationLevel::Prefix | IsolationLevel::SessionPrefix => prefix(),
+            IsolationLevel::SnapshotIsolation
+            | IsolationLevel::StrongSessionSnapshotIsolation
+            | IsolationLevel::StrongSnapshotIsolation => prefix() || conflict(),
+            IsolationLevel::RepeatableRead
+            | IsolationLevel::Serializable
+            | IsolationLevel::StrongSessionSerializable
+            | IsolationLevel::StrictSerializable => forward(seen, reader),
+            IsolationLevel::ReadUncommitted
+            | IsolationLevel::StrongSessionReadUncommitted
+            | IsolationLevel::StrongReadUncommitted
+            | IsolationLevel::CursorStability
+            | IsolationLevel::ConsistentView
+            | IsolationLevel::ParallelSnapshotIsolation => unreachable!("{level} has no axiom"),
         }
     }
 }
@@ -500,14 +504,14 @@ impl<'t> World<'t> {
 struct Graph {
     ww: Relation,
     wr: Relation,
-    /// By key.
+    /// Anti-dependencies by key.
     rw: BTreeMap<String, Relation>,
     /// Write dependencies by key.
     keys: BTreeMap<String, Relation>,
 }
 
 impl Graph {
-    fn keeps(&self, level: Level, world: &World<'_>) -> bool {
+    fn keeps(&self, level: IsolationLevel, world: &World<'_>) -> bool {
         let (session, real_time) = order_of(level);
         let mut order = Relation::empty(world.txns.len());
         if session {
@@ -524,13 +528,13 @@ impl Graph {
             paths.is_irreflexive() && paths.then(&rw).is_irreflexive()
         };
         match level {
-            Level::ReadUncommitted
-            | Level::StrongSessionReadUncommitted
-            | Level::StrongReadUncommitted => writes.is_acyclic(),
-            Level::ReadCommitted
-            | Level::StrongSessionReadCommitted
-            | Level::StrongReadCommitted => dependencies.is_acyclic(),
-            Level::CursorStability => {
+            IsolationLevel::ReadUncommitted
+            | IsolationLevel::StrongSessionReadUncommitted
+            | IsolationLevel::StrongReadUncommitted => writes.is_acyclic(),
+            IsolationLevel::ReadCommitted
+            | IsolationLevel::StrongSessionReadCommitted
+            | IsolationLevel::StrongReadCommitted => dependencies.is_acyclic(),
+            IsolationLevel::CursorStability => {
                 // G-cursor: a cycle of write dependencies and one anti-dependency on one key.
                 dependencies.is_acyclic()
                     && self.rw.iter().all(|(key, rw)| {
@@ -538,37 +542,36 @@ impl Graph {
                         writes.is_none_or(|writes| writes.then(rw).is_irreflexive())
                     })
             }
-            Level::ConsistentView | Level::ParallelSnapshotIsolation => single(),
-            Level::SnapshotIsolation
-            | Level::StrongSessionSnapshotIsolation
-            | Level::StrongSnapshotIsolation => {
+            IsolationLevel::ConsistentView | IsolationLevel::ParallelSnapshotIsolation => single(),
+            IsolationLevel::SnapshotIsolation
+            | IsolationLevel::StrongSessionSnapshotIsolation
+            | IsolationLevel::StrongSnapshotIsolation => {
                 dependencies.union(&dependencies.then(&rw)).is_acyclic()
             }
-            Level::RepeatableRead
-            | Level::Serializable
-            | Level::StrongSessionSerializable
-            | Level::StrictSerializable => dependencies.union(&rw).is_acyclic(),
-            // What these levels ask is no matter of cycles: a stronger and a weaker bound, which
-            // the axioms close.
-            Level::MonotonicAtomicView
-            | Level::ReadAtomic
-            | Level::Causal
-            | Level::SessionCausal
-            | Level::Prefix
-            | Level::SessionPrefix => false,
+            IsolationLevel::RepeatableRead
+            | IsolationLevel::Serializable
+            | IsolationLevel::StrongSessionSerializable
+            | IsolationLevel::StrictSerializable => dependencies.union(&rw).is_acyclic(),
+            // These levels are not defined by cycles; `axioms` decides them.
+            IsolationLevel::MonotonicAtomicView
+            | IsolationLevel::ReadAtomic
+            | IsolationLevel::Causal
+            | IsolationLevel::SessionCausal
+            | IsolationLevel::Prefix
+            | IsolationLevel::SessionPrefix => false,
         }
     }
 }
 
 /// Whether the graph definition decides a level.
-pub fn has_graph(level: Level) -> bool {
+pub fn has_graph(level: IsolationLevel) -> bool {
     !matches!(
         level,
-        Level::MonotonicAtomicView
-            | Level::ReadAtomic
-            | Level::Causal
-            | Level::SessionCausal
-            | Level::Prefix
-            | Level::SessionPrefix
+        IsolationLevel::MonotonicAtomicView
+            | IsolationLevel::ReadAtomic
+            | IsolationLevel::Causal
+            | IsolationLevel::SessionCausal
+            | IsolationLevel::Prefix
+            | IsolationLevel::SessionPrefix
     )
 }

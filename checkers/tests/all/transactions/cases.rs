@@ -1,11 +1,12 @@
-//! The transaction cases of `data/anomalies.json` at every level that they name.
+//! Checks each transaction case in `data/anomalies.json` at every level that it lists.
 
-use seedbed_checkers::transactions::{Level, MicroOp, Options, Report, Seen, check, report};
+use seedbed_checkers::transactions::{
+    IsolationLevel, IsolationReport, MicroOp, Options, Seen, check, report,
+};
 use serde_json::Value as Json;
 
-use super::history::{Fate, Micro, Txn, history};
+use super::history::{Micro, Txn, TxnOutcome, history};
 
-/// A case of the file.
 struct Case {
     name: String,
     txns: Vec<Txn>,
@@ -25,23 +26,23 @@ fn cases() -> Vec<Case> {
 }
 
 fn txn(json: &Json) -> Txn {
-    let fate = match json["type"].as_str().unwrap() {
-        "ok" => Fate::Ok,
-        "fail" => Fate::Fail,
-        "info" => Fate::Info,
-        other => panic!("{other} is no fate"),
+    let outcome = match json["type"].as_str().unwrap() {
+        "ok" => TxnOutcome::Ok,
+        "fail" => TxnOutcome::Fail,
+        "info" => TxnOutcome::Info,
+        other => panic!("unknown outcome `{other}`"),
     };
     let number = |field: &str| json[field].as_u64().unwrap();
     let ops = json["ops"].as_array().unwrap().iter().map(micro_op).collect();
     let process = u32::try_from(number("process")).unwrap();
-    Txn { process, fate, start: number("start"), end: number("end"), ops }
+    Txn { process, outcome, start: number("start"), end: number("end"), ops }
 }
 
 fn micro_op(json: &Json) -> Micro {
     serde_json::from_value(json.clone()).unwrap()
 }
 
-fn levels(case: &Case, field: &str) -> Vec<Level> {
+fn levels(case: &Case, field: &str) -> Vec<IsolationLevel> {
     let names = case.json[field].as_array().unwrap().iter();
     names.map(|name| name.as_str().unwrap().parse().unwrap()).collect()
 }
@@ -72,8 +73,7 @@ fn every_case_has_its_verdict_at_every_level() {
     assert!(judged > 700, "{judged}");
 }
 
-/// What the report of a case calls wrong.
-fn named(report: &Report) -> Vec<String> {
+fn named(report: &IsolationReport) -> Vec<String> {
     report.anomalies.iter().map(|anomaly| anomaly.kind.to_string()).collect()
 }
 
@@ -106,7 +106,7 @@ fn a_recorded_order_changes_no_verdict_of_a_list_that_was_read() {
         let history = history(&case.txns);
         let recorded = report(&history, &options);
         let derived = report(&history, &Options::default());
-        for level in Level::ALL {
+        for level in IsolationLevel::ALL {
             let (recorded, derived) = (recorded.verdict(level), derived.verdict(level));
             let unclear = !recorded.is_pass() && recorded.to_string().starts_with("unknown");
             assert!(unclear || recorded.is_pass() == derived.is_pass(), "{} {level}", case.name);

@@ -1,9 +1,9 @@
-//! The checker against both definitions, on all sorts of small histories.
+//! Compares the checker with both reference implementations on small random histories.
 
 use std::collections::BTreeMap;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{Level, Options, Report, Searches, report};
+use seedbed_checkers::transactions::{IsolationLevel, IsolationReport, Options, Searches, report};
 
 use super::brute;
 use super::history::{History, Txn, history};
@@ -11,11 +11,11 @@ use super::random::{self, Shape};
 use super::rng::Rng;
 use crate::support::cases::cases;
 
-/// How often each level was violated and held, over many histories.
+/// For each level, the number of histories that violated it and that satisfied it.
 #[derive(Default)]
-pub struct Tally(pub BTreeMap<Level, [usize; 2]>);
+pub struct Tally(pub BTreeMap<IsolationLevel, [usize; 2]>);
 
-/// Judges one history in every way and panics where they differ.
+/// Asserts that all search strategies and both references agree on one history.
 pub fn compare(txns: &[Txn], lists: bool, tally: &mut Tally) {
     let history = history(txns);
     let report = judged(&history, Searches::Both);
@@ -46,21 +46,20 @@ pub fn compare(txns: &[Txn], lists: bool, tally: &mut Tally) {
     check_hierarchy(&report, txns);
 }
 
-fn judged(history: &History, searches: Searches) -> Report {
+fn judged(history: &History, searches: Searches) -> IsolationReport {
     report(history, &Options { searches, ..Options::default() })
 }
 
-/// Where a level holds all that it implies hold.
-fn check_hierarchy(report: &Report, txns: &[Txn]) {
-    let holds = |level: Level| report.verdict(level).is_pass();
-    for stronger in Level::ALL.into_iter().filter(|&level| holds(level)) {
-        for weaker in Level::ALL.into_iter().filter(|&weaker| stronger.implies(weaker)) {
+/// If a level holds, every weaker level must hold too.
+fn check_hierarchy(report: &IsolationReport, txns: &[Txn]) {
+    let holds = |level: IsolationLevel| report.verdict(level).is_pass();
+    for stronger in IsolationLevel::ALL.into_iter().filter(|&level| holds(level)) {
+        for weaker in IsolationLevel::ALL.into_iter().filter(|&weaker| stronger.implies(weaker)) {
             assert!(holds(weaker), "{stronger} without {weaker}\n{txns:#?}");
         }
     }
 }
 
-/// Compares many histories of one family.
 pub fn sweep(seed: u64, count: u64, shape: Shape) -> Tally {
     let mut rng = Rng(seed);
     let mut tally = Tally::default();

@@ -1,11 +1,11 @@
-//! Histories of a correct store are accepted; with one thing changed they are rejected, or the
-//! definitions agree that they may still be right.
+//! Histories of a correct store pass. With one read changed they fail, unless the change leaves
+//! them valid.
 
 use seedbed_checkers::Outcome;
-use seedbed_checkers::transactions::{Level, MicroOp, Options, Seen, check, report};
+use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
 
 use super::brute;
-use super::history::{Fate, Txn, history};
+use super::history::{Txn, TxnOutcome, history};
 use super::rng::Rng;
 use super::store::{self, Load, StoreHistory};
 use crate::support::cases::{at_least, cases};
@@ -28,7 +28,6 @@ const LARGE: Load = Load {
     reads: 50,
 };
 
-/// The transactions of a history of the store.
 fn txns(history: &StoreHistory) -> Vec<Txn> {
     let named = |op: &MicroOp<u32, i64>| {
         let key = format!("k{}", op.key());
@@ -42,17 +41,17 @@ fn txns(history: &StoreHistory) -> Vec<Txn> {
     operations
         .enumerate()
         .map(|(index, operation)| {
-            let (fate, ops) = match &operation.outcome {
-                Outcome::Ok(completed) => (Fate::Ok, &completed.0[..]),
-                Outcome::Info => (Fate::Info, operation.op.micro_ops()),
-                Outcome::Fail => (Fate::Fail, operation.op.micro_ops()),
+            let (outcome, ops) = match &operation.outcome {
+                Outcome::Ok(completed) => (TxnOutcome::Ok, &completed.0[..]),
+                Outcome::Info => (TxnOutcome::Info, operation.op.micro_ops()),
+                Outcome::Fail => (TxnOutcome::Fail, operation.op.micro_ops()),
             };
-            // Generations are other processes; here a number of its own is enough for those.
+            // Later generations of a client are separate processes, so give them unique numbers.
             let process = operation.process;
             let number = if process.generation == 1 { process.client } else { 1000 + index as u32 };
             Txn {
                 process: number,
-                fate,
+                outcome,
                 start: operation.invoked_ns,
                 end: operation.ended_ns.unwrap_or(u64::MAX),
                 ops: ops.iter().map(named).collect(),
@@ -61,21 +60,20 @@ fn txns(history: &StoreHistory) -> Vec<Txn> {
         .collect()
 }
 
-/// What was done to a read.
+/// The kind of change made to a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Damage {
-    /// A list lost its end: it may be right, if that was being appended just then.
+    /// The list was truncated. This can be valid if the missing append was concurrent.
     Shortened,
-    /// Anything else.
     Changed,
 }
 
-/// Changes one read; says whether it was changed, and whether it only lost its end.
+/// Mutates one random read. Returns `None` if nothing changed.
 fn damage(rng: &mut Rng, txns: &mut [Txn]) -> Option<Damage> {
     let reads: Vec<(usize, usize)> = txns
         .iter()
         .enumerate()
-        .filter(|(_, txn)| txn.fate == Fate::Ok)
+        .filter(|(_, txn)| txn.outcome == TxnOutcome::Ok)
         .flat_map(|(index, txn)| (0..txn.ops.len()).map(move |place| (index, place)))
         .filter(|&(index, place)| match &txns[index].ops[place] {
             MicroOp::Read(_, Seen::List(elements)) => !elements.is_empty(),
@@ -118,7 +116,7 @@ fn damage(rng: &mut Rng, txns: &mut [Txn]) -> Option<Damage> {
             }
         }
         Seen::Value(value) => *value = other,
-        Seen::Nothing => unreachable!("only reads of something were kept"),
+        Seen::Nothing => unreachable!("only non-empty reads were kept"),
     }
     match (&before, &*seen) {
         _ if *seen == before => None,
@@ -134,7 +132,7 @@ fn a_correct_store_is_accepted_at_every_level() {
             let history = store::run(seed, Load { lists, ..LARGE });
             let report = report(&history, &Options::default());
             assert_eq!(report.anomalies, [], "{seed}");
-            assert_eq!(report.strongest(), [Level::StrictSerializable], "{seed}");
+            assert_eq!(report.strongest(), [IsolationLevel::StrictSerializable], "{seed}");
         }
     }
 }
@@ -150,17 +148,17 @@ fn one_changed_read_of_a_small_history_is_judged_as_the_definitions_do() {
             let ops = txns.iter().flat_map(|txn| &txn.ops);
             ops.filter(|op| op.key() == key && !matches!(op, MicroOp::Read(..))).count()
         };
-        // The definitions try every order of every key.
+        // Limit the writes per key, because the reference tries every version order.
         let few = ["k0", "k1", "k2"].into_iter().all(|key| writes(key) < 5);
         if !few || damage(&mut rng, &mut txns).is_none() {
             continue;
         }
         let report = report(&history(&txns), &Options::default());
         let graphs = brute::adya(&txns, lists);
-        for level in Level::ALL.into_iter().filter(|&level| brute::has_graph(level)) {
+        for level in IsolationLevel::ALL.into_iter().filter(|&level| brute::has_graph(level)) {
             assert_eq!(report.verdict(level).is_pass(), graphs[&level], "{level}\n{txns:#?}");
         }
-        let strict = report.verdict(Level::StrictSerializable).is_pass();
+        let strict = report.verdict(IsolationLevel::StrictSerializable).is_pass();
         rejected += u64::from(!strict);
         accepted += u64::from(strict);
     }
@@ -175,7 +173,8 @@ fn one_changed_list_of_a_large_history_is_rejected() {
     for seed in 0..cases(200) {
         let mut txns = txns(&store::run(seed, LARGE));
         let Some(damage) = damage(&mut rng, &mut txns) else { continue };
-        let verdict = check(Level::StrictSerializable, &history(&txns), &Options::default());
+        let verdict =
+            check(IsolationLevel::StrictSerializable, &history(&txns), &Options::default());
         assert!(!verdict.is_pass() || damage == Damage::Shortened, "{seed}");
         rejected += u64::from(!verdict.is_pass());
     }

@@ -1,23 +1,23 @@
-//! One planted anomaly of each kind, with its name and its witness, and beside each a near miss.
+//! Plants each kind of anomaly, checks its name and explanation, and checks a near miss.
 
-use seedbed_checkers::transactions::{Level, MicroOp, Options, Seen, check, report};
+use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
 
-use super::history::{Fate, Micro, Txn, history};
+use super::history::{Micro, Txn, TxnOutcome, history};
 
 /// Reads a line such as `c0 ok 0-9: append x 1, r y [1 2]` or `c1 info 3-4: w x 1, r x nil`.
 fn txn(line: &str) -> Txn {
     let (head, ops) = line.split_once(": ").expect("a colon");
     let words: Vec<&str> = head.split_whitespace().collect();
-    let fate = match words[1] {
-        "ok" => Fate::Ok,
-        "fail" => Fate::Fail,
-        "info" => Fate::Info,
-        other => panic!("{other} is no fate"),
+    let outcome = match words[1] {
+        "ok" => TxnOutcome::Ok,
+        "fail" => TxnOutcome::Fail,
+        "info" => TxnOutcome::Info,
+        other => panic!("unknown outcome `{other}`"),
     };
     let (start, end) = words[2].split_once('-').expect("an interval");
     Txn {
         process: words[0].trim_start_matches('c').parse().unwrap(),
-        fate,
+        outcome,
         start: start.parse().unwrap(),
         end: end.parse().unwrap(),
         ops: ops.split(", ").map(micro_op).collect(),
@@ -42,11 +42,11 @@ fn micro_op(text: &str) -> Micro {
                 None => Seen::Value(number(words[2])),
             },
         ),
-        other => panic!("{other} is no micro-operation"),
+        other => panic!("unknown micro-operation `{other}`"),
     }
 }
 
-/// What is wrong with a history, by name, and the sentences.
+/// The name and explanation of each anomaly in a history.
 fn wrong(lines: &[&str]) -> Vec<(String, String)> {
     let txns: Vec<Txn> = lines.iter().map(|line| txn(line)).collect();
     let report = report(&history(&txns), &Options::default());
@@ -56,7 +56,7 @@ fn wrong(lines: &[&str]) -> Vec<(String, String)> {
     report.anomalies.iter().map(named).collect()
 }
 
-/// The planted history has the anomaly, with this text in its explanation; the near miss does not.
+/// Asserts that `planted` has the anomaly, explained with `text`, and that `near_miss` does not.
 fn check_planted(kind: &str, text: &str, planted: &[&str], near_miss: &[&str]) {
     let found = wrong(planted);
     let witness = found.iter().find(|(name, _)| name == kind);
@@ -67,34 +67,34 @@ fn check_planted(kind: &str, text: &str, planted: &[&str], near_miss: &[&str]) {
 }
 
 #[test]
-fn reads_of_what_is_not_there() {
+fn garbage_and_dirty_reads() {
     check_planted(
         "garbage-read",
-        "T1 read 7 in x, which nobody wrote",
+        "T1 read 7 from x, but no transaction wrote it",
         &["c0 ok 0-9: append x 1", "c1 ok 0-9: r x [1 7]"],
         &["c0 ok 0-9: append x 1", "c1 ok 0-9: r x [1]"],
     );
     check_planted(
         "garbage-read",
-        "T1 read 7 in x, which nobody wrote",
+        "T1 read 7 from x, but no transaction wrote it",
         &["c0 ok 0-9: w x 1", "c1 ok 0-9: r x 7"],
         &["c0 info 0-9: w x 7", "c1 ok 0-9: r x 7"],
     );
     check_planted(
         "G1a",
-        "T1 read 1 in x, which T0 wrote, and T0 aborted",
+        "T1 read 1 from x, but its writer T0 aborted",
         &["c0 fail 0-9: w x 1", "c1 ok 0-9: r x 1"],
         &["c0 info 0-9: w x 1", "c1 ok 0-9: r x 1"],
     );
     check_planted(
         "dirty-update",
-        "T1 put 2 on top of 1 in x, which T0 had written, and T0 aborted",
+        "T1 appended 2 to x after 1, whose writer T0 aborted",
         &["c0 fail 0-9: append x 1", "c1 ok 0-9: append x 2", "c2 ok 0-9: r x [1 2]"],
         &["c0 fail 0-9: append x 1", "c1 ok 0-9: append x 2", "c2 ok 0-9: r x [2 1]"],
     );
     check_planted(
         "G1b",
-        "T1 read 1 in x, which is not the last that T0 wrote there",
+        "T1 read 1 from x, an intermediate write of T0",
         &["c0 ok 0-9: w x 1, w x 2", "c1 ok 0-9: r x 1"],
         &["c0 ok 0-9: w x 1, r x 1, w x 2", "c1 ok 0-9: r x 2"],
     );
@@ -126,7 +126,7 @@ fn lists_that_contradict_each_other_or_themselves() {
     );
     check_planted(
         "incompatible-order",
-        "T0 appended 1 to x and then 2, but the list has the latter without the former below it",
+        "T0 appended 1 and then 2 to x, but 1 does not precede 2 in the list",
         &["c0 ok 0-9: append x 1, append x 2", "c1 ok 0-9: r x [2 1]"],
         &["c0 ok 0-9: append x 1, append x 2", "c1 ok 0-9: r x [1 2]"],
     );
@@ -144,13 +144,13 @@ fn lists_that_contradict_each_other_or_themselves() {
     );
     check_planted(
         "future-read",
-        "T0 read 1 in x before it wrote that itself",
+        "T0 read 1 from x before writing it",
         &["c0 ok 0-9: r x [1], append x 1"],
         &["c0 ok 0-9: r x nil, append x 1, r x [1]"],
     );
     check_planted(
         "future-read",
-        "T0 read 1 in x before it wrote that itself",
+        "T0 read 1 from x before writing it",
         &["c0 ok 0-9: r x [1 2], append x 1", "c1 ok 0-9: append x 2"],
         &["c0 ok 0-9: r x [2], append x 1", "c1 ok 0-9: append x 2"],
     );
@@ -160,13 +160,13 @@ fn lists_that_contradict_each_other_or_themselves() {
 fn updates_that_miss_each_other() {
     check_planted(
         "lost-update",
-        "T1 and T2 read x at 0, and each wrote it: only one of them can have been next",
+        "T1 and T2 each read x at 0 and then wrote it, so an update was lost",
         &["c0 ok 0-9: w x 0", "c1 ok 0-9: r x 0, w x 1", "c2 ok 0-9: r x 0, w x 2"],
         &["c0 ok 0-9: w x 0", "c1 ok 0-9: r x 0, w x 1", "c2 ok 0-9: r x 1, w x 2"],
     );
     check_planted(
         "cyclic-versions",
-        "each of the values 1, 2 of x was written by a transaction that had read another",
+        "the values 1, 2 of x form a cycle: the writer of each read another",
         &["c0 ok 0-9: r x 2, w x 1", "c1 ok 0-9: r x 1, w x 2"],
         &["c0 ok 0-9: r x nil, w x 1", "c1 ok 0-9: r x 1, w x 2"],
     );
@@ -225,13 +225,13 @@ fn cycles_that_need_a_process_or_time() {
     );
     check_planted(
         "G0-process",
-        "T0 was before T1 in process c1",
+        "T0 preceded T1 in process c1",
         &["c1 ok 4-5: append x 2", "c1 ok 5-7: append x 1", "c2 ok 8-9: r x [1 2]"],
         &["c1 ok 4-5: append x 2", "c3 ok 5-7: append x 1", "c2 ok 8-9: r x [1 2]"],
     );
     check_planted(
         "G1c-process",
-        "T1 wrote 1 to x, which T0 read; T0 was before T1 in process c1",
+        "T1 wrote 1 to x, which T0 read; T0 preceded T1 in process c1",
         &["c1 ok 1-2: r x 1", "c1 ok 3-4: w x 1"],
         &["c1 ok 1-2: r x nil", "c1 ok 3-4: w x 1"],
     );
@@ -243,7 +243,7 @@ fn cycles_that_need_a_process_or_time() {
     );
     check_planted(
         "G-single-process",
-        "T0 was before T1 in process c0",
+        "T0 preceded T1 in process c0",
         &["c0 ok 1-2: w x 1", "c0 ok 3-4: r x nil"],
         &["c0 ok 1-3: w x 1", "c1 ok 3-4: r x nil"],
     );
@@ -259,7 +259,7 @@ fn cycles_that_need_a_process_or_time() {
 fn several_anti_dependencies_that_need_a_process_or_time() {
     check_planted(
         "G-nonadjacent-process",
-        "T0 was before T3 in process c1",
+        "T0 preceded T3 in process c1",
         &[
             "c1 ok 0-1: append x 1",
             "c1 ok 2-3: r z []",
@@ -282,7 +282,7 @@ fn several_anti_dependencies_that_need_a_process_or_time() {
     );
     check_planted(
         "G2-item-process",
-        "T0 was before T2 in process c0",
+        "T0 preceded T2 in process c0",
         &["c0 ok 0-1: w z 3", "c0 ok 2-9: r x nil", "c1 ok 0-9: r z nil, w x 1"],
         &["c0 ok 0-1: w z 3", "c0 ok 2-9: r x nil", "c1 ok 0-9: r z 3, w x 1"],
     );
@@ -295,34 +295,34 @@ fn several_anti_dependencies_that_need_a_process_or_time() {
 }
 
 #[test]
-fn what_was_seen_and_then_was_not() {
+fn atomic_visibility_and_causality() {
     check_planted(
         "observed-transaction-vanishes",
-        "T1 had seen T0, which wrote y, and read y as nil, which is older than everything",
+        "T1 observed T0, which wrote y, but read y as nil, the initial state",
         &["c0 ok 0-9: w x 1, w y 2", "c1 ok 0-9: r x 1, r y nil"],
         &["c0 ok 0-9: w x 1, w y 2", "c1 ok 0-9: r y nil, r x 1"],
     );
     check_planted(
         "fractured-read",
-        "T1 had seen T0, which wrote y, and read y as nil",
+        "T1 observed T0, which wrote y, but read y as nil",
         &["c0 ok 0-9: w x 1, w y 2", "c1 ok 0-9: r y nil, r x 1"],
         &["c0 ok 0-9: w x 1, w y 2", "c1 ok 0-9: r y nil, r x nil"],
     );
     check_planted(
         "fractured-read",
-        "T2 had seen T1, which wrote x, and read x as 1: so T1 was before T0, which wrote that",
+        "T2 observed T1, which wrote x, but read x as 1, so T1 preceded T0, which wrote that value",
         &["c0 ok 0-9: w x 1", "c1 ok 0-9: r x 1, w x 2, w y 3", "c2 ok 0-9: r x 1, r y 3"],
         &["c0 ok 0-9: w x 1", "c1 ok 0-9: r x 1, w x 2, w y 3", "c2 ok 0-9: r x 2, r y 3"],
     );
     check_planted(
         "causality-violation",
-        "T2 had seen T0, which wrote x, and read x as nil",
+        "T2 observed T0, which wrote x, but read x as nil",
         &["c0 ok 0-9: w x 1", "c1 ok 0-9: r x 1, w y 2", "c2 ok 0-9: r y 2, r x nil"],
         &["c0 ok 0-9: w x 1", "c1 ok 0-9: r x nil, w y 2", "c2 ok 0-9: r y 2, r x nil"],
     );
     check_planted(
         "causality-violation-process",
-        "T1 had seen T0, which wrote x, and read x as nil",
+        "T1 observed T0, which wrote x, but read x as nil",
         &["c0 ok 0-1: w x 1", "c0 ok 2-3: r x nil"],
         &["c0 ok 0-1: w x 1", "c1 ok 2-3: r x nil"],
     );
@@ -337,7 +337,7 @@ fn an_open_order_is_refuted_either_way() {
         "c3 ok 0-9: r x 2, r z 4",
     ];
     let history = history(&txns.map(txn));
-    let verdict = check(Level::Serializable, &history, &Options::default()).to_string();
+    let verdict = check(IsolationLevel::Serializable, &history, &Options::default()).to_string();
     for part in [
         "if T0's 1 of x came before T1's 2 of x, ",
         "T1 wrote 3 to y, which T2 read",
@@ -352,7 +352,7 @@ fn an_open_order_is_refuted_either_way() {
 fn values_must_be_unique_unless_all_but_one_writer_aborted() {
     let judged = |lines: &[&str]| {
         let txns: Vec<Txn> = lines.iter().map(|line| txn(line)).collect();
-        check(Level::Serializable, &history(&txns), &Options::default()).to_string()
+        check(IsolationLevel::Serializable, &history(&txns), &Options::default()).to_string()
     };
     let verdict = judged(&["c0 ok 0-9: w x 1", "c1 ok 0-9: w x 1"]);
     assert!(verdict.starts_with("unknown: T0 and T1 both wrote 1 to x"), "{verdict}");
@@ -366,9 +366,9 @@ fn values_must_be_unique_unless_all_but_one_writer_aborted() {
 fn the_strongest_levels_are_named() {
     let skew = ["c0 ok 0-9: r x nil, w y 2", "c1 ok 0-9: r y nil, w x 1"].map(txn);
     let skew = report(&history(&skew), &Options::default());
-    assert_eq!(skew.strongest(), [Level::StrongSnapshotIsolation]);
-    assert!(skew.to_string().ends_with("strongest levels kept: strong-snapshot-isolation"));
+    assert_eq!(skew.strongest(), [IsolationLevel::StrongSnapshotIsolation]);
+    assert!(skew.to_string().ends_with("strongest levels satisfied: strong-snapshot-isolation"));
     let garbage = report(&history(&[txn("c0 ok 0-9: r x 7")]), &Options::default());
     assert_eq!(garbage.strongest(), []);
-    assert!(garbage.to_string().ends_with("strongest levels kept: no level"));
+    assert!(garbage.to_string().ends_with("strongest levels satisfied: none"));
 }

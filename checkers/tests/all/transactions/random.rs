@@ -1,38 +1,38 @@
-//! Small random histories of a store that often, but not always, keeps its promises.
+//! Small random histories of a store that sometimes violates isolation.
 
 use std::collections::BTreeMap;
 
 use seedbed_checkers::transactions::{MicroOp, Seen};
 
-use super::history::{Fate, Micro, Txn};
+use super::history::{Micro, Txn, TxnOutcome};
 use super::rng::Rng;
 
-/// What a family of histories is like.
+/// Parameters of the history generator.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     pub lists: bool,
     pub txns: usize,
     pub keys: usize,
     pub ops: usize,
-    /// Histories whose reads have nothing to do with a store, in percent.
+    /// Percentage of histories whose reads are replaced by random results.
     pub scrambled: usize,
 }
 
-/// How good the store of one history is, in percent.
+/// The behaviour of the store in one history. Numbers are probabilities in percent.
 struct Store {
     /// Reads see the newest state.
     fresh: usize,
-    /// Reads see the transaction's own writes and stick to what it read.
+    /// Reads are repeatable and see the transaction's own writes.
     internal: usize,
     /// Reads of one transaction come from one snapshot.
     snapshot: bool,
     /// Aborted writes leak.
     leak: usize,
-    /// Times follow the commits.
+    /// Timestamps follow the commit order.
     timely: bool,
 }
 
-/// What a transaction does before it is known what it sees.
+/// A micro-operation before it executes.
 #[derive(Clone, Copy)]
 struct Plan {
     key: usize,
@@ -41,7 +41,7 @@ struct Plan {
 
 const KEYS: [&str; 3] = ["x", "y", "z"];
 
-/// A history whose transactions are sorted by their starts.
+/// Generates transactions sorted by start time.
 pub fn history(rng: &mut Rng, shape: Shape) -> Vec<Txn> {
     let store = Store {
         fresh: [100, 80, 40][rng.below(3)],
@@ -51,20 +51,20 @@ pub fn history(rng: &mut Rng, shape: Shape) -> Vec<Txn> {
         timely: rng.percent(60),
     };
     let count = 2 + rng.below(shape.txns - 1);
-    // By key, its states after each commit.
+    // The state of each key after each commit.
     let mut states: Vec<Vec<Vec<i64>>> = vec![vec![Vec::new()]; shape.keys];
     let mut next_value = 1;
     let mut txns = Vec::new();
     for commit in 0..count {
-        let fate = match rng.below(10) {
-            0 => Fate::Fail,
-            1 => Fate::Info,
-            _ => Fate::Ok,
+        let outcome = match rng.below(10) {
+            0 => TxnOutcome::Fail,
+            1 => TxnOutcome::Info,
+            _ => TxnOutcome::Ok,
         };
         let plans: Vec<Plan> = (0..1 + rng.below(shape.ops))
             .map(|_| Plan { key: rng.below(shape.keys), writes: rng.percent(50) })
             .collect();
-        let ops = run(rng, &store, shape, &plans, &mut states, &mut next_value, fate);
+        let ops = run(rng, &store, shape, &plans, &mut states, &mut next_value, outcome);
         let (start, end) = if store.timely {
             let base = 2 * u64::try_from(commit).unwrap();
             (base + 4 - u64::try_from(rng.below(4)).unwrap(), base + 5)
@@ -72,7 +72,7 @@ pub fn history(rng: &mut Rng, shape: Shape) -> Vec<Txn> {
             let start = u64::try_from(rng.below(12)).unwrap();
             (start, start + u64::try_from(rng.below(5)).unwrap())
         };
-        txns.push(Txn { process: 0, fate, start, end, ops });
+        txns.push(Txn { process: 0, outcome, start, end, ops });
     }
     if rng.percent(shape.scrambled) {
         scramble(rng, shape, &mut txns);
@@ -89,7 +89,7 @@ fn run(
     plans: &[Plan],
     states: &mut [Vec<Vec<i64>>],
     next_value: &mut i64,
-    fate: Fate,
+    outcome: TxnOutcome,
 ) -> Vec<Micro> {
     let age = |rng: &mut Rng| if rng.percent(store.fresh) { 0 } else { rng.below(4) };
     let snapshot_age = age(rng);
@@ -122,10 +122,10 @@ fn run(
         own.insert(plan.key, state.clone());
         ops.push(MicroOp::Read(name, shown(shape, state)));
     }
-    let applied = match fate {
-        Fate::Ok => true,
-        Fate::Info => rng.percent(50),
-        Fate::Fail => rng.percent(store.leak),
+    let applied = match outcome {
+        TxnOutcome::Ok => true,
+        TxnOutcome::Info => rng.percent(50),
+        TxnOutcome::Fail => rng.percent(store.leak),
     };
     for (key, values) in written.iter().filter(|_| applied) {
         let mut state = states[*key].last().expect("every key has a first state").clone();
@@ -143,13 +143,13 @@ fn run(
     ops
 }
 
-/// Forgets the store: one order of all values of each key is drawn, and every read sees some
-/// prefix of it, or for a register some value of it.
+/// Replaces all read results. Shuffles the values of each key; a list read then returns a prefix of
+/// them, and a register read returns one of them.
 fn scramble(rng: &mut Rng, shape: Shape, txns: &mut [Txn]) {
     for key in KEYS.iter().take(shape.keys) {
         let mut order = shuffled_writes(rng, key, txns);
         if rng.percent(90) {
-            // Mostly in the order of the program within each transaction.
+            // Usually keep the writes of each transaction in program order.
             let mut sorted: BTreeMap<usize, Vec<i64>> = BTreeMap::new();
             for &(txn, value) in &order {
                 sorted.entry(txn).or_default().push(value);
@@ -164,16 +164,16 @@ fn scramble(rng: &mut Rng, shape: Shape, txns: &mut [Txn]) {
         }
         let order: Vec<i64> = order.into_iter().map(|(_, value)| value).collect();
         for txn in &mut *txns {
-            see_anew(rng, shape, key, &order, &mut txn.ops);
+            randomize_reads(rng, shape, key, &order, &mut txn.ops);
         }
     }
 }
 
-/// The values of a key with their transactions, those of one transaction side by side or not.
+/// The (transaction, value) pairs of a key in random order, usually grouped by transaction.
 fn shuffled_writes(rng: &mut Rng, key: &str, txns: &[Txn]) -> Vec<(usize, i64)> {
     let side_by_side = rng.percent(90);
     let mut order: Vec<(usize, usize, i64)> = Vec::new();
-    for (index, txn) in txns.iter().enumerate().filter(|(_, txn)| txn.fate != Fate::Fail) {
+    for (index, txn) in txns.iter().enumerate().filter(|(_, txn)| txn.outcome != TxnOutcome::Fail) {
         let rank = rng.below(1000);
         for op in &txn.ops {
             if let MicroOp::Append(name, value) | MicroOp::Write(name, value) = op
@@ -188,7 +188,7 @@ fn shuffled_writes(rng: &mut Rng, key: &str, txns: &[Txn]) -> Vec<(usize, i64)> 
     order.into_iter().map(|(_, index, value)| (index, value)).collect()
 }
 
-fn see_anew(rng: &mut Rng, shape: Shape, key: &str, order: &[i64], ops: &mut [Micro]) {
+fn randomize_reads(rng: &mut Rng, shape: Shape, key: &str, order: &[i64], ops: &mut [Micro]) {
     let mut own: Option<i64> = None;
     let mut last: Option<Seen<i64>> = None;
     for op in ops {
@@ -217,8 +217,7 @@ fn shown(shape: Shape, state: Vec<i64>) -> Seen<i64> {
     }
 }
 
-/// Gives each transaction a process that is free: it may have ended at the very start, but not
-/// in the dark.
+/// Assigns each transaction to an idle process. A process is never reused after an `info`.
 fn assign_processes(rng: &mut Rng, txns: &mut [Txn]) {
     let mut free_from: Vec<Option<u64>> = Vec::new();
     for txn in txns {
@@ -231,7 +230,7 @@ fn assign_processes(rng: &mut Rng, txns: &mut [Txn]) {
         } else {
             free[rng.below(free.len())]
         };
-        free_from[process] = (txn.fate != Fate::Info).then_some(txn.end);
+        free_from[process] = (txn.outcome != TxnOutcome::Info).then_some(txn.end);
         txn.process = u32::try_from(process).unwrap();
     }
 }

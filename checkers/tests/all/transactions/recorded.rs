@@ -1,11 +1,11 @@
-//! Recorded orders of versions: a verdict without one is the best of the verdicts with each.
+//! Recorded version orders. Without one, a level holds exactly if it holds for some version order.
 
 use std::collections::BTreeMap;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{Level, MicroOp, Options, Seen, check, report};
+use seedbed_checkers::transactions::{IsolationLevel, MicroOp, Options, Seen, check, report};
 
-use super::history::{Fate, Txn, history};
+use super::history::{Txn, TxnOutcome, history};
 use super::random::{self, Shape};
 use super::relation::permutations;
 use super::rng::Rng;
@@ -13,16 +13,16 @@ use crate::support::cases::{at_least, cases};
 
 type Orders = BTreeMap<String, Vec<i64>>;
 
-/// All orders of the values of registers that are committed for certain or seen.
+/// All version orders of the register writes that were acknowledged or observed.
 fn orders(txns: &[Txn]) -> Vec<Orders> {
     let seen = |key: &str, value: i64| {
-        txns.iter().filter(|txn| txn.fate == Fate::Ok).flat_map(|txn| &txn.ops).any(|op| {
+        txns.iter().filter(|txn| txn.outcome == TxnOutcome::Ok).flat_map(|txn| &txn.ops).any(|op| {
             matches!(op, MicroOp::Read(name, Seen::Value(other)) if name == key && *other == value)
         })
     };
     let mut written: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     for txn in txns {
-        // Of several values of one transaction only the last is ever installed.
+        // Only a transaction's last write to a key is installed.
         let mut last: BTreeMap<&str, i64> = BTreeMap::new();
         let mut seen_here = false;
         for op in &txn.ops {
@@ -31,10 +31,10 @@ fn orders(txns: &[Txn]) -> Vec<Orders> {
                 seen_here |= seen(key, *value);
             }
         }
-        let committed = match txn.fate {
-            Fate::Ok => true,
-            Fate::Info => seen_here,
-            Fate::Fail => false,
+        let committed = match txn.outcome {
+            TxnOutcome::Ok => true,
+            TxnOutcome::Info => seen_here,
+            TxnOutcome::Fail => false,
         };
         for (key, value) in last.into_iter().filter(|_| committed) {
             written.entry(key.to_owned()).or_default().push(value);
@@ -72,14 +72,15 @@ fn without_a_recorded_order_the_best_one_counts() {
                 report(&history, &Options { version_orders, ..Options::default() })
             })
             .collect();
-        for level in Level::ALL {
+        for level in IsolationLevel::ALL {
             let holds = free.verdict(level).is_pass();
             let best = recorded.iter().any(|report| report.verdict(level).is_pass());
             assert_eq!(holds, best, "{level}\n{txns:#?}");
             differ += u64::from(holds && !recorded.iter().all(|r| r.verdict(level).is_pass()));
             violated += u64::from(!holds);
         }
-        let unknown = |(_, verdict): &(Level, Verdict)| matches!(verdict, Verdict::Unknown(_));
+        let unknown =
+            |(_, verdict): &(IsolationLevel, Verdict)| matches!(verdict, Verdict::Unknown(_));
         assert!(!recorded.iter().flat_map(|report| &report.verdicts).any(unknown));
     }
     let least = at_least(10_000);
@@ -88,46 +89,46 @@ fn without_a_recorded_order_the_best_one_counts() {
 
 fn write(process: u32, key: &str, value: i64) -> Txn {
     let ops = vec![MicroOp::Write(key.to_owned(), value)];
-    Txn { process, fate: Fate::Ok, start: 0, end: 9, ops }
+    Txn { process, outcome: TxnOutcome::Ok, start: 0, end: 9, ops }
 }
 
 #[test]
-fn a_recorded_write_cycle_of_registers_is_read_uncommitted_at_best_in_vain() {
+fn a_recorded_write_cycle_violates_read_uncommitted() {
     let mut first = write(0, "x", 1);
     first.ops.push(MicroOp::Write("y".to_owned(), 2));
     let mut second = write(1, "x", 3);
     second.ops.push(MicroOp::Write("y".to_owned(), 4));
     let history = history(&[first, second]);
-    assert!(check(Level::Serializable, &history, &Options::default()).is_pass());
+    assert!(check(IsolationLevel::Serializable, &history, &Options::default()).is_pass());
     let mut options = Options::default();
     options.version_orders.insert("x".to_owned(), vec![1, 3]);
     options.version_orders.insert("y".to_owned(), vec![4, 2]);
-    let verdict = check(Level::ReadUncommitted, &history, &options).to_string();
+    let verdict = check(IsolationLevel::ReadUncommitted, &history, &options).to_string();
     assert!(verdict.starts_with("fail: G0: T0 -> T1 -> T0"), "{verdict}");
 }
 
 #[test]
-fn a_record_that_cannot_be_is_not_judged() {
+fn an_invalid_version_order_is_unknown() {
     let history = history(&[write(0, "x", 1), write(1, "x", 2)]);
     for (values, reason) in [
         (vec![1], "lack 2"),
-        (vec![1, 2, 1], "hold 1 twice"),
-        (vec![1, 2, 7], "hold 7, which nobody wrote"),
+        (vec![1, 2, 1], "include 1 twice"),
+        (vec![1, 2, 7], "include 7, which no transaction wrote"),
     ] {
         let mut options = Options::default();
         options.version_orders.insert("x".to_owned(), values);
-        let verdict = check(Level::Serializable, &history, &options).to_string();
+        let verdict = check(IsolationLevel::Serializable, &history, &options).to_string();
         assert!(verdict.starts_with("unknown: ") && verdict.contains(reason), "{verdict}");
     }
 }
 
 #[test]
-fn what_is_recorded_was_committed() {
+fn recorded_versions_count_as_committed() {
     let mut unknown = write(0, "x", 1);
-    unknown.fate = Fate::Info;
+    unknown.outcome = TxnOutcome::Info;
     let read = |process, start, value: Seen<i64>| Txn {
         process,
-        fate: Fate::Ok,
+        outcome: TxnOutcome::Ok,
         start,
         end: start + 1,
         ops: vec![MicroOp::Read("x".to_owned(), value)],
@@ -138,11 +139,11 @@ fn what_is_recorded_was_committed() {
         read(2, 20, Seen::Value(2)),
         read(2, 30, Seen::Value(2)),
     ]);
-    assert!(check(Level::StrictSerializable, &history, &Options::default()).is_pass());
+    assert!(check(IsolationLevel::StrictSerializable, &history, &Options::default()).is_pass());
     let mut options = Options::default();
     options.version_orders.insert("x".to_owned(), vec![1, 2]);
-    assert!(check(Level::StrictSerializable, &history, &options).is_pass());
-    // Its end is unknown, so that it may even have come last; but then nobody reads it.
+    assert!(check(IsolationLevel::StrictSerializable, &history, &options).is_pass());
+    // The indeterminate write may also have taken effect after both reads.
     options.version_orders.insert("x".to_owned(), vec![2, 1]);
-    assert!(check(Level::StrictSerializable, &history, &options).is_pass());
+    assert!(check(IsolationLevel::StrictSerializable, &history, &options).is_pass());
 }

@@ -1,4 +1,4 @@
-//! Relations over a handful of transactions as rows of bits.
+//! Relations over up to 16 transactions, stored as bit matrices.
 
 /// Bit `b` of row `a` says that `a` is related to `b`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ impl Relation {
         Relation(self.0.iter().zip(&other.0).map(|(one, two)| one | two).collect())
     }
 
-    /// First this, then the other one.
+    /// The composition of `self` followed by `other`.
     pub fn then(&self, other: &Relation) -> Relation {
         let follow = |row: &u16| {
             (0..self.0.len())
@@ -31,7 +31,7 @@ impl Relation {
         Relation(self.0.iter().map(follow).collect())
     }
 
-    /// One step and more.
+    /// The transitive closure.
     pub fn closure(&self) -> Relation {
         let mut closure = self.clone();
         for middle in 0..self.0.len() {
@@ -54,7 +54,6 @@ impl Relation {
     }
 }
 
-/// All orders of some things.
 pub fn permutations<T: Clone>(things: &[T]) -> Vec<Vec<T>> {
     if things.is_empty() {
         return vec![Vec::new()];

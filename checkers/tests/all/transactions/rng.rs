@@ -1,6 +1,6 @@
-//! Numbers that are random enough, and the same on every machine.
+//! A deterministic random number generator.
 
-/// A small generator of numbers (splitmix64), so that every machine tries the same histories.
+/// SplitMix64, so that every machine tests the same histories.
 pub struct Rng(pub u64);
 
 impl Rng {
@@ -12,7 +12,6 @@ impl Rng {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`.
     pub fn below(&mut self, bound: usize) -> usize {
         usize::try_from(self.next() % u64::try_from(bound).unwrap()).unwrap()
     }

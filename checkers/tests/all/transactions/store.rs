@@ -6,32 +6,31 @@ use seedbed_checkers::transactions::{Completed, MicroOp, Seen, TransactionHistor
 
 use super::rng::Rng;
 
-/// What the clients of a store do.
+/// Workload parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
-    /// Lists and appends, or registers and writes.
+    /// Whether keys hold lists rather than registers.
     pub lists: bool,
     pub transactions: usize,
     pub processes: u32,
     /// Keys in use at a time.
     pub active_keys: usize,
-    /// A key that was written so often is used no more, so that lists stay short.
+    /// A key is retired after this many writes, so that lists stay short.
     pub writes_per_key: usize,
-    /// Chance of a micro-operation to read, in percent.
+    /// Percentage of micro-operations that are reads.
     pub reads: usize,
 }
 
-/// A key in use.
 struct Key {
     name: u32,
     state: Vec<i64>,
     written: usize,
 }
 
-/// A history of numbers: as fast to make as to judge.
+/// Integer keys make the history cheap to generate.
 pub type StoreHistory = TransactionHistory<u32, i64>;
 
-/// Runs a load. Some transactions end `info`, and took place or did not.
+/// Runs the workload. About 1 transaction in 1,000 commits but is recorded as `info`.
 pub fn run(seed: u64, load: Load) -> StoreHistory {
     let mut rng = Rng(seed);
     let mut history = StoreHistory::new();
@@ -80,7 +79,7 @@ struct Running {
     done: Option<Vec<MicroOp<u32, i64>>>,
 }
 
-/// The keys of a transaction, and which of them it reads.
+/// Picks the key of each micro-operation, and whether it is a read.
 fn plan(rng: &mut Rng, load: Load, keys: &[Key]) -> Vec<(u32, bool)> {
     let count = 1 + rng.below(5);
     (0..count).map(|_| (keys[rng.below(load.active_keys)].name, rng.percent(load.reads))).collect()
@@ -94,7 +93,7 @@ fn asked(load: Load, (key, read): (u32, bool), next_value: &mut i64) -> MicroOp<
     if load.lists { MicroOp::Append(key, *next_value) } else { MicroOp::Write(key, *next_value) }
 }
 
-/// All of a transaction at once. A key that is used up gives its place to a new one.
+/// Executes a transaction atomically, then replaces the keys that reached `writes_per_key`.
 fn execute(
     load: Load,
     ops: &[MicroOp<u32, i64>],
@@ -104,7 +103,7 @@ fn execute(
     let mut done = Vec::new();
     for op in ops {
         let place = keys.iter().rposition(|key| key.name == *op.key());
-        let place = place.unwrap_or_else(|| panic!("key {} is kept", op.key()));
+        let place = place.unwrap_or_else(|| panic!("key {} was dropped too early", op.key()));
         let key = &mut keys[place];
         match op {
             MicroOp::Read(name, _) => {
@@ -130,7 +129,7 @@ fn execute(
             let fresh = Key { name: *next_key, state: Vec::new(), written: 0 };
             *next_key += 1;
             let used_up = std::mem::replace(&mut keys[place], fresh);
-            // Transactions that were planned before may still name it.
+            // Transactions in flight may still use the retired key.
             keys.push(used_up);
         }
     }

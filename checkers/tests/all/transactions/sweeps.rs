@@ -1,7 +1,7 @@
 //! The cross-check over families of histories.
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::transactions::{Budget, Level, Options, check};
+use seedbed_checkers::transactions::{IsolationLevel, Options, SearchBudget, check};
 
 use super::cross_check::{Tally, sweep};
 use super::history::history;
@@ -10,8 +10,8 @@ use super::rng::Rng;
 use super::store::{self, Load};
 use crate::support::cases::{at_least, cases};
 
-/// Every level must have held and been violated, or the histories prove nothing. No order of the
-/// blind writes of registers is ever a cycle of writes alone.
+/// Asserts that each level both passed and failed often enough for a meaningful comparison. Read
+/// uncommitted on registers is exempt, because some version order always avoids a write cycle.
 fn check_both_ways(tally: &Tally, lists: bool, long: u64) {
     let least = at_least(long) as usize;
     for (level, [violated, held]) in &tally.0 {
@@ -56,8 +56,8 @@ fn a_small_budget_says_unknown_and_nothing_wrong() {
     for _ in 0..cases(2_000) {
         let history = history(&random::history(&mut rng, shape));
         for (steps, bytes) in [(200, 1 << 20), (1_000_000, 64)] {
-            let budget = Budget { steps, bytes };
-            for level in Level::ALL {
+            let budget = SearchBudget { steps, bytes };
+            for level in IsolationLevel::ALL {
                 let options = Options { budget, ..Options::default() };
                 let verdict = check(level, &history, &options);
                 let full = check(level, &history, &Options::default());
@@ -87,7 +87,11 @@ fn the_order_of_thousands_of_registers_is_found() {
     };
     let history = store::run(5, load);
     let options = Options::default();
-    for level in [Level::StrictSerializable, Level::Serializable, Level::SnapshotIsolation] {
+    for level in [
+        IsolationLevel::StrictSerializable,
+        IsolationLevel::Serializable,
+        IsolationLevel::SnapshotIsolation,
+    ] {
         let verdict = check(level, &history, &options);
         assert!(verdict.is_pass(), "{level}: {verdict}");
     }

@@ -1,4 +1,4 @@
-//! Known litmus tests of registers get their known verdicts at every level.
+//! Checks well-known register litmus tests at every level.
 //!
 //! The cases are in `data/anomalies.json`; `data/anomalies.md` says where they come from.
 
@@ -33,8 +33,8 @@ struct Op {
     end: Option<u64>,
 }
 
-/// An operation with a start has an end too, unless its client crashed; one without either is
-/// known by its place in its session only, and is given times of its own.
+/// A missing end time means that the client crashed. An operation without a start time gets
+/// timestamps from its position in the session.
 fn history_of(ops: &[Op]) -> History<KvOp<String, Value>, KvRet<Value>> {
     let mut history = History::new();
     let mut places: BTreeMap<u32, u64> = BTreeMap::new();

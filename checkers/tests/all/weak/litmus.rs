@@ -1,11 +1,11 @@
-//! Small histories that tell the levels apart, written as one line a process.
+//! Small histories that distinguish the levels, written as one string per process.
 
-use seedbed_checkers::weak::Level::{
+use seedbed_checkers::weak::ConsistencyLevel::{
     Causal, CausalConvergence, CausalMemory, MonotonicReads, MonotonicWrites, Pram, ReadYourWrites,
     Sequential, WritesFollowReads,
 };
 use seedbed_checkers::weak::{
-    EVENTUAL_CONVERGENCE, Level, consistent, eventually_converges, sequential,
+    ConsistencyLevel, EVENTUAL_CONVERGENCE, consistent, eventually_converges, sequential,
 };
 use seedbed_checkers::{
     Budget, History, Kv, KvOp, KvRet, Process, Queue, QueueOp, TakeRet, Value, Verdict,
@@ -13,8 +13,8 @@ use seedbed_checkers::{
 
 type KvHistory = History<KvOp<String, Value>, KvRet<Value>>;
 
-/// `x=1` writes, `x:1` reads, `x:nil` reads the initial value, `x=1?` is a write of unknown fate
-/// and `x=1!` one that failed.
+/// `x=1` is a write, `x=1?` an indeterminate write and `x=1!` a failed write. `x:1` is a read, and
+/// `x:nil` reads the initial value.
 fn history_of(processes: &[&str]) -> KvHistory {
     let mut history = History::new();
     let operations = (0..).zip(processes).flat_map(|(process, line)| {
@@ -45,19 +45,20 @@ fn history_of(processes: &[&str]) -> KvHistory {
     history
 }
 
-fn judge(level: Level, processes: &[&str]) -> Verdict {
+fn judge(level: ConsistencyLevel, processes: &[&str]) -> Verdict {
     consistent(level, &Kv::new(Value::Nil), &history_of(processes), Budget::default())
 }
 
-/// Holds the history against all levels: those named are violated, all others are not.
-fn violates(processes: &[&str], expected: &[Level]) {
-    let violated = Level::ALL.into_iter().filter(|&level| !judge(level, processes).is_pass());
-    let violated: Vec<Level> = violated.collect();
+/// Asserts that the history violates exactly the `expected` levels.
+fn violates(processes: &[&str], expected: &[ConsistencyLevel]) {
+    let violated =
+        ConsistencyLevel::ALL.into_iter().filter(|&level| !judge(level, processes).is_pass());
+    let violated: Vec<ConsistencyLevel> = violated.collect();
     assert_eq!(violated, expected, "{processes:?}");
 }
 
 /// The levels that are at least causal.
-const CAUSAL: [Level; 4] = [Sequential, CausalMemory, CausalConvergence, Causal];
+const CAUSAL: [ConsistencyLevel; 4] = [Sequential, CausalMemory, CausalConvergence, Causal];
 
 #[test]
 fn the_levels_of_bouajjani_are_told_apart() {
@@ -75,29 +76,30 @@ fn the_levels_of_bouajjani_are_told_apart() {
 
 #[test]
 fn each_guarantee_is_broken_alone() {
-    let with = |levels: &[Level]| [&CAUSAL[..], &[Pram], levels].concat();
-    // An own write is missed; own writes are seen in both orders.
+    let with = |levels: &[ConsistencyLevel]| [&CAUSAL[..], &[Pram], levels].concat();
+    // A process misses its own write, or reads one that it has overwritten.
     violates(&["x=1 x:nil"], &with(&[ReadYourWrites]));
     violates(&["x=1 x=2 x:1 x:2"], &with(&[ReadYourWrites]));
-    // Reads go back.
+    // A read returns an older value than the previous read.
     let back = with(&[MonotonicReads, MonotonicWrites, WritesFollowReads]);
     violates(&["x=1", "x:1 x:nil"], &back);
-    let but_causal: Vec<Level> = back.iter().copied().filter(|&level| level != Causal).collect();
-    // For weak causal consistency, each read may see concurrent writes in an order of its own.
+    let but_causal: Vec<ConsistencyLevel> =
+        back.iter().copied().filter(|&level| level != Causal).collect();
+    // Weak causal consistency lets each read order concurrent writes differently.
     violates(&["x=1", "x=2", "x:1 x:2 x:1"], &but_causal);
-    // Writes of one process are seen in the other order, on one key and on two.
+    // The writes of one process are seen out of order, first on one key and then on two.
     violates(&["x=1 x=2", "x:2 x:1"], &with(&[MonotonicWrites]));
     violates(&["x=1 y=1", "y:1 x:nil"], &with(&[MonotonicWrites]));
-    // An answer is seen before the question.
+    // A write is visible before the write that it depends on.
     violates(&["x=1", "x:1 y=1", "y:1 x:nil"], &[&CAUSAL[..], &[WritesFollowReads]].concat());
-    // Reading one's own next write.
+    // A process reads its own future write.
     violates(&["x:1 x=1"], &with(&[WritesFollowReads]));
 }
 
 #[test]
 fn near_misses_hold() {
     violates(&["x=1 x:1", "x=2 x:2 x:1"], &[]);
-    // Older own values may be seen if nothing says that they are older.
+    // Concurrent writes may be seen in either order.
     violates(&["x=1", "x=2", "x:2 x:1"], &[]);
     // Another process overwrote in between.
     violates(&["x=1 x:2 x:2", "x=2"], &[]);
@@ -107,20 +109,20 @@ fn near_misses_hold() {
 }
 
 #[test]
-fn fates_of_writes_count() {
-    // A write of unknown fate may be seen or not, and late; once seen it has taken place.
+fn indeterminate_and_failed_writes() {
+    // An indeterminate write may take effect late or never. Once read, it has taken effect.
     violates(&["x=1?", "x:nil x:nil"], &[]);
     violates(&["x=1?", "x:nil x:1"], &[]);
     let back = [MonotonicReads, MonotonicWrites, WritesFollowReads];
     violates(&["x=1?", "x:1 x:nil"], &[&CAUSAL[..], &[Pram], &back].concat());
-    // One that failed has not.
+    // A failed write never takes effect.
     violates(&["x=1! x:nil"], &[]);
-    violates(&["x=1!", "x:1"], &Level::ALL);
-    violates(&["x:7"], &Level::ALL);
+    violates(&["x=1!", "x:1"], &ConsistencyLevel::ALL);
+    violates(&["x:7"], &ConsistencyLevel::ALL);
     let text = judge(MonotonicReads, &["x=1!", "x:1"]).to_string();
     assert!(text.contains("returned a value whose only write failed"), "{text}");
     let text = judge(MonotonicReads, &["x:7"]).to_string();
-    assert!(text.contains("returned a value that nobody wrote"), "{text}");
+    assert!(text.contains("returned a value that no operation wrote"), "{text}");
 }
 
 #[test]
@@ -128,38 +130,38 @@ fn repeated_values_are_searched_for_sources() {
     // Either write of 1 may be the last.
     violates(&["x=1", "x=2", "x=1", "x:1 x:2 x:1"], &[]);
     violates(&["x=1", "x=2", "x=nil", "x:nil x:1 x:nil"], &[]);
-    // None of them saves the third change.
+    // Three writes cannot explain four alternating reads.
     let back = [MonotonicReads, MonotonicWrites, WritesFollowReads];
     let broken = [&CAUSAL[..3], &[Pram], &back].concat();
     let history = ["x=1", "x=2", "x=1", "x:1 x:2 x:1 x:2"];
     violates(&history, &broken);
     let text = judge(Pram, &history).to_string();
-    assert!(text.starts_with("fail: pram: values repeat, and whichever write"), "{text}");
+    assert!(text.starts_with("fail: pram: values repeat, and every matching"), "{text}");
 }
 
 #[test]
-fn a_small_budget_is_no_verdict() {
+fn an_exhausted_budget_is_unknown() {
     let history = history_of(&["x=1", "x=2", "x=1", "x:1 x:2 x:1"]);
-    for level in Level::ALL.into_iter().filter(|&level| level != ReadYourWrites) {
+    for level in ConsistencyLevel::ALL.into_iter().filter(|&level| level != ReadYourWrites) {
         let verdict =
             consistent(level, &Kv::new(Value::Nil), &history, Budget { steps: 1, states: 1 });
         let Verdict::Unknown(reason) = verdict else { panic!("{level}: {verdict}") };
-        assert!(reason.contains("budget of 1"), "{reason}");
+        assert!(reason.message.contains("budget of 1"), "{reason}");
     }
 }
 
 #[test]
-fn what_is_no_register_is_left_alone() {
+fn only_sequential_supports_appends() {
     let mut history: KvHistory = History::new();
     let id = history.invoke(Process::client(1), 1, KvOp::Append("x".into(), Value::from("a")));
     history.ok(id, 2, KvRet::Done);
     let id = history.invoke(Process::client(1), 3, KvOp::Get("x".into()));
     history.ok(id, 4, KvRet::Value(Value::Nil));
     let model = Kv::new(Value::Nil);
-    for level in Level::ALL {
+    for level in ConsistencyLevel::ALL {
         match (level, consistent(level, &model, &history, Budget::default())) {
             (Sequential, Verdict::Fail(_)) => {}
-            (_, Verdict::Unknown(reason)) => assert!(reason.contains("append"), "{reason}"),
+            (_, Verdict::Unknown(reason)) => assert!(reason.message.contains("append"), "{reason}"),
             (_, verdict) => panic!("{level}: {verdict}"),
         }
     }
@@ -173,7 +175,7 @@ fn other_objects_are_judged_by_search() {
             let id = history.invoke(Process::client(1), value, QueueOp::Enqueue(value));
             history.ok(id, value, TakeRet::Done);
         }
-        // Stale, and in order, although everything was put in long before.
+        // Both enqueues complete long before the dequeues, but the check ignores real time.
         for (client, value) in (2..).zip(answers) {
             let id = history.invoke(Process::client(client), 10, QueueOp::Dequeue);
             history.ok(id, 11, TakeRet::Value(value));
@@ -187,7 +189,8 @@ fn other_objects_are_judged_by_search() {
     };
     assert_eq!(judge(history_of([1, 2])), Verdict::Pass);
     let text = judge(history_of([1, 1])).to_string();
-    assert!(text.starts_with("fail: sequential: no order of the 6 operations fits"), "{text}");
+    assert!(text.starts_with("fail: sequential: no valid order"), "{text}");
+    assert!(text.contains("of 6 operations"), "{text}");
 }
 
 #[test]
@@ -200,7 +203,7 @@ fn stores_converge_once_writing_stops() {
         assert!(text.starts_with(&format!("fail: {EVENTUAL_CONVERGENCE}: ")), "{text}");
         assert!(text.contains(what), "{text}");
     };
-    // What was read before the end of the last write does not count.
+    // Reads before the last write completes are ignored.
     assert_eq!(judge(&["x=1 x:1 x:2", "x=2 x:2 x:2"], 20), Verdict::Pass);
     assert_eq!(judge(&["x=1 x=3 x:3", "x=2 x:1 x:3"], 20), Verdict::Pass);
     fails(&["x=1 x:1 x:1", "x=2 x:2 x:2"], 20, "different values");
@@ -209,10 +212,10 @@ fn stores_converge_once_writing_stops() {
     assert_eq!(judge(&["x=1 x:1 y:2", "y=2 y:2 x:1"], 0), Verdict::Pass);
     fails(&["x=1 x:nil"], 0, "initial value");
     assert_eq!(judge(&["x=nil x:nil"], 0), Verdict::Pass);
-    fails(&["x=1 x:7"], 0, "nobody wrote");
-    // A write of unknown fate lands when it likes, but others cannot come and go.
+    fails(&["x=1 x:7"], 0, "no operation wrote");
+    // An indeterminate write may take effect at any time, but does not excuse other changes.
     assert_eq!(judge(&["x=1 x:1 x:2", "x=2?"], 0), Verdict::Pass);
     fails(&["x=1 x:1 x:3", "x=3 x:3 x:3", "x=2?"], 0, "different values");
-    let Verdict::Unknown(reason) = judge(&["x=1 x:1"], 100) else { panic!("it was judged") };
-    assert!(reason.contains("no read was answered"), "{reason}");
+    let Verdict::Unknown(reason) = judge(&["x=1 x:1"], 100) else { panic!("expected unknown") };
+    assert!(reason.message.contains("no successful read"), "{reason}");
 }

@@ -1,4 +1,4 @@
-//! The search, with each of its rules and without, against every order there is.
+//! Compares the search with brute force, with each pruning rule on and off.
 
 use seedbed_checkers::Budget;
 use seedbed_checkers::linearizable::is_linearizable;
@@ -8,7 +8,7 @@ use crate::support::cases::cases;
 use crate::support::families;
 use crate::support::fuzz::{Family, Random, brute_force, combinations, draw};
 
-/// Judges random histories of a family: by all rules and by one other combination each.
+/// Checks each random history twice: with all rules, and with one other combination of rules.
 fn fuzz<M: Model>(family: &Family<M>, seed: u64, cases: u64) -> (u64, u64)
 where
     M::Ret: Clone,
@@ -27,7 +27,7 @@ where
                 for (_, operation) in history.iter() {
                     eprintln!("{operation}");
                 }
-                panic!("{}, case {case}, {name}: it is {expected}", family.name);
+                panic!("{}, case {case}, {name}: expected {expected}", family.name);
             }
         }
     }

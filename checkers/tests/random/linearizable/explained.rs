@@ -1,5 +1,5 @@
-//! What is said about a violation is true: the sub-history is wrong by itself, cannot be made
-//! smaller, and proves that the whole is wrong; prefixes are orders that cannot be continued.
+//! Verifies the explanation of a violation. The sub-history must be non-linearizable and minimal,
+//! and must imply that the full history fails. Each prefix must be a valid order that is blocked.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::support::cases::cases;
 use crate::support::families;
 use crate::support::fuzz::{Family, Random, brute_force, draw};
 
-/// What is left of an operation.
+/// The part of an operation that a sub-history keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Left {
     Nothing,
@@ -19,7 +19,6 @@ enum Left {
     Whole,
 }
 
-/// The history with something left of each operation.
 fn reduced<O: Clone, R: Clone>(
     history: &History<O, R>,
     left: impl Fn(OperationId, &Operation<O, R>) -> Left,
@@ -45,7 +44,7 @@ fn ret_of<O, R>(operation: &Operation<O, R>) -> Option<&R> {
     }
 }
 
-/// A right history stays right if something is left out of it as the explanation may do.
+/// Asserts that the reductions used by explanations preserve linearizability.
 fn check_reductions<M: Model>(
     family: &Family<M>,
     history: &History<M::Op, M::Ret>,
@@ -70,7 +69,7 @@ fn check_reductions<M: Model>(
         false => Left::Whole,
     });
     assert!(brute_force(model, &is_forgotten), "{}, ends forgotten", family.name);
-    // Values, with all that some operation connects them with.
+    // Remove one value, and transitively all values that share an operation with it.
     let values: Option<Vec<Vec<u64>>> = history
         .operations()
         .iter()
@@ -95,7 +94,7 @@ fn check_reductions<M: Model>(
     assert!(brute_force(model, &without), "{}, without some values", family.name);
 }
 
-/// The prefix explains the answers of its operations, and has no room for what is blocked.
+/// Asserts that the prefix is a valid order and that the blocked operation cannot come next.
 fn check_prefix<M: Model>(
     family: &Family<M>,
     history: &History<M::Op, M::Ret>,
@@ -144,8 +143,8 @@ fn check_violation<M: Model>(
         }
     };
     let sub = reduced(history, |id, _| left_of(id));
-    assert!(!brute_force(&family.model, &sub), "{}: the sub-history is right", family.name);
-    assert!(violation.is_minimal, "{}: the default budget is enough", family.name);
+    assert!(!brute_force(&family.model, &sub), "{}: the sub-history passes", family.name);
+    assert!(violation.is_minimal, "{}: the sub-history is not minimal", family.name);
     for &Remaining { id: tried, is_whole } in &violation.operations {
         let operation = history.operation(tried);
         let less = match is_whole {

@@ -1,4 +1,4 @@
-//! The search for an order.
+//! The linearizability checker.
 
 mod brute_force;
 mod explained;

@@ -1,5 +1,5 @@
-//! Long histories of correct objects are accepted; with one thing changed, the verdict is that of
-//! the plain search, and mostly "fail".
+//! Long histories of correct objects pass. With one result changed, they often fail, and the
+//! verdict matches that of the search without pruning.
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::models::{
@@ -12,7 +12,7 @@ use crate::support::fuzz::Random;
 use crate::support::objects;
 use crate::support::simulated::Load;
 
-/// The answer of a random operation replaced by that of another one.
+/// Copies the result of one random operation to another.
 fn with_answer_of_another<O, R>(history: &History<O, R>, random: &mut Random) -> History<O, R>
 where
     O: Clone + PartialEq,
@@ -35,7 +35,6 @@ where
     History::from_records(records).unwrap()
 }
 
-/// Checks histories of a correct object, and the same with one answer changed.
 fn check<M: Model>(name: &str, model: &M, simulate: impl Fn(Load) -> History<M::Op, M::Ret>)
 where
     M::Op: Clone,
@@ -83,7 +82,7 @@ fn other_objects() {
     check("set by elements", &Set::new(), |load| objects::set_elements(load, 4));
     check("set that grows", &Set::new(), |load| objects::growing_set(load, 3));
     check("queue", &Queue::new(), |load| objects::queue(load, u64::MAX));
-    // Without pending operations: which of many equal values they took is a hard question.
+    // Avoid pending operations: with repeated values they make the search too expensive.
     check("queue of few values", &Queue::new(), |load| {
         objects::queue(Load { operations: 40, crashes: 0, ..load }, 4)
     });

@@ -1,5 +1,5 @@
-//! The models to fuzz, each with operations that collide, and where that matters also with values
-//! that are all different.
+//! The models to fuzz, with generators of conflicting operations. Some models have a second
+//! generator that uses unique values.
 
 use seedbed_checkers::models::{
     Counter, CounterOp, CounterRet, Keyed, KeyedOp, Kv, KvOp, KvRet, Lock, LockOp, LockRet, Queue,
@@ -138,7 +138,7 @@ pub fn kv_everything() -> Family<TextKv> {
     }
 }
 
-/// What a get of unique texts may see, by the number of the operation that wrote the first.
+/// The value that each operation writes, by operation index.
 const UNIQUE: [&str; 9] = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];
 
 pub fn kv_unique_appends() -> Family<TextKv> {
@@ -362,7 +362,7 @@ pub fn lock() -> Family<Lock> {
     }
 }
 
-/// Mostly acquire and release in turn, and no refusals.
+/// Acquires and releases mostly alternate, and are never refused.
 pub fn lock_in_turn() -> Family<Lock> {
     Family {
         name: "lock in turn",

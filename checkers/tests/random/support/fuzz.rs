@@ -1,4 +1,4 @@
-//! Random small histories of any model, and the truth about them by brute force.
+//! Small random histories of any model, and a brute-force linearizability checker.
 
 use seedbed_checkers::linearizable::Rules;
 use seedbed_checkers::models::{Model, Step};
@@ -32,22 +32,22 @@ impl Random {
 pub struct Family<M: Model> {
     pub name: &'static str,
     pub model: M,
-    /// Operation number so many of a history.
+    /// Generates the operation with the given index.
     pub op: fn(&mut Random, usize) -> M::Op,
-    /// What it may be answered in a history of so many operations.
+    /// The possible results of an operation, given the length of the history.
     pub rets: fn(&M::Op, usize) -> Vec<M::Ret>,
 }
 
-/// One operation of a history to be.
+/// An operation that is not yet recorded in the history.
 struct Draft<O, R> {
     op: O,
     invoked_ns: u64,
     until_ns: u64,
-    /// `None` of one that nobody saw the end of.
+    /// `None` if the outcome is unknown.
     ret: Option<R>,
 }
 
-/// Draws a history of up to `most` operations: of a correct object, or with one thing changed.
+/// Generates a history of a correct object with up to `most` operations, then usually mutates it.
 pub fn draw<M: Model>(family: &Family<M>, random: &mut Random, most: u64) -> History<M::Op, M::Ret>
 where
     M::Ret: Clone,
@@ -77,7 +77,7 @@ where
             false => (*random.pick(&fitting)).clone(),
         };
         let is_lost = random.chance(crashes);
-        // Half of what was lost took place, or a pending operation would never be seen.
+        // Half of the indeterminate operations take effect, so that reads can observe some.
         if (!is_lost || random.chance(50))
             && let Step::Next(next) = family.model.step(&state, &draft.op, Some(&ret))
         {
@@ -115,8 +115,8 @@ where
 
 /// Whether a history of at most 16 operations is linearizable: tries every order.
 pub fn brute_force<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> bool {
-    // For each set of operations that have taken place, the states that were tried. Parts have
-    // states of their own.
+    // `tried` caches the visited states for each set of linearized operations. Each key has its own
+    // state.
     struct Brute<'a, M: Model> {
         model: &'a M,
         history: &'a History<M::Op, M::Ret>,
@@ -175,7 +175,7 @@ pub fn brute_force<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> boo
     Brute { model, history, keys, tried }.has_order(0, &states)
 }
 
-/// All rules, none, each alone, and all but each.
+/// The rule sets to test: all rules, no rules, each rule alone, and each rule disabled.
 pub fn combinations() -> Vec<(String, Rules)> {
     type Switch = (&'static str, fn(&mut Rules, bool));
     let switches: [Switch; 8] = [

@@ -1,4 +1,4 @@
-//! Histories drawn and simulated, and the truth about them.
+//! History generators and reference checkers.
 
 #[path = "../../all/support/cases.rs"]
 pub mod cases;

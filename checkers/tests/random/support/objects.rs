@@ -24,7 +24,7 @@ fn key(random: &mut Random, keys: u64) -> String {
     format!("key-{}", random.below(keys))
 }
 
-/// Half gets, half puts, of values that are all different.
+/// 50 % gets and 50 % puts, with unique values.
 pub fn unique_puts(load: Load, keys: u64) -> Stores {
     let op = |random: &mut Random, client: u32, index: usize| {
         let key = key(random, keys);
@@ -36,7 +36,7 @@ pub fn unique_puts(load: Load, keys: u64) -> Stores {
     simulate(&Kv::new(String::new()), load, op, kv_answer)
 }
 
-/// 45 % gets, 50 % appends, 5 % puts, all different, as in porcupine's histories.
+/// 45 % gets, 50 % appends and 5 % puts, with unique values, as in Porcupine's histories.
 pub fn appends(load: Load, keys: u64) -> Stores {
     let op = |random: &mut Random, client: u32, index: usize| {
         let key = key(random, keys);
@@ -49,7 +49,7 @@ pub fn appends(load: Load, keys: u64) -> Stores {
     simulate(&Kv::new(String::new()), load, op, kv_answer)
 }
 
-/// Everything that a store can do, with few values.
+/// All key-value operations, on five values.
 pub fn everything(load: Load, keys: u64) -> Stores {
     let op = |random: &mut Random, _: u32, _: usize| {
         let key = key(random, keys);
@@ -80,7 +80,7 @@ pub fn cas_register(load: Load) -> History<RegisterOp<u64>, RegisterRet<u64>> {
 }
 
 pub fn versioned(load: Load, keys: u64) -> History<VersionedKvOp<u64, u64>, VersionedKvRet<u64>> {
-    // Clients put with a version that somebody saw not long ago: some are right.
+    // Puts guess a recent version, so that some succeed.
     let mut seen = vec![0_u64; keys as usize];
     let op = move |random: &mut Random, client: u32, index: usize| {
         let key = random.below(keys);
@@ -170,7 +170,7 @@ pub fn stack(load: Load) -> History<StackOp<u64>, TakeRet<u64>> {
     })
 }
 
-/// Clients try to take the lock and give it back, and are refused at times.
+/// Clients acquire and release at random, so some requests are refused.
 pub fn lock(load: Load) -> History<LockOp, LockRet> {
     let op = |random: &mut Random, client: u32, _: usize| match random.below(2) {
         0 => LockOp::Acquire(client),

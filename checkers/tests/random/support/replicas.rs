@@ -1,24 +1,24 @@
-//! Replicated registers that keep a weaker promise on purpose, and clients that use them.
+//! Simulates weakly consistent replicated registers and their clients.
 //!
-//! Each client has a replica of its own. A write is applied there at once and sent to the others,
-//! whose mail arrives in any order that the promise allows.
+//! Each client has its own replica, which applies a write immediately and sends it to the others.
+//! Updates arrive in any order that the consistency level allows.
 
-use seedbed_checkers::weak::Level;
+use seedbed_checkers::weak::ConsistencyLevel;
 use seedbed_checkers::{History, KeyedOp, Process, RegisterOp, RegisterRet};
 
 use super::fuzz::Random;
 
 pub type Registers = History<KeyedOp<u64, RegisterOp<u64>>, RegisterRet<u64>>;
 
-/// A write on its way.
+/// A write in flight.
 #[derive(Clone)]
-struct Mail {
+struct Update {
     from: usize,
     key: u64,
     value: u64,
-    /// How many writes of each replica it may have seen the effect of, itself included.
+    /// The sender's vector clock, including this write.
     clock: Vec<u64>,
-    /// Orders all writes, and respects causality.
+    /// A Lamport timestamp.
     stamp: (u64, usize),
 }
 
@@ -27,37 +27,38 @@ struct Replica {
     values: Vec<(u64, (u64, usize))>,
     clock: Vec<u64>,
     time: u64,
-    inbox: Vec<Mail>,
+    inbox: Vec<Update>,
 }
 
-/// How mail is treated.
+/// The rules for delivering and applying updates.
 #[derive(Clone, Copy, Debug)]
-pub struct Post {
-    /// Mail of one sender stays in order.
+pub struct DeliveryPolicy {
+    /// Updates from one sender arrive in FIFO order.
     pub in_order: bool,
-    /// Mail waits for what its sender had seen.
+    /// An update waits for its causal dependencies.
     pub causal: bool,
-    /// The greatest stamp wins, not the last to arrive.
+    /// The highest timestamp wins, rather than the last update to arrive.
     pub stamped: bool,
 }
 
-impl Post {
-    /// The replicas that keep this promise, and not much more.
-    pub fn of(level: Level) -> Post {
+impl DeliveryPolicy {
+    /// The weakest policy that guarantees `level`.
+    pub fn of(level: ConsistencyLevel) -> DeliveryPolicy {
         let (in_order, causal) = (true, true);
         match level {
-            Level::CausalMemory => Post { in_order, causal, stamped: false },
-            Level::CausalConvergence => Post { in_order, causal, stamped: true },
-            Level::Pram => Post { in_order, causal: false, stamped: false },
-            other => panic!("no replicas keep {other} on purpose"),
+            ConsistencyLevel::CausalMemory => DeliveryPolicy { in_order, causal, stamped: false },
+            ConsistencyLevel::CausalConvergence => {
+                DeliveryPolicy { in_order, causal, stamped: true }
+            }
+            ConsistencyLevel::Pram => DeliveryPolicy { in_order, causal: false, stamped: false },
+            other => panic!("no delivery policy for {other}"),
         }
     }
 }
 
-/// Lets clients use their replicas for so many operations on so many keys. With `is_unique` no
-/// value is written twice.
+/// Generates a history of the given size. With `is_unique`, no value is written twice.
 pub fn replicated(
-    post: Post,
+    policy: DeliveryPolicy,
     random: &mut Random,
     (operations, clients, keys): (u64, usize, u64),
     is_unique: bool,
@@ -74,7 +75,7 @@ pub fn replicated(
     let mut history = History::new();
     for index in 1..=operations {
         for replica in &mut replicas {
-            while random.chance(20) && replica.receive(post, random) {}
+            while random.chance(20) && replica.receive(policy, random) {}
         }
         let client = usize::try_from(random.below(clients as u64)).unwrap();
         let (process, key) = (Process::client(client as u32), random.below(keys));
@@ -92,44 +93,44 @@ pub fn replicated(
         replica.clock[client] += 1;
         replica.time += 1;
         let (clock, stamp) = (replica.clock.clone(), (replica.time, client));
-        let mail = Mail { from: client, key, value, clock, stamp };
-        replica.apply(&mail, post);
+        let update = Update { from: client, key, value, clock, stamp };
+        replica.apply(&update, policy);
         for other in (0..clients).filter(|&other| other != client) {
-            replicas[other].inbox.push(mail.clone());
+            replicas[other].inbox.push(update.clone());
         }
     }
     history
 }
 
 impl Replica {
-    /// Applies one letter that may be, if there is one.
-    fn receive(&mut self, post: Post, random: &mut Random) -> bool {
-        let may_be = |mail: &Mail| {
-            let is_next = mail.clock[mail.from] == self.clock[mail.from] + 1;
-            let is_ready = mail
+    /// Applies one random deliverable update. Returns `false` if there is none.
+    fn receive(&mut self, policy: DeliveryPolicy, random: &mut Random) -> bool {
+        let may_be = |update: &Update| {
+            let is_next = update.clock[update.from] == self.clock[update.from] + 1;
+            let is_ready = update
                 .clock
                 .iter()
                 .zip(&self.clock)
                 .enumerate()
-                .all(|(replica, (needed, seen))| replica == mail.from || needed <= seen);
-            (!post.in_order || is_next) && (!post.causal || is_ready)
+                .all(|(replica, (needed, seen))| replica == update.from || needed <= seen);
+            (!policy.in_order || is_next) && (!policy.causal || is_ready)
         };
         let ready: Vec<usize> =
             (0..self.inbox.len()).filter(|&place| may_be(&self.inbox[place])).collect();
         if ready.is_empty() {
             return false;
         }
-        let mail = self.inbox.remove(*random.pick(&ready));
-        self.clock[mail.from] = self.clock[mail.from].max(mail.clock[mail.from]);
-        self.time = self.time.max(mail.stamp.0);
-        self.apply(&mail, post);
+        let update = self.inbox.remove(*random.pick(&ready));
+        self.clock[update.from] = self.clock[update.from].max(update.clock[update.from]);
+        self.time = self.time.max(update.stamp.0);
+        self.apply(&update, policy);
         true
     }
 
-    fn apply(&mut self, mail: &Mail, post: Post) {
-        let place = &mut self.values[usize::try_from(mail.key).unwrap()];
-        if !post.stamped || mail.stamp > place.1 {
-            *place = (mail.value, mail.stamp);
+    fn apply(&mut self, update: &Update, policy: DeliveryPolicy) {
+        let place = &mut self.values[usize::try_from(update.key).unwrap()];
+        if !policy.stamped || update.stamp > place.1 {
+            *place = (update.value, update.stamp);
         }
     }
 }

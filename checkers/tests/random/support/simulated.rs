@@ -1,5 +1,5 @@
-//! Long histories of correct objects: clients ask, each operation takes place at a moment between
-//! its invocation and its end, and is answered as the model says.
+//! Generates long linearizable histories. Each operation takes effect at a random instant between
+//! its invocation and its completion.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,20 +8,20 @@ use seedbed_checkers::{History, Process};
 
 use super::fuzz::Random;
 
-/// How long a history, and how concurrent.
+/// Workload parameters.
 #[derive(Clone, Copy)]
 pub struct Load {
     pub operations: usize,
     pub clients: u32,
-    /// How many of a hundred operations are never answered; half of them take place.
+    /// Percentage of operations that get no reply. Half of them take effect.
     pub crashes: u64,
     pub seed: u64,
 }
 
-/// Runs clients against a correct object, in parts if every operation names its own.
+/// Runs clients against a correct object. If every operation has a key, each key has its own state.
 ///
-/// `op` draws an operation for a client, given how many it has issued; `answer` says what the
-/// object answers in a state.
+/// `op` generates a client's next operation, given the number it has issued. `answer` computes the
+/// result of an operation in a state.
 pub fn simulate<M: Model>(
     model: &M,
     load: Load,
@@ -32,7 +32,7 @@ where
     M::Key: Ord,
 {
     let mut random = Random(load.seed);
-    // Invocations in time, of whichever client is idle first.
+    // The client that becomes idle first invokes the next operation.
     let mut idle: BTreeSet<(u64, u32)> =
         (0..load.clients).map(|client| (random.below(100), client)).collect();
     let mut issued = vec![0; load.clients as usize];
@@ -61,7 +61,7 @@ where
         let state = states.entry(key).or_insert_with(|| model.init());
         let ret = answer(state, op);
         match model.step(state, op, Some(&ret)) {
-            Step::Refused => panic!("{op} cannot be answered {ret} in {state:?}"),
+            Step::Refused => panic!("{op} cannot return {ret} in {state:?}"),
             Step::Same => {}
             Step::Next(next) => *state = next,
         }
@@ -83,7 +83,7 @@ where
     history
 }
 
-/// An operation of a history to be.
+/// An operation that is not yet recorded in the history.
 struct Asked<O, R> {
     client: u32,
     invoked_ns: u64,

@@ -1,9 +1,9 @@
-//! The levels as they are defined, decided by trying everything: for small histories only.
+//! A brute-force reference checker for the weak consistency levels, for small histories only.
 //!
-//! Nothing is shared with the checkers but the history. Whether pending writes took place, which
-//! write each read returned, and in which order everything was: all of it is enumerated.
+//! It shares no logic with the real checkers. It enumerates which pending writes took effect, which
+//! write each read returned, and all operation orders.
 
-use seedbed_checkers::weak::Level;
+use seedbed_checkers::weak::ConsistencyLevel;
 use seedbed_checkers::{History, KeyedOp, Outcome, Process, RegisterOp, RegisterRet};
 
 pub type Op = KeyedOp<u8, RegisterOp<u8>>;
@@ -11,10 +11,10 @@ pub type Ret = RegisterRet<u8>;
 
 use super::fuzz::Random;
 
-/// What a key holds that nobody wrote.
+/// The value of a key before its first write.
 pub const INITIAL: u8 = 0;
 
-/// An access; sets of accesses are bits by its place in the list.
+/// A read or a write. A set of accesses is a bit mask over their indices.
 #[derive(Clone, Copy, Debug)]
 struct Access {
     process: Process,
@@ -24,14 +24,14 @@ struct Access {
     is_pending: bool,
 }
 
-/// For each access, the set of those that must come before it.
+/// The required predecessors of each access.
 type Before = [u32; 16];
 
-/// Whether the history is at `level`.
-pub fn holds(level: Level, history: &History<Op, Ret>) -> bool {
+/// Whether the history satisfies `level`.
+pub fn holds(level: ConsistencyLevel, history: &History<Op, Ret>) -> bool {
     let all = accesses(history);
     let pending: Vec<usize> = (0..all.len()).filter(|&place| all[place].is_pending).collect();
-    // Which of the pending writes took place?
+    // Try every subset of the pending writes.
     (0..1_u32 << pending.len()).any(|chosen| {
         let happened: Vec<Access> = (0..all.len())
             .filter(|place| match pending.iter().position(|other| other == place) {
@@ -59,9 +59,9 @@ fn accesses(history: &History<Op, Ret>) -> Vec<Access> {
     accesses
 }
 
-fn holds_of(level: Level, accesses: &[Access]) -> bool {
+fn holds_of(level: ConsistencyLevel, accesses: &[Access]) -> bool {
     let everything = (1_u32 << accesses.len()) - 1;
-    if level == Level::Sequential {
+    if level == ConsistencyLevel::Sequential {
         let before = pairs(accesses, same_process);
         return has_order(accesses, everything, &before, &|_, _| true);
     }
@@ -77,7 +77,7 @@ fn holds_of(level: Level, accesses: &[Access]) -> bool {
             })
         })
     };
-    // An order of one process's view, in which only accesses of that process matter.
+    // Restricts an ordering constraint to the accesses of one process.
     let own = |process, is_pair: fn(&Access, &Access) -> bool| {
         move |first: &Access, second: &Access| {
             first.process == process && second.process == process && is_pair(first, second)
@@ -87,22 +87,22 @@ fn holds_of(level: Level, accesses: &[Access]) -> bool {
         same_process(first, second) && first.is_write && second.is_write
     };
     match level {
-        Level::Sequential => unreachable!(),
-        Level::Pram => views(&|_| pairs(accesses, same_process), None),
-        Level::MonotonicReads => {
+        ConsistencyLevel::Sequential => unreachable!(),
+        ConsistencyLevel::Pram => views(&|_| pairs(accesses, same_process), None),
+        ConsistencyLevel::MonotonicReads => {
             views(&|process| pairs(accesses, own(process, |a, b| !a.is_write && !b.is_write)), None)
         }
-        Level::ReadYourWrites => {
+        ConsistencyLevel::ReadYourWrites => {
             views(&|process| pairs(accesses, own(process, |a, b| a.is_write && !b.is_write)), None)
         }
-        Level::MonotonicWrites => views(
+        ConsistencyLevel::MonotonicWrites => views(
             &|process| {
                 let reads = own(process, |a, b| !a.is_write && !b.is_write);
                 pairs(accesses, |a, b| reads(a, b) || are_writes(a, b))
             },
             None,
         ),
-        Level::WritesFollowReads => any_sources(accesses, &mut |sources| {
+        ConsistencyLevel::WritesFollowReads => any_sources(accesses, &mut |sources| {
             views(
                 &|process| {
                     let mut before =
@@ -122,14 +122,14 @@ fn holds_of(level: Level, accesses: &[Access]) -> bool {
                 Some(sources),
             )
         }),
-        Level::CausalMemory => any_sources(accesses, &mut |sources| {
+        ConsistencyLevel::CausalMemory => any_sources(accesses, &mut |sources| {
             causality(accesses, sources).is_some_and(|before| views(&|_| before, Some(sources)))
         }),
-        Level::CausalConvergence => any_sources(accesses, &mut |sources| {
+        ConsistencyLevel::CausalConvergence => any_sources(accesses, &mut |sources| {
             causality(accesses, sources)
                 .is_some_and(|before| converges(accesses, sources, &before, writes))
         }),
-        Level::Causal => any_sources(accesses, &mut |sources| {
+        ConsistencyLevel::Causal => any_sources(accesses, &mut |sources| {
             causality(accesses, sources).is_some_and(|before| {
                 (0..accesses.len()).filter(|&read| !accesses[read].is_write).all(|read| {
                     let past = before[read] & writes | 1 << read;
@@ -149,7 +149,7 @@ fn set(accesses: &[Access], is_in: impl Fn(&Access) -> bool) -> u32 {
     places.fold(0, |set, place| set | 1 << place)
 }
 
-/// The pairs of accesses, the first before the second in the list, that `is_pair`.
+/// Requires each pair of accesses that satisfies `is_pair` to keep its order in the list.
 fn pairs(accesses: &[Access], is_pair: impl Fn(&Access, &Access) -> bool) -> Before {
     let mut before = [0; 16];
     for second in 0..accesses.len() {
@@ -162,9 +162,8 @@ fn pairs(accesses: &[Access], is_pair: impl Fn(&Access, &Access) -> bool) -> Bef
     before
 }
 
-/// Whether the accesses in `members` can be put in an order in which none comes before those it
-/// must come after, and every read returns the value of the last write of its key before it, which
-/// is a write that `fits` it.
+/// Whether `members` has a valid order that respects `before`. In a valid order, every read returns
+/// the latest write to its key, and `fits(read, write)` holds.
 fn has_order(
     accesses: &[Access],
     members: u32,
@@ -204,7 +203,7 @@ fn extend(
     })
 }
 
-/// Whether something is true of some choice of a source for each read, by value.
+/// Whether `is_true` holds for some assignment of reads to writes of the same key and value.
 fn any_sources(accesses: &[Access], is_true: &mut dyn FnMut(&[Option<usize>]) -> bool) -> bool {
     fn choose(
         accesses: &[Access],
@@ -230,7 +229,7 @@ fn any_sources(accesses: &[Access], is_true: &mut dyn FnMut(&[Option<usize>]) ->
     choose(accesses, &mut Vec::new(), is_true)
 }
 
-/// Sessions and sources, and what follows; nothing if that goes round in a circle.
+/// The transitive closure of session order and reads-from, or `None` if it has a cycle.
 fn causality(accesses: &[Access], sources: &[Option<usize>]) -> Option<Before> {
     let mut before = pairs(accesses, same_process);
     for (read, source) in sources.iter().enumerate() {
@@ -250,8 +249,8 @@ fn causality(accesses: &[Access], sources: &[Option<usize>]) -> Option<Before> {
     (0..accesses.len()).all(|place| before[place] >> place & 1 == 0).then_some(before)
 }
 
-/// Whether some order of all writes, respecting causality, has each read's source last among the
-/// writes of its key in the read's past.
+/// Whether the writes have a total order that respects causality, such that each read returns the
+/// last write to its key in its causal past.
 fn converges(accesses: &[Access], sources: &[Option<usize>], before: &Before, writes: u32) -> bool {
     fn arrange(
         order: &mut Vec<usize>,
@@ -284,13 +283,13 @@ fn converges(accesses: &[Access], sources: &[Option<usize>], before: &Before, wr
     })
 }
 
-/// A history of at most 8 operations by 2 to 4 processes on 1 to 3 keys, with crashes and
-/// failures. In two of three, no value is written twice to a key, nor the initial one.
+/// A history of at most 8 operations by 2 to 4 processes on 1 to 3 keys, with crashes and failures.
+/// Two thirds of the histories use unique values.
 pub fn random_history(random: &mut Random) -> History<Op, Ret> {
     let count = 8 - random.below(3) * random.below(3);
     let (processes, keys) = (2 + random.below(3), 1 + random.below(3));
     let repeats = random.below(3) == 0;
-    // The operations are drawn first, so that reads can return what is written later.
+    // Generate all operations first, so that a read can return a value that is written later.
     let drawn: Vec<(Op, usize)> = (1..=count)
         .map(|number| {
             let key = u8::try_from(random.below(keys)).unwrap();
@@ -320,7 +319,7 @@ pub fn random_history(random: &mut Random) -> History<Op, Ret> {
     history
 }
 
-/// The initial value, or one of those written to the key; rarely another one.
+/// Picks the initial value or a value written to the key. 1 % of reads get a value never written.
 fn read_value(random: &mut Random, key: u8, drawn: &[(Op, usize)]) -> u8 {
     let mut values = vec![INITIAL];
     values.extend(drawn.iter().filter(|(op, _)| op.key == key).filter_map(|(op, _)| match op.op {

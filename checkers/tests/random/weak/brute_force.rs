@@ -1,9 +1,9 @@
-//! Every level, on random small histories, against the oracle that tries everything.
+//! Compares every level with the brute-force reference on small random histories.
 
 use std::collections::BTreeMap;
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
-use seedbed_checkers::weak::{Level, consistent, sequential};
+use seedbed_checkers::weak::{ConsistencyLevel, consistent, sequential};
 use seedbed_checkers::{Budget, Keyed, Register, Verdict};
 
 use crate::support::cases::{at_least, cases};
@@ -15,14 +15,14 @@ const HISTORIES: u64 = 25_000;
 #[test]
 fn every_level_agrees_with_brute_force() {
     let model: Keyed<u8, Register<u8>> = Keyed::new(Register::new(INITIAL));
-    let mut held: BTreeMap<Level, u64> = BTreeMap::new();
+    let mut held: BTreeMap<ConsistencyLevel, u64> = BTreeMap::new();
     let histories = cases(HISTORIES);
     let mut linearizable_count = 0;
-    let mut apart: BTreeMap<(Level, Level), u64> = BTreeMap::new();
+    let mut apart: BTreeMap<(ConsistencyLevel, ConsistencyLevel), u64> = BTreeMap::new();
     for seed in 0..histories {
         let history = random_history(&mut Random(seed));
         let mut verdicts = BTreeMap::new();
-        for level in Level::ALL {
+        for level in ConsistencyLevel::ALL {
             let expected = holds(level, &history);
             let verdict = consistent(level, &model, &history, Budget::default());
             let is_right = match &verdict {
@@ -44,26 +44,39 @@ fn every_level_agrees_with_brute_force() {
         }
         let (found, _) = is_linearizable(&model, &history, Budget::default(), Rules::ALL);
         let is_linearizable = found == Some(true);
-        assert!(!is_linearizable || verdicts[&Level::Sequential], "seed {seed}: not sequential");
+        assert!(
+            !is_linearizable || verdicts[&ConsistencyLevel::Sequential],
+            "seed {seed}: not sequential"
+        );
         linearizable_count += u64::from(is_linearizable);
         let found = sequential(&model, &history, Budget::default());
-        assert_eq!(found.is_pass(), verdicts[&Level::Sequential], "seed {seed}: {found}");
+        assert_eq!(
+            found.is_pass(),
+            verdicts[&ConsistencyLevel::Sequential],
+            "seed {seed}: {found}"
+        );
     }
     let share = linearizable_count * 100 / histories;
     println!("linearizable: {share} %");
     assert!(share > 5, "{share} % are linearizable");
-    // Each level holds often and is broken often, and no two levels are the same.
+    // Each level must often pass and often fail, and no two levels may always agree.
     for (level, count) in held {
         let share = count * 100 / histories;
         println!("{level}: {share} %");
-        assert!((10..=90).contains(&share), "{level} holds of {share} % of the histories");
+        assert!((10..=90).contains(&share), "{level} holds for {share} % of the histories");
     }
     for ((level, other), count) in apart {
         println!("{other} without {level}: {count}");
-        // What tells these from convergence has 7 operations and more: see `litmus.rs`.
-        let is_rare = other == Level::CausalConvergence
-            && [Level::CausalMemory, Level::Pram, Level::MonotonicWrites, Level::WritesFollowReads]
-                .contains(&level);
+        // Separating these levels from causal convergence takes at least 7 operations. `litmus.rs`
+        // covers those cases.
+        let is_rare = other == ConsistencyLevel::CausalConvergence
+            && [
+                ConsistencyLevel::CausalMemory,
+                ConsistencyLevel::Pram,
+                ConsistencyLevel::MonotonicWrites,
+                ConsistencyLevel::WritesFollowReads,
+            ]
+            .contains(&level);
         let is_apart = other.implies(level) || is_rare || count >= at_least(20);
         assert!(is_apart, "{other} without {level} came up {count} times");
     }

@@ -4,12 +4,12 @@ use seedbed_services::planted::bugs;
 
 bugs! {
     NoKeepers = "no-keepers" breaks "nothing-revived" {
-        about: "That a value was withdrawn is forgotten everywhere after a while, and a host that \
-                was away for longer brings it back.",
+        about: "Death certificates expire on all hosts. A host that was unreachable for longer \
+             brings the withdrawn value back.",
         source: "scylladb/scylladb#3560; quickwit-oss/chitchat#122",
     }
     LearnsWithdrawn = "learns-withdrawn" breaks "withdrawn-not-known" {
-        about: "A host that knows that a value was withdrawn learns it again from who does not.",
-        source: "Demers et al. 1987, section 2: certificates cancel what they meet, left out",
+        about: "A host accepts a value although it has a death certificate for that value.",
+        source: "Demers et al. 1987, section 2: certificates cancel old copies, left out",
     }
 }

@@ -1,9 +1,8 @@
-//! Death certificates: what was withdrawn must not come back from who has not heard (section 2).
+//! Death certificates: tombstones that keep withdrawn values from coming back (section 2).
 //!
-//! Whoever only forgets a value learns it again from the next host that still knows it. So a host
-//! remembers *that* it was withdrawn. It cannot do so for ever: after a while a few *keepers* are
-//! left, with whom the certificate lies *dormant*. One of them that meets the value again awakens
-//! it, and it goes round once more.
+//! A host that simply deleted a value would learn it again from a peer, so it records the
+//! withdrawal. To save space, most hosts drop the certificate after a while. A few *keepers* retain
+//! a *dormant* copy. If a keeper sees the value again, it reactivates and spreads the certificate.
 
 use std::time::Duration;
 
@@ -13,36 +12,35 @@ use serde::Serialize;
 use super::bugs::Bug;
 use super::params::Params;
 
-/// What a host remembers as withdrawn, by value.
+/// A host's death certificates, by value.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Certificates(VecMap<u64, Certificate>);
 
-/// What a host knows of a withdrawal.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Certificate {
-    /// When it happened, or was awakened, on the monotonic clock.
+    /// The time of the withdrawal or reactivation, on the monotonic clock.
     since: Duration,
-    /// Whether others need not know.
+    /// Dormant certificates are not spread.
     is_dormant: bool,
-    /// Whether a client asked this very host, which keeps it as the keepers do: it may be out of
-    /// the world, and the only one who knows.
+    /// Whether a client withdrew the value at this host. The host then acts as a keeper, because it
+    /// may be partitioned and have the only copy.
     is_own: bool,
 }
 
 impl Certificates {
-    /// Whether a value was withdrawn, as far as this host remembers.
+    /// Whether `value` has a certificate, active or dormant.
     pub fn has(&self, value: u64) -> bool {
         self.0.contains_key(&value)
     }
 
-    /// A client has withdrawn a value here.
+    /// Records that a client withdrew `value` at this host.
     pub fn issue(&mut self, value: u64, now: Duration) {
         self.0.insert(value, Certificate { since: now, is_dormant: false, is_own: true });
     }
 
-    /// A value was withdrawn, at that moment of this host's clock; true if that is news. The age
-    /// travels with the news: if each host began to count anew, none would ever forget.
-    pub fn hear(&mut self, value: u64, since: Duration) -> bool {
+    /// Records a peer's certificate, dated `since` on the local clock. Returns true if it is new or
+    /// reactivated. Messages carry the age, because otherwise certificates would never expire.
+    pub fn receive(&mut self, value: u64, since: Duration) -> bool {
         match self.0.get_mut(&value) {
             Some(known) if known.is_dormant && since > known.since => {
                 (known.since, known.is_dormant) = (since, false);
@@ -59,8 +57,8 @@ impl Certificates {
         }
     }
 
-    /// The value has turned up again. True if the certificate lay dormant: it is issued anew.
-    pub fn awaken(&mut self, value: u64, now: Duration) -> bool {
+    /// Reactivates the certificate of `value`. Returns false if there is no dormant one.
+    pub fn reactivate(&mut self, value: u64, now: Duration) -> bool {
         match self.0.get_mut(&value) {
             Some(certificate) if certificate.is_dormant => {
                 (certificate.since, certificate.is_dormant) = (now, false);
@@ -75,14 +73,14 @@ impl Certificates {
         self.0.get(&value).map(|certificate| now.saturating_sub(certificate.since))
     }
 
-    /// The values that others should know to be withdrawn.
+    /// The values whose certificates are still being spread.
     pub fn active(&self) -> impl Iterator<Item = u64> + '_ {
         let active = self.0.iter().filter(|(_, certificate)| !certificate.is_dormant);
         active.map(|(value, _)| *value)
     }
 
-    /// Lays old ones to rest, if this host is to keep them, and forgets the others.
-    pub fn tidy(&mut self, params: &Params, me: NodeId, members: &[NodeId], now: Duration) {
+    /// Drops expired certificates, or makes them dormant if this host is a keeper.
+    pub fn expire(&mut self, params: &Params, me: NodeId, members: &[NodeId], now: Duration) {
         if self.0.is_empty() {
             return;
         }
@@ -104,7 +102,7 @@ impl Certificates {
     }
 }
 
-/// Whether a host is one of so many who keep the certificate of a value: all know who they are.
+/// Whether `me` is a keeper for `value`. Rendezvous hashing gives all hosts the same answer.
 fn is_keeper(value: u64, me: NodeId, members: &[NodeId], keepers: usize) -> bool {
     let rank = |host: NodeId| codec::digest_of(&(value, host));
     members.iter().filter(|other| rank(**other) < rank(me)).take(keepers).count() < keepers
@@ -123,16 +121,16 @@ mod tests {
         let mut kept = 0;
         for host in members.iter().copied() {
             let mut certificates = Certificates::default();
-            assert!(certificates.hear(7, at(0)));
-            assert!(!certificates.hear(7, at(1)), "no news");
-            certificates.tidy(&params, host, &members, keep);
+            assert!(certificates.receive(7, at(0)));
+            assert!(!certificates.receive(7, at(1)), "already known");
+            certificates.expire(&params, host, &members, keep);
             assert_eq!(certificates.active().collect::<Vec<_>>(), [7]);
-            assert!(!certificates.awaken(7, at(2)), "it is awake");
-            certificates.tidy(&params, host, &members, at(1) + keep);
+            assert!(!certificates.reactivate(7, at(2)), "already active");
+            certificates.expire(&params, host, &members, at(1) + keep);
             assert_eq!(certificates.active().count(), 0);
             if certificates.has(7) {
                 kept += 1;
-                assert!(certificates.awaken(7, keep * 2));
+                assert!(certificates.reactivate(7, keep * 2));
                 assert_eq!(certificates.active().count(), 1);
             }
         }

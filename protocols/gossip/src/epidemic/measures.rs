@@ -1,4 +1,4 @@
-//! What the paper measures of a rumor.
+//! The paper's measures: residue, traffic, delay and distance.
 
 use seedbed_sim::{Observation, SimTime, View, Watch};
 
@@ -7,15 +7,15 @@ use super::partners::distance;
 use seedbed_services::measure::{Hosts, Measure, Totals};
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Epidemic>>> {
-    let kinds = [What::Residue, What::Traffic, What::Average, What::Last];
-    let spread = kinds.into_iter().map(|what| Box::new(Spread::new(what)) as Box<_>);
-    let way: Box<dyn Measure<Epidemic>> = Box::new(Way::default());
+    let kinds =
+        [RumorMetric::Residue, RumorMetric::Traffic, RumorMetric::Average, RumorMetric::Last];
+    let spread = kinds.into_iter().map(|metric| Box::new(RumorMeasure::new(metric)) as Box<_>);
+    let way: Box<dyn Measure<Epidemic>> = Box::new(DistanceMeasure::default());
     spread.chain([way]).collect()
 }
 
-/// What is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum RumorMetric {
     Residue,
     Traffic,
     Average,
@@ -24,8 +24,8 @@ enum What {
 
 /// How the first value has spread.
 #[derive(Clone, Debug)]
-struct Spread {
-    what: What,
+struct RumorMeasure {
+    metric: RumorMetric,
     value: Option<u64>,
     hosts: usize,
     reached: Hosts,
@@ -35,30 +35,30 @@ struct Spread {
     sum_ns: u128,
 }
 
-impl Spread {
-    fn new(what: What) -> Spread {
+impl RumorMeasure {
+    fn new(metric: RumorMetric) -> RumorMeasure {
         let (begun, last) = (SimTime::ZERO, SimTime::ZERO);
         let reached = Hosts::default();
-        Spread { what, value: None, hosts: 0, reached, begun, last, sum_ns: 0 }
+        RumorMeasure { metric, value: None, hosts: 0, reached, begun, last, sum_ns: 0 }
     }
 }
 
-impl Measure<Epidemic> for Spread {
+impl Measure<Epidemic> for RumorMeasure {
     fn name(&self) -> &'static str {
-        match self.what {
-            What::Residue => "rumor_residue",
-            What::Traffic => "rumor_copies_per_host",
-            What::Average => "rumor_average_time_ns",
-            What::Last => "rumor_last_time_ns",
+        match self.metric {
+            RumorMetric::Residue => "rumor_residue",
+            RumorMetric::Traffic => "rumor_copies_per_host",
+            RumorMetric::Average => "rumor_average_time_ns",
+            RumorMetric::Last => "rumor_last_time_ns",
         }
     }
 
     fn about(&self) -> &'static str {
-        match self.what {
-            What::Residue => "the share of hosts that never heard the first value",
-            What::Traffic => "how often somebody was told rumors, for each host",
-            What::Average => "how long it took on average until a host heard the first value",
-            What::Last => "how long it took until the last host heard it that ever did",
+        match self.metric {
+            RumorMetric::Residue => "the share of hosts that never received the first value",
+            RumorMetric::Traffic => "the number of accepted rumor messages per host",
+            RumorMetric::Average => "the mean time until a host received the first value",
+            RumorMetric::Last => "the time until the first value reached its last recipient",
         }
     }
 
@@ -83,34 +83,34 @@ impl Measure<Epidemic> for Spread {
     fn value(&self, run: &Totals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
         self.value?;
         let hosts = self.hosts as f64;
-        Some(match self.what {
-            What::Residue => 1.0 - self.reached.count() as f64 / hosts,
-            // Whoever refuses a contact gets no copy.
-            What::Traffic => {
+        Some(match self.metric {
+            RumorMetric::Residue => 1.0 - self.reached.count() as f64 / hosts,
+            // Refused contacts do not count as traffic.
+            RumorMetric::Traffic => {
                 let kinds = &run.messages.by_kind;
                 (kinds[RUMORS] as f64 - kinds[REFUSED] as f64) / hosts
             }
-            // Where it began it was known from the beginning.
-            What::Average => self.sum_ns as f64 / (self.reached.count() - 1).max(1) as f64,
-            What::Last => (self.last - self.begun).as_nanos() as f64,
+            // The mean excludes the host that published the value.
+            RumorMetric::Average => self.sum_ns as f64 / (self.reached.count() - 1).max(1) as f64,
+            RumorMetric::Last => (self.last - self.begun).as_nanos() as f64,
         })
     }
 }
 
-/// How far messages have to go (section 3).
+/// The mean distance that messages travel (section 3).
 #[derive(Clone, Copy, Debug, Default)]
-struct Way {
+struct DistanceMeasure {
     steps: u64,
     messages: u64,
 }
 
-impl Measure<Epidemic> for Way {
+impl Measure<Epidemic> for DistanceMeasure {
     fn name(&self) -> &'static str {
         "message_distance"
     }
 
     fn about(&self) -> &'static str {
-        "how many hosts on in the ring a message goes, on average"
+        "the mean distance between sender and receiver on the ring of hosts"
     }
 
     fn watches(&self) -> Watch {
@@ -120,7 +120,7 @@ impl Measure<Epidemic> for Way {
     fn observe(&mut self, seen: &Observation<'_, Epidemic>, world: &View<'_, Epidemic>) {
         if let Observation::Left { from, to, .. } = *seen {
             let members = world.members();
-            // Spare hosts have no place in the ring.
+            // Spare hosts are not on the ring.
             if let (Ok(from), Ok(to)) = (members.binary_search(&from), members.binary_search(&to)) {
                 self.steps += distance(from, to, members.len()) as u64;
                 self.messages += 1;

@@ -1,47 +1,44 @@
-//! Epidemics: how news spreads when every host tells a random other one.
+//! Epidemic broadcast: hosts spread values by contacting random peers.
 //!
-//! Demers et al., "Epidemic algorithms for replicated database maintenance", PODC 1987. Three ways
-//! to make a value known everywhere, which may be used together:
+//! Demers et al., "Epidemic algorithms for replicated database maintenance", PODC 1987. The three
+//! mechanisms can be combined:
 //!
-//! - *Direct mail* ([`Params::direct_mail`]): whoever learns a value from a client sends it to all.
-//!   Fast, and whatever the network loses is lost.
-//! - *Rumor mongering* ([`Params::rumors`]): a host that has learned a value tells random others,
-//!   one in each cycle, until it has lost interest because they knew already. Cheap, and with a
-//!   small chance some hosts never hear.
-//! - *Anti-entropy* ([`Params::anti_entropy`]): now and then every host compares all that it knows
-//!   with a random other one. It misses nobody, and costs most.
+//! - *Direct mail* ([`Params::direct_mail`]): a host broadcasts each value that it gets from a
+//!   client. This is fast, but lost messages are not retried.
+//! - *Rumor mongering* ([`Params::rumors`]): a host sends a new value to one random peer per cycle,
+//!   until too many peers already know it. This is cheap, but may miss a few hosts.
+//! - *Anti-entropy* ([`Params::anti_entropy`]): each host periodically compares its full state with
+//!   a random peer. This reaches every host, but costs the most.
 //!
-//! What is withdrawn leaves a *death certificate* behind, or it would come back: see
-//! `certificates.rs`. And hosts may prefer others that are near ([`Params::nearness`]).
+//! A withdrawn value leaves a *death certificate*, which keeps it from coming back: see
+//! `certificates.rs`. Hosts can also prefer nearby peers ([`Params::nearness`]).
 //!
-//! # Interest
+//! # When a rumor stops
 //!
-//! A rumor is *hot* at a host while it goes on telling it. Every contact may cost it interest:
-//! with *feedback* only one whose partner knew already, *blind* any. It is lost after `k` such
-//! contacts in a row (*counter*), or with chance 1/k after each (*coin*).
+//! A rumor is *hot* at a host while the host spreads it. The host stops after `k` consecutive
+//! contacts (*counter*), or with probability 1/k after each contact (*coin*). With *feedback*, a
+//! contact counts only if the peer already knew the rumor. In the *blind* variant, all count.
 //!
 //! # Cycles
 //!
-//! The paper counts in cycles in which all hosts act at once. So do these, if `synchronous` says
-//! so: what a host learns in a cycle it passes on from the next one on, and if two tell it the
-//! same in one cycle, it was news from both. Else each host has its own rhythm, and what it knows
-//! it knows.
+//! In the paper, all hosts act in lockstep cycles. The option `synchronous` reproduces this: a host
+//! forwards a value from the next cycle on, and treats it as new until then. Without the option,
+//! cycles start at random offsets and a received value is known immediately.
 //!
 //! # How this differs from the paper
 //!
-//! - Contacts are messages: an answer may be lost, and then a contact costs no interest.
-//! - A host that is contacted by several others in a cycle, of which one needed the rumor, regains
-//!   interest; the paper says so of pull, where a host is asked, and it is the same here for push.
+//! - Contacts are messages. If the feedback is lost, the contact does not count.
+//! - A host resets its counter if any peer needed the rumor in the cycle. The paper specifies this
+//!   for pull; here it also applies to push.
 //!
-//! - A withdrawal is a fact about a value that is never published again, and so needs no time
-//!   stamps; how long it is remembered each host reckons by its own clock. Which hosts keep a
-//!   dormant certificate follows from the value, and need not be written on it.
-//! - Distance is that in a ring of all hosts (section 3 has a real network).
+//! - A withdrawn value is never published again, so updates need no timestamps. Each host expires
+//!   certificates by its own clock. The keepers are computed from the value, not listed in the
+//!   certificate.
+//! - Distance is measured on a ring of all hosts. Section 3 uses a real network.
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! What hosts know is in memory. A value that a client has told one host is gone with it if that
-//! crashes before it has told another one, acknowledged or not.
+//! Nothing is persisted. An acknowledged value is lost if its host crashes before forwarding it.
 
 mod bugs;
 mod certificates;
@@ -52,27 +49,28 @@ mod partners;
 
 use std::time::Duration;
 
-use seedbed_sim::{Invariant, Milestone, Observation, Watch, ensure, invariant};
+use seedbed_sim::{Broken, Invariant, Milestone, Observation, Watch, ensure, invariant};
 
 pub use bugs::Bug;
-pub use node::{Epidemic, Fact, Message};
-pub use params::{AntiEntropy, Exchange, Loss, Params, Rumors, Withdrawals};
+pub use node::{Epidemic, EpidemicMessage, Update};
+pub use params::{AntiEntropy, Exchange, Params, Rumors, StopRule, Withdrawals};
 
-use seedbed_services::ASKED_IN;
+use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::logarithm;
 use seedbed_services::measure::Measure;
 use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{Strain, Tolerance};
+use seedbed_services::{FaultClass, Tolerance};
 
-/// Withdrawn, not known: no host learns a value that it remembers as withdrawn (section 2).
-///
-/// Observes what hosts hand upward, and their certificates.
+/// Checks that no host delivers a value for which it has a death certificate (section 2).
 fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
-    let about = "no host learns a value that it remembers as withdrawn";
+    let about = "no host accepts a value that it knows was withdrawn";
     invariant::<Epidemic>("withdrawn-not-known", about, Watch::DELIVERED, |seen, world| {
         let Observation::Delivered { host, item: value } = *seen else { return Ok(()) };
-        let remembers = world.node(host).is_some_and(|node| node.remembers_as_withdrawn(*value));
-        ensure(!remembers, || format!("{host} learns {value}, which it remembers as withdrawn"))
+        let remembers = world.node(host).is_some_and(|node| node.has_certificate(*value));
+        ensure(!remembers, || {
+            Broken::new(format!("{host} accepted {value}, which it knows was withdrawn"))
+                .item(value.to_string())
+        })
     })
 }
 
@@ -99,9 +97,9 @@ impl Protocol for Epidemic {
                 "every host that is up knows a value",
                 |_, _, node: &Self| node.knows_anything(),
             ),
-            Milestone::alike(
+            Milestone::converged(
                 "state-converged",
-                "all hosts know the same values, and at least one",
+                "all hosts know the same non-empty set of values",
                 |host: &Self| host.knows_anything().then_some(host.digest),
                 |_, _| true,
             ),
@@ -120,25 +118,25 @@ impl Protocol for Epidemic {
         params.bug.map(Bug::name)
     }
 
-    /// What a host knows is in its memory: it hears it again if anti-entropy is on.
+    /// State is in memory. A restarted host recovers it through anti-entropy, if enabled.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &Params, strain: Strain, _: &str) -> bool {
-        matches!(strain, Strain::Clocks | Strain::Crashes)
+    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 
-    /// Only anti-entropy reaches everybody.
+    /// Only anti-entropy guarantees convergence.
     fn convergence_bound(params: &Params, hosts: usize) -> Duration {
         let Some(compare) = params.anti_entropy else { return Duration::ZERO };
-        // Who prefers near hosts tells them one after the other, in the end.
+        // With `nearness`, a value may have to travel around the ring one host at a time.
         let steps = params.nearness.map_or(0, |_| hosts as u32 / 2);
         compare.every.duration() * (4 + 3 * logarithm::rounds(hosts) as u32 + steps)
     }
 
-    /// Hosts answer at once; but a client asks every one of them, one after the other.
+    /// Hosts reply immediately, but a client queries all of them in sequence.
     fn liveness_bound(params: &Params, hosts: usize) -> Duration {
-        params.cycle.duration() * 20 + ASKED_IN * hosts as u32
+        params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32
     }
 }

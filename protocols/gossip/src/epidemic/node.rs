@@ -1,4 +1,4 @@
-//! A host: what it knows, and what it still finds worth telling.
+//! The node and its messages.
 
 use std::time::Duration;
 
@@ -7,97 +7,95 @@ use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
 use super::certificates::Certificates;
-use super::params::{Loss, Params, Rumors};
+use super::params::{Params, Rumors, StopRule};
 use super::partners;
 use seedbed_services::{Broadcast, BroadcastOp, BroadcastRet};
 
-/// A host.
+/// A node of the epidemic protocol.
 #[derive(Debug, Serialize)]
 pub struct Epidemic {
     #[serde(skip)]
     params: Params,
-    /// All values, in order, and in which cycle each was learned.
+    /// The known values in sorted order, each with the cycle in which it arrived.
     known: Vec<(u64, u64)>,
-    /// Those that are hot.
+    /// The rumors that this host is still spreading.
     hot: Vec<Rumor>,
-    /// The cycle in which it was contacted last, and how often.
+    /// The last cycle with incoming contacts, and their number.
     contacts: (u64, u32),
-    /// How many others it may still try in this cycle.
+    /// The retries left in this cycle for refused contacts.
     hunts: u32,
-    /// Whether it waits for its next cycle.
+    /// Whether the cycle timer is set.
     is_awake: bool,
-    /// Changes with what is known, in whatever order it was learned.
+    /// An order-independent digest of the known values.
     pub(super) digest: u64,
     certificates: Certificates,
 }
 
-/// Something to tell.
+/// A published or withdrawn value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fact {
-    /// A value.
+pub struct Update {
+    /// The value.
     pub value: u64,
-    /// How long ago it was withdrawn, in nanoseconds; none if it is to be known.
+    /// Nanoseconds since the withdrawal, or `None` if the value is live.
     pub withdrawn_ns: Option<u64>,
 }
 
-impl Fact {
-    fn known(value: u64) -> Fact {
-        Fact { value, withdrawn_ns: None }
+impl Update {
+    fn known(value: u64) -> Update {
+        Update { value, withdrawn_ns: None }
     }
 }
 
-/// A value that is hot.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Rumor {
     value: u64,
-    /// How many contacts in a row have cost interest.
+    /// The number of consecutive contacts that count toward `k`.
     costly: u32,
-    /// Whether there was a contact in this cycle, and whether anybody needed the rumor.
+    /// Whether the rumor was sent in this cycle. `needed` is set if it was new to any peer.
     told: bool,
     needed: bool,
 }
 
-/// What hosts say to each other.
+/// Messages between hosts.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-pub enum Message {
-    /// Have you heard? And if that is wanted: what have you?
-    Rumors(Vec<Fact>, bool),
-    /// Which of these I had not heard.
+pub enum EpidemicMessage {
+    /// Hot rumors. The flag requests the receiver's rumors in return.
+    Rumors(Vec<Update>, bool),
+    /// For each received rumor, whether it was new.
     Feedback(Vec<(u64, bool)>),
-    /// What is new? I have nothing to tell.
+    /// Requests the receiver's rumors.
     Ask,
-    /// I have been contacted too often in this cycle, and have not listened.
+    /// Rejects `Rumors` because the connection limit for this cycle is reached.
     Refused,
-    /// The same, to a question.
+    /// Rejects `Ask` because the connection limit for this cycle is reached.
     Busy,
-    /// This is the checksum of all that I know.
+    /// The checksum of the sender's values.
     Checksum(u64),
-    /// This is all that I know; and I want to know all that you do, or not.
-    Everything(Vec<Fact>, bool),
-    /// A client has told me this.
-    Mail(Fact),
-    /// This is what I have learned lately, and the checksum of all that I know; and I want to know
-    /// the same of you, or not.
-    Recent(Vec<Fact>, u64, bool),
+    /// The sender's full state. The flag requests the receiver's state in return.
+    Everything(Vec<Update>, bool),
+    /// Direct mail: an update that the sender got from a client.
+    Mail(Update),
+    /// The sender's recent updates and checksum. The flag requests the same in return.
+    Recent(Vec<Update>, u64, bool),
 }
 
-/// The kind of messages with rumors, and that of their refusals.
+/// The indices of `Rumors` and `Refused` among the message kinds.
 pub(super) const RUMORS: usize = 0;
 pub(super) const REFUSED: usize = 3;
 
-/// When a host acts.
+/// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Timer {
+pub enum EpidemicTimer {
     /// A cycle begins.
     Cycle,
-    /// Compare with somebody.
+    /// An anti-entropy exchange is due.
     Compare,
 }
 
 impl Node for Epidemic {
     type Service = Broadcast;
-    type Message = Message;
-    type Timer = Timer;
+    type Message = EpidemicMessage;
+    type Timer = EpidemicTimer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
@@ -111,9 +109,9 @@ impl Node for Epidemic {
             digest: 0,
             certificates: Certificates::default(),
         };
-        // Who only tells has nothing to do before it knows something.
+        // A push-only host needs no cycle timer until it has a rumor.
         if params.rumors.is_some_and(|rumors| rumors.exchange.pulls()) {
-            host.wake(ctx, true);
+            host.schedule_cycle(ctx, true);
         }
         if let Some(compare) = params.anti_entropy {
             let every = compare.every.duration();
@@ -121,60 +119,60 @@ impl Node for Epidemic {
                 true => host.until_next(ctx, every),
                 false => ctx.rng().duration(Duration::ZERO, every),
             };
-            ctx.set_timer(Timer::Compare, first);
+            ctx.set_timer(EpidemicTimer::Compare, first);
         }
         host
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: EpidemicMessage) {
         match message {
-            Message::Rumors(facts, asks) => self.on_rumors(ctx, from, &facts, asks),
-            Message::Feedback(answers) => self.on_feedback(&answers),
-            Message::Ask if self.accepts(ctx) => {
-                self.tell(ctx, from, false);
+            EpidemicMessage::Rumors(facts, asks) => self.on_rumors(ctx, from, &facts, asks),
+            EpidemicMessage::Feedback(answers) => self.on_feedback(&answers),
+            EpidemicMessage::Ask if self.accepts(ctx) => {
+                self.send_rumors(ctx, from, false);
             }
-            Message::Ask => ctx.send(from, Message::Busy),
-            Message::Refused | Message::Busy => self.on_refused(ctx),
-            Message::Checksum(theirs) if theirs == self.digest => {}
-            Message::Checksum(_) => ctx.send(from, self.everything(ctx, true)),
-            Message::Everything(facts, wants) => {
+            EpidemicMessage::Ask => ctx.send(from, EpidemicMessage::Busy),
+            EpidemicMessage::Refused | EpidemicMessage::Busy => self.on_refused(ctx),
+            EpidemicMessage::Checksum(theirs) if theirs == self.digest => {}
+            EpidemicMessage::Checksum(_) => ctx.send(from, self.full_state(ctx, true)),
+            EpidemicMessage::Everything(facts, wants) => {
                 facts.iter().for_each(|fact| self.learn(ctx, *fact, false));
                 if wants {
-                    ctx.send(from, self.everything(ctx, false));
+                    ctx.send(from, self.full_state(ctx, false));
                 }
             }
-            Message::Mail(fact) => self.learn(ctx, fact, true),
-            Message::Recent(facts, theirs, wants) => {
+            EpidemicMessage::Mail(fact) => self.learn(ctx, fact, true),
+            EpidemicMessage::Recent(facts, theirs, wants) => {
                 facts.iter().for_each(|fact| self.learn(ctx, *fact, false));
                 match wants {
                     _ if theirs == self.digest => {}
                     true => ctx.send(from, self.recent(ctx, false)),
-                    false => ctx.send(from, self.everything(ctx, true)),
+                    false => ctx.send(from, self.full_state(ctx, true)),
                 }
             }
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: EpidemicTimer) {
         match timer {
-            Timer::Cycle => {
+            EpidemicTimer::Cycle => {
                 self.is_awake = false;
-                self.tidy(ctx);
+                self.expire_certificates(ctx);
                 self.lose_interest(ctx);
                 self.hunts = self.rumors().hunt;
                 if !self.hot.is_empty() || self.rumors().exchange.pulls() {
                     self.contact(ctx);
-                    self.wake(ctx, false);
+                    self.schedule_cycle(ctx, false);
                 }
             }
-            Timer::Compare => {
-                self.tidy(ctx);
+            EpidemicTimer::Compare => {
+                self.expire_certificates(ctx);
                 if let Some(compare) = self.params.anti_entropy {
                     self.compare(ctx);
                     let every = compare.every.duration();
                     let next =
                         if self.params.synchronous { self.until_next(ctx, every) } else { every };
-                    ctx.set_timer(Timer::Compare, next);
+                    ctx.set_timer(EpidemicTimer::Compare, next);
                 }
             }
         }
@@ -183,14 +181,14 @@ impl Node for Epidemic {
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: BroadcastOp) {
         match op {
             BroadcastOp::Publish(value) => {
-                self.learn(ctx, Fact::known(value), true);
-                self.mail(ctx, Fact::known(value));
+                self.learn(ctx, Update::known(value), true);
+                self.mail(ctx, Update::known(value));
                 ctx.reply(id, BroadcastRet::Published);
             }
             BroadcastOp::Withdraw(value) => {
                 self.certificates.issue(value, ctx.elapsed());
                 self.forget(ctx, value, true);
-                self.mail(ctx, Fact { value, withdrawn_ns: Some(0) });
+                self.mail(ctx, Update { value, withdrawn_ns: Some(0) });
                 ctx.reply(id, BroadcastRet::Withdrawn);
             }
             BroadcastOp::Read => {
@@ -203,23 +201,21 @@ impl Node for Epidemic {
 
 /// Rumors.
 impl Epidemic {
-    /// Whether it has learned any value.
+    /// Whether this host knows any value.
     pub fn knows_anything(&self) -> bool {
         !self.known.is_empty()
     }
 
-    /// How many values it knows.
     pub(super) fn known(&self) -> usize {
         self.known.len()
     }
 
-    /// How many of them it still tells.
     pub(super) fn hot(&self) -> usize {
         self.hot.len()
     }
 
-    /// Whether it has a death certificate of a value, dormant or not.
-    pub(super) fn remembers_as_withdrawn(&self, value: u64) -> bool {
+    /// Whether `value` has a death certificate, active or dormant.
+    pub(super) fn has_certificate(&self, value: u64) -> bool {
         self.certificates.has(value)
     }
 
@@ -232,8 +228,8 @@ impl Epidemic {
         ctx.now().nanos().max(0) as u64 / self.params.cycle.0
     }
 
-    /// Sees to it that the next cycle begins; `first` if it had none to begin.
-    fn wake(&mut self, ctx: &mut Context<'_, Self>, first: bool) {
+    /// Sets the cycle timer if needed. `first` means that the host was idle until now.
+    fn schedule_cycle(&mut self, ctx: &mut Context<'_, Self>, first: bool) {
         if std::mem::replace(&mut self.is_awake, true) {
             return;
         }
@@ -245,25 +241,24 @@ impl Epidemic {
         } else {
             cycle
         };
-        ctx.set_timer(Timer::Cycle, wait);
+        ctx.set_timer(EpidemicTimer::Cycle, wait);
     }
 
-    /// How long it is until the next multiple of a time on the host's clock, where all act at once.
+    /// The time until the wall clock reaches the next multiple of `every`.
     fn until_next(&self, ctx: &Context<'_, Self>, every: Duration) -> Duration {
         let into = ctx.now().nanos().max(0) as u64 % every.as_nanos() as u64;
         every - Duration::from_nanos(into)
     }
 
-    /// Tells everybody at once, if that is wanted.
-    fn mail(&self, ctx: &mut Context<'_, Self>, fact: Fact) {
+    fn mail(&self, ctx: &mut Context<'_, Self>, fact: Update) {
         if self.params.direct_mail {
-            ctx.broadcast(Message::Mail(fact));
+            ctx.broadcast(EpidemicMessage::Mail(fact));
         }
     }
 
-    /// Whether something is news: it was not known, or not before this cycle if all act at once.
-    /// A value that was withdrawn is none, and that it was is news once.
-    fn is_news(&self, ctx: &Context<'_, Self>, fact: Fact) -> bool {
+    /// Whether `fact` is new to this host. In synchronous mode, a value stays new until the cycle
+    /// ends. Nothing is new about a value that already has a death certificate.
+    fn is_new(&self, ctx: &Context<'_, Self>, fact: Update) -> bool {
         let value = fact.value;
         let is_withdrawn = fact.withdrawn_ns.is_some();
         if is_withdrawn || self.certificates.has(value) {
@@ -275,19 +270,19 @@ impl Epidemic {
         }
     }
 
-    /// Takes note of something; `is_hot` if it is worth telling.
-    fn learn(&mut self, ctx: &mut Context<'_, Self>, fact: Fact, is_hot: bool) {
+    /// Records `fact`, and spreads it as a rumor if `is_hot`.
+    fn learn(&mut self, ctx: &mut Context<'_, Self>, fact: Update, is_hot: bool) {
         let value = fact.value;
         if let Some(age) = fact.withdrawn_ns {
             let since = ctx.elapsed().saturating_sub(Duration::from_nanos(age));
-            if self.certificates.hear(value, since) {
+            if self.certificates.receive(value, since) {
                 self.forget(ctx, value, is_hot);
             }
             return;
         }
         if self.certificates.has(value) && self.params.bug != Some(Bug::LearnsWithdrawn) {
-            // Somebody has not heard.
-            if self.certificates.awaken(value, ctx.elapsed()) {
+            // The sender missed the withdrawal.
+            if self.certificates.reactivate(value, ctx.elapsed()) {
                 self.make_hot(ctx, value);
             }
             return;
@@ -314,7 +309,6 @@ impl Epidemic {
         }
     }
 
-    /// Others should hear what this host now knows of a value.
     fn make_hot(&mut self, ctx: &mut Context<'_, Self>, value: u64) {
         if self.params.rumors.is_none() {
             return;
@@ -324,24 +318,23 @@ impl Epidemic {
             Some(known) => *known = rumor,
             None => self.hot.push(rumor),
         }
-        self.wake(ctx, true);
+        self.schedule_cycle(ctx, true);
     }
 
-    /// What there is to tell of a value.
-    fn fact(&self, ctx: &Context<'_, Self>, value: u64) -> Fact {
+    fn fact(&self, ctx: &Context<'_, Self>, value: u64) -> Update {
         let age = self.certificates.age(value, ctx.elapsed());
-        Fact { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
+        Update { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
     }
 
-    fn tidy(&mut self, ctx: &Context<'_, Self>) {
-        self.certificates.tidy(&self.params, ctx.me(), ctx.members(), ctx.elapsed());
+    fn expire_certificates(&mut self, ctx: &Context<'_, Self>) {
+        self.certificates.expire(&self.params, ctx.me(), ctx.members(), ctx.elapsed());
     }
 
-    /// Another host, any of them.
+    /// Picks a random peer.
     fn partner(&self, ctx: &mut Context<'_, Self>) -> Option<NodeId> {
         if let Some(power) = self.params.nearness {
             let hosts = ctx.members().len();
-            // One that has joined stands before the next one.
+            // A host that joined later uses the position of the next member.
             let place = ctx.members().binary_search(&ctx.me()).unwrap_or_else(|place| place);
             let step = partners::step(hosts, power, ctx.rng())?;
             return Some(ctx.members()[(place + step) % hosts]);
@@ -355,13 +348,13 @@ impl Epidemic {
     fn contact(&mut self, ctx: &mut Context<'_, Self>) {
         let Some(partner) = self.partner(ctx) else { return };
         let exchange = self.rumors().exchange;
-        let has_told = exchange.pushes() && self.tell(ctx, partner, exchange.pulls());
+        let has_told = exchange.pushes() && self.send_rumors(ctx, partner, exchange.pulls());
         if exchange.pulls() && !has_told {
-            ctx.send(partner, Message::Ask);
+            ctx.send(partner, EpidemicMessage::Ask);
         }
     }
 
-    /// A contact that was refused has cost no interest, and there may be time for another one.
+    /// Tries another peer if retries are left. A refused contact does not count toward `k`.
     fn on_refused(&mut self, ctx: &mut Context<'_, Self>) {
         if !self.rumors().feedback {
             self.hot.iter_mut().for_each(|rumor| rumor.told = false);
@@ -372,26 +365,26 @@ impl Epidemic {
         }
     }
 
-    /// Tells what is hot: if all act at once, only what it did not learn in this very cycle. False
-    /// if there is nothing.
-    fn tell(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, asks: bool) -> bool {
+    /// Sends the hot rumors and returns whether there were any. In synchronous mode, skips rumors
+    /// that arrived in this cycle.
+    fn send_rumors(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, asks: bool) -> bool {
         let is_blind = !self.rumors().feedback;
         let mut facts = Vec::new();
         for place in 0..self.hot.len() {
             let fact = self.fact(ctx, self.hot[place].value);
-            if !self.is_news(ctx, fact) {
+            if !self.is_new(ctx, fact) {
                 facts.push(fact);
                 self.hot[place].told |= is_blind;
             }
         }
         let has_told = !facts.is_empty();
         if has_told {
-            ctx.send(to, Message::Rumors(facts, asks));
+            ctx.send(to, EpidemicMessage::Rumors(facts, asks));
         }
         has_told
     }
 
-    /// Whether it takes one more contact in this cycle.
+    /// Counts an incoming contact and returns whether it is within the connection limit.
     fn accepts(&mut self, ctx: &Context<'_, Self>) -> bool {
         let Some(most) = self.rumors().connections else { return true };
         let cycle = self.cycle(ctx);
@@ -402,19 +395,25 @@ impl Epidemic {
         self.contacts.1 <= most.get()
     }
 
-    fn on_rumors(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, facts: &[Fact], asks: bool) {
-        // An answer to a question is no contact of its own.
+    fn on_rumors(
+        &mut self,
+        ctx: &mut Context<'_, Self>,
+        from: NodeId,
+        facts: &[Update],
+        asks: bool,
+    ) {
+        // A reply to a pull does not count as a contact.
         let is_answer = self.rumors().exchange.pulls() && !asks;
         if !is_answer && !self.accepts(ctx) {
-            return ctx.send(from, Message::Refused);
+            return ctx.send(from, EpidemicMessage::Refused);
         }
         if asks {
-            self.tell(ctx, from, false);
+            self.send_rumors(ctx, from, false);
         }
-        let answers = facts.iter().map(|fact| (fact.value, self.is_news(ctx, *fact))).collect();
+        let answers = facts.iter().map(|fact| (fact.value, self.is_new(ctx, *fact))).collect();
         facts.iter().for_each(|fact| self.learn(ctx, *fact, true));
         if self.rumors().feedback {
-            ctx.send(from, Message::Feedback(answers));
+            ctx.send(from, EpidemicMessage::Feedback(answers));
         }
     }
 
@@ -427,7 +426,7 @@ impl Epidemic {
         }
     }
 
-    /// At the end of a cycle each contact has had its effect.
+    /// Decides at the end of a cycle which rumors stay hot.
     fn lose_interest(&mut self, ctx: &mut Context<'_, Self>) {
         let Rumors { lost_by, k, .. } = self.rumors();
         let chance = Chance::from_ratio(1, u64::from(k.get()));
@@ -439,8 +438,8 @@ impl Epidemic {
             }
             rumor.costly = if needed { 0 } else { rumor.costly + 1 };
             match lost_by {
-                Loss::Counter => rumor.costly < k.get(),
-                Loss::Coin => needed || !ctx.rng().chance(chance),
+                StopRule::Counter => rumor.costly < k.get(),
+                StopRule::Coin => needed || !ctx.rng().chance(chance),
             }
         });
     }
@@ -448,22 +447,21 @@ impl Epidemic {
 
 /// Anti-entropy.
 impl Epidemic {
-    fn everything(&self, ctx: &Context<'_, Self>, wants: bool) -> Message {
-        Message::Everything(self.facts(ctx, 0), wants)
+    fn full_state(&self, ctx: &Context<'_, Self>, wants: bool) -> EpidemicMessage {
+        EpidemicMessage::Everything(self.facts(ctx, 0), wants)
     }
 
-    /// What it has learned lately.
-    fn recent(&self, ctx: &Context<'_, Self>, wants: bool) -> Message {
+    fn recent(&self, ctx: &Context<'_, Self>, wants: bool) -> EpidemicMessage {
         let recent = self.params.anti_entropy.and_then(|compare| compare.recent);
         let cycles = recent.map_or(0, |time| time.0 / self.params.cycle.0);
         let since = self.cycle(ctx).saturating_sub(cycles);
-        Message::Recent(self.facts(ctx, since), self.digest, wants)
+        EpidemicMessage::Recent(self.facts(ctx, since), self.digest, wants)
     }
 
-    /// What it has learned since a cycle, and all that it knows to be withdrawn.
-    fn facts(&self, ctx: &Context<'_, Self>, since: u64) -> Vec<Fact> {
+    /// The values learned from cycle `since` on, and all active death certificates.
+    fn facts(&self, ctx: &Context<'_, Self>, since: u64) -> Vec<Update> {
         let known = self.known.iter().filter(|(_, learned)| *learned >= since);
-        let known = known.map(|(value, _)| Fact::known(*value));
+        let known = known.map(|(value, _)| Update::known(*value));
         let withdrawn = self.certificates.active().map(|value| self.fact(ctx, value));
         known.chain(withdrawn).collect()
     }
@@ -474,9 +472,9 @@ impl Epidemic {
         };
         let message = match compare.exchange {
             _ if compare.recent.is_some() => self.recent(ctx, true),
-            _ if compare.checksum => Message::Checksum(self.digest),
-            exchange if exchange.pushes() => self.everything(ctx, exchange.pulls()),
-            _ => Message::Everything(Vec::new(), true),
+            _ if compare.checksum => EpidemicMessage::Checksum(self.digest),
+            exchange if exchange.pushes() => self.full_state(ctx, exchange.pulls()),
+            _ => EpidemicMessage::Everything(Vec::new(), true),
         };
         ctx.send(partner, message);
     }

@@ -14,22 +14,21 @@ options! {
         /// How often a host contacts another one.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pub cycle: Nanos = Nanos::from_millis(100),
-        /// Whether all hosts begin their cycles at the same moments of their clocks, as in the
-        /// paper.
+        /// Whether all hosts start their cycles at the same wall-clock times, as in the paper.
         pub synchronous: bool = false,
-        /// Whether a host sends what a client tells it to all others at once.
+        /// Whether a host immediately broadcasts each update from a client.
         pub direct_mail: bool = false,
-        /// Rumor mongering; without it nothing is passed on while it is hot.
+        /// Rumor mongering: hosts forward new values to random peers. `null` disables it.
         #[nested(Rumors::schema)]
         pub rumors: Option<Rumors> = Some(Rumors::default()),
-        /// Anti-entropy; without it hosts never compare their states.
+        /// Anti-entropy: hosts periodically compare their full states. `null` disables it.
         #[nested(AntiEntropy::schema)]
         pub anti_entropy: Option<AntiEntropy> = Some(AntiEntropy::default()),
-        /// By which power of the distance hosts contact each other less often (section 3). Each any
-        /// other one if absent. Hosts stand in a ring, in the order of their numbers.
+        /// Makes hosts prefer nearby peers (section 3). A peer at distance d on the ring of hosts
+        /// is chosen with weight `1/d^nearness`. By default, all peers are equally likely.
         #[range("1..8", usual = "1..3")]
         pub nearness: Option<NonZeroU32> = None,
-        /// How long hosts remember what was withdrawn.
+        /// How long hosts keep the death certificates of withdrawn values.
         #[nested(Withdrawals::schema)]
         pub withdrawals: Withdrawals = Withdrawals::default(),
         /// A published bug to plant.
@@ -38,16 +37,16 @@ options! {
 }
 
 options! {
-    /// How long hosts remember what was withdrawn (section 2).
+    /// How long hosts keep the death certificates of withdrawn values (section 2).
     #[derive(Copy)]
     pub struct Withdrawals {
-        /// How long all do. Longer than it takes until all have heard.
+        /// How long every host keeps a certificate. Should exceed the time to reach all hosts.
         #[range("0s..1000h", usual = "1s..24h")]
         pub keep_for: Nanos = Nanos::from_secs(30),
-        /// How much longer a few do. Longer than anybody is away.
+        /// How much longer the keepers retain it. Should exceed the longest outage of a host.
         #[range("0s..1000h", usual = "0s..720h")]
         pub dormant_for: Nanos = Nanos::from_secs(600),
-        /// How many that are.
+        /// The number of hosts that keep a dormant certificate.
         #[range("0..1000", usual = "0..16")]
         pub keepers: u32 = 4,
     }
@@ -57,73 +56,73 @@ options! {
     /// How rumors are passed on (section 1.4).
     #[derive(Copy)]
     pub struct Rumors {
-        /// Who tells whom.
+        /// The direction in which rumors are sent.
         pub exchange: Exchange = Exchange::Push,
-        /// Whether only contacts that were in vain cost interest; else all do.
+        /// Whether a contact counts toward `k` only if the peer already knew the rumor.
         pub feedback: bool = true,
-        /// How interest is lost.
-        pub lost_by: Loss = Loss::Counter,
-        /// After how many contacts, or with which chance: 1/k.
+        /// The rule that decides when a host stops spreading a rumor.
+        pub lost_by: StopRule = StopRule::Counter,
+        /// A host stops after `k` contacts (`counter`), or with probability 1/k after each
+        /// (`coin`).
         #[range("1..1000", usual = "1..10")]
         pub k: NonZeroU32 = NonZeroU32::new(2).expect("2 is not 0"),
-        /// How many contacts a host accepts in a cycle; any number if absent.
+        /// The maximum number of contacts that a host accepts per cycle. Unlimited by default.
         #[range("1..1000000", usual = "1..10")]
         pub connections: Option<NonZeroU32> = None,
-        /// How many others a host tries in a cycle when one does not accept.
+        /// How many other peers a host tries per cycle after a refused contact.
         #[range("0..1000", usual = "0..100")]
         pub hunt: u32 = 0,
     }
 }
 
-/// Who tells whom when two hosts are in contact.
+/// The direction in which data flows during a contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Exchange {
-    /// Who begins.
+    /// The initiator sends.
     Push,
-    /// Who is asked.
+    /// The initiator receives.
     Pull,
-    /// Both.
+    /// Both hosts send.
     PushPull,
 }
 
 impl Exchange {
-    /// Whether who begins tells something.
+    /// Whether the initiator sends data.
     pub fn pushes(self) -> bool {
         self != Exchange::Pull
     }
 
-    /// Whether who begins asks for something.
+    /// Whether the initiator requests data.
     pub fn pulls(self) -> bool {
         self != Exchange::Push
     }
 }
 
-/// How a host loses interest in a rumor.
+/// When a host stops spreading a rumor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Loss {
+pub enum StopRule {
     /// After k contacts in a row.
     Counter,
-    /// With chance 1/k after each.
+    /// With probability 1/k after each contact.
     Coin,
 }
 
 options! {
-    /// How hosts compare all that they know (section 1.3).
+    /// How hosts compare their full states (section 1.3).
     #[derive(Copy)]
     pub struct AntiEntropy {
-        /// How often a host compares.
+        /// How often a host starts a comparison.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_secs(1),
-        /// Who tells whom everything.
+        /// The direction in which the state is sent.
         pub exchange: Exchange = Exchange::PushPull,
-        /// Whether hosts first compare a checksum. They say nothing more if it is the same, and
-        /// else tell each other everything, whatever `exchange` says.
+        /// Whether hosts compare checksums first. If the checksums differ, both hosts send their
+        /// full state, regardless of `exchange`.
         pub checksum: bool = true,
-        /// Whether they first tell each other what they have learned lately, for so long, and
-        /// compare the checksum after that: mostly nothing more is needed. Longer than it takes
-        /// until all have heard of something.
+        /// If set, hosts exchange updates up to this age before they compare checksums. This
+        /// usually avoids a full transfer. Should exceed the time for an update to reach all hosts.
         #[range("1ns..1000h", usual = "100ms..10min")]
         pub recent: Option<Nanos> = None,
     }

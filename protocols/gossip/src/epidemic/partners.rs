@@ -1,19 +1,18 @@
-//! Whom a host contacts.
+//! Peer selection by distance.
 
 use std::num::NonZeroU32;
 
 use seedbed_sim::Rng;
 
-/// Beyond this power only the next host counts.
+/// At this exponent, only adjacent hosts are chosen, so larger ones make no difference.
 const POWER_MAX: u32 = 64;
-/// The weight of the next host. With one for each power of two the sum still fits.
+/// The weight of distance 1. Small enough that the sum of all buckets fits in a `u64`.
 const NEXT: u64 = 1 << 56;
 
-/// Draws a step to another one of so many hosts in a ring, up to half of the way round: the chance
-/// of a distance falls with a power of it (section 3).
+/// Picks a random offset on a ring of hosts. Distance d has weight `1/d^power` (section 3).
 ///
-/// Distances are drawn in two parts: first between which powers of two, then which of those. All of
-/// one part are as likely at first, and the farther ones are refused as often as they must be.
+/// First picks a bucket between two powers of two, then a uniform distance in that bucket.
+/// Rejection sampling corrects the weights within the bucket.
 pub fn step(hosts: usize, power: NonZeroU32, rng: &mut Rng) -> Option<usize> {
     let farthest = hosts as u64 / 2;
     let parts = farthest.checked_ilog2()? + 1;
@@ -36,7 +35,7 @@ pub fn step(hosts: usize, power: NonZeroU32, rng: &mut Rng) -> Option<usize> {
     }
 }
 
-/// How far apart two of so many hosts are in the ring.
+/// The distance between two positions on the ring.
 pub fn distance(one: usize, other: usize, hosts: usize) -> usize {
     let apart = one.abs_diff(other);
     apart.min(hosts - apart)
@@ -58,7 +57,7 @@ mod tests {
                 let step = step(17, power, &mut rng).expect("somebody");
                 counts[distance(0, step, 17)] += 1;
             }
-            assert_eq!(counts[0], 0, "nobody contacts itself");
+            assert_eq!(counts[0], 0, "a host never contacts itself");
             for far in 2..9_u32 {
                 let share = f64::from(counts[far as usize]) / f64::from(counts[1]);
                 let expected = f64::from(far).powi(-(power.get() as i32));

@@ -1,4 +1,4 @@
-//! What the papers measure of the graph of neighbours.
+//! The papers' measures of the overlay graph.
 
 use std::collections::VecDeque;
 
@@ -7,21 +7,21 @@ use seedbed_sim::{Observation, View, Watch};
 use super::node::Plumtree;
 use seedbed_services::measure::{Measure, Totals};
 
-/// From so many hosts the ways to all others are measured.
+/// Path lengths are sampled from at most this number of hosts.
 const SOURCES: usize = 200;
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Plumtree>>> {
     vec![Box::new(Graph::Clustering), Box::new(Graph::Path)]
 }
 
-/// The graph as it is at the end of the run.
+/// A measure of the overlay at the end of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Graph {
     Clustering,
     Path,
 }
 
-/// The neighbours of each host that is up, by place.
+/// The adjacency lists of the running hosts.
 fn neighbours(world: &View<'_, Plumtree>) -> Vec<Vec<usize>> {
     let hosts: Vec<_> = world.nodes().collect();
     let place = |other| hosts.binary_search_by_key(&other, |(host, _)| *host).ok();
@@ -33,7 +33,7 @@ fn neighbours(world: &View<'_, Plumtree>) -> Vec<Vec<usize>> {
     hosts.iter().map(|(_, node)| of(node)).collect()
 }
 
-/// The share of pairs of neighbours of a host that are neighbours of each other, on average.
+/// The mean clustering coefficient: the share of a host's neighbour pairs that are linked.
 fn clustering(graph: &[Vec<usize>]) -> Option<f64> {
     let of = |near: &Vec<usize>| {
         let pairs = near.len() * near.len().saturating_sub(1);
@@ -45,7 +45,7 @@ fn clustering(graph: &[Vec<usize>]) -> Option<f64> {
     (!graph.is_empty()).then(|| graph.iter().map(of).sum::<f64>() / graph.len() as f64)
 }
 
-/// How many steps it is from one host to another, on average over all that can be reached.
+/// The mean length of the shortest path between connected hosts.
 fn path(graph: &[Vec<usize>]) -> Option<f64> {
     let (mut steps, mut ways) = (0_u64, 0_u64);
     for source in (0..graph.len()).step_by(graph.len().div_ceil(SOURCES).max(1)) {
@@ -76,8 +76,8 @@ impl Measure<Plumtree> for Graph {
 
     fn about(&self) -> &'static str {
         match self {
-            Graph::Clustering => "how many neighbours of a host are neighbours, from 0 to 1",
-            Graph::Path => "how many steps it is from one host to another, on average",
+            Graph::Clustering => "the mean clustering coefficient of the overlay, from 0 to 1",
+            Graph::Path => "the mean number of hops between two hosts",
         }
     }
 

@@ -1,63 +1,63 @@
-//! What hosts say to each other.
+//! The messages of Plumtree and HyParView.
 
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// What hosts say to each other.
+/// Messages between hosts.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-pub enum Message {
-    /// These are new to me.
+pub enum PlumtreeMessage {
+    /// Eager push: values that are new to the sender.
     Values(Vec<u64>),
-    /// I know these, if you should need them.
+    /// Lazy push: announces values that the receiver can request (IHAVE in the paper).
     Announce(Vec<u64>),
-    /// You have announced this and it has not come: send it, and all that follows.
+    /// Requests a missing value and adds the link to the tree.
     Graft(u64),
-    /// What you send I have already: only announce it from now on.
+    /// Removes the link from the tree after a duplicate.
     Prune,
-    /// This is the digest of all that I know.
+    /// The digest of the sender's values.
     Compare(u64),
-    /// This is all that I know; and I want to know all that you do, or not.
+    /// All of the sender's values. The flag requests the receiver's values in return.
     Everything(Vec<u64>, bool),
-    /// About who is whose neighbour.
+    /// A HyParView message.
     View(#[message(flatten)] ViewMessage),
 }
 
-/// How hosts choose their neighbours.
+/// HyParView messages, which maintain the overlay.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 pub enum ViewMessage {
-    /// I am new here.
+    /// Asks to join the overlay.
     Join,
-    /// Somebody is new here.
+    /// Announces a new host on a random walk.
     ForwardJoin {
-        /// Who.
+        /// The joining host.
         newcomer: NodeId,
-        /// How much farther its name walks.
+        /// The remaining hops.
         steps: u32,
     },
-    /// Let us be neighbours. Who has no other may not be refused.
+    /// Asks to enter the receiver's active view.
     Neighbour {
-        /// Whether the sender has no other.
+        /// Whether the receiver must accept, for example because the sender has no neighbours.
         is_urgent: bool,
     },
-    /// We are.
+    /// Accepts a join or neighbour request.
     #[message(kind = "neighbour-reply")]
     Accepted,
-    /// I have enough.
+    /// Rejects a neighbour request because the active view is full.
     #[message(kind = "neighbour-reply")]
     Refused,
-    /// We are no neighbours any more.
+    /// The receiver is no longer in the sender's active view.
     Disconnect,
-    /// These hosts exist.
+    /// Carries a sample of a host's views on a random walk.
     Shuffle {
-        /// Who wants names in return.
+        /// The host that started the shuffle and gets the reply.
         origin: NodeId,
-        /// How much farther the names walk.
+        /// The remaining hops.
         steps: u32,
-        /// The names.
+        /// The sampled hosts.
         names: Vec<NodeId>,
     },
-    /// So do these.
+    /// A sample of the sender's passive view.
     ShuffleReply(Vec<NodeId>),
-    /// I am there.
+    /// A heartbeat between neighbours.
     KeepAlive,
 }

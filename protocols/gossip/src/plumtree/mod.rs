@@ -1,38 +1,38 @@
-//! Broadcast trees: each value once to each host, and the tree mends itself.
+//! Plumtree: broadcast over a self-repairing spanning tree.
 //!
-//! Leitao, Pereira, Rodrigues, "Epidemic broadcast trees", SRDS 2007, on the neighbours that
-//! "HyParView" (DSN 2007) finds. An epidemic survives anything, and tells everybody the same thing
-//! several times; a tree tells it once, and loses all behind a branch that breaks. This is both.
+//! Leitao, Pereira, Rodrigues, "Epidemic broadcast trees", SRDS 2007, on the overlay of "HyParView"
+//! (DSN 2007). Gossip is robust but sends many duplicates. A tree sends none, but one broken link
+//! cuts off a subtree. Plumtree sends values over a tree and repairs it with gossip.
 //!
 //! # The tree
 //!
-//! Every host has a few neighbours. At first all of them are *branches*: a value that is new goes
-//! to each but the one that it is from. Who gets a value a second time says so, and the two keep
-//! the link but *prune* the branch. What is left after the first value is a tree, and its branches
-//! are the links on which the value came fastest. (Section 3.3.)
+//! Every host has a few neighbours. Initially all links are *eager*: a host forwards a new value to
+//! every neighbour except the sender. A host that receives a duplicate *prunes* the link, which
+//! makes it *lazy*. After the first value, the eager links form a tree of the fastest paths
+//! (section 3.3).
 //!
-//! # Words
+//! # Repair
 //!
-//! On pruned links only a word of each value travels. Who has heard such a word and does not get
-//! the value for a while asks for it, and the link that the word came on is *grafted*: it is a
-//! branch again. So a tree mends itself where, and when, something is missing. (Section 3.5.)
+//! Lazy links carry only announcements. If an announced value does not arrive in time, the host
+//! requests it and *grafts* the link, which makes it eager again (section 3.5).
 //!
 //! # Neighbours
 //!
-//! With [`HyParView`] hosts find neighbours of their own: see `views.rs`. Or they are given: a
-//! line, a grid, a tree, or everybody ([`Overlay`]); and [`Spread::Flood`] sends every value over
-//! every link, which is what the first tasks of the Gossip Glomers ask for.
+//! With [`HyParView`], hosts choose their own neighbours: see `views.rs`. The [`Overlay`] can also
+//! be a fixed line, grid, tree or full mesh. [`Spread::Flood`] sends every value over every link,
+//! as in the first Gossip Glomers challenges.
 //!
 //! # How this differs from the papers
 //!
-//! - They talk over connections that lose nothing and tell when they break. On datagrams neighbours
-//!   say now and then that they are there, and compare what they know ([`Params::repair`]).
-//! - What a host learns at once, or gathers for a while ([`Params::gather`]), it passes on at once.
+//! - The papers assume reliable connections that report failures. To work over datagrams,
+//!   neighbours send keep-alives and periodically compare their values ([`Params::repair`]).
+//! - A host can batch several values in one message ([`Params::gather`]).
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! The optimization of section 3.8, which swaps branches for shorter ones; and keeping values on
-//! disk: a host that boots again learns them anew, and what a client has told only it is gone.
+//! - The optimization of section 3.8, which replaces long paths with shorter ones.
+//! - Persistence. A restarted host gets values back from its peers, but loses any that it had not
+//!   forwarded yet.
 
 mod bugs;
 mod measures;
@@ -47,19 +47,19 @@ use std::time::Duration;
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
-pub use message::{Message, ViewMessage};
+pub use message::{PlumtreeMessage, ViewMessage};
 pub use node::Plumtree;
 pub use params::{HyParView, Overlay, Params, Spread};
 
 use seedbed_services::logarithm;
 use seedbed_services::measure::Measure;
 use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{ASKED_IN, delivered_once};
-use seedbed_services::{Strain, Tolerance};
+use seedbed_services::{FINAL_READ_TIME, delivered_once};
+use seedbed_services::{FaultClass, Tolerance};
 
 impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
-    const ABOUT: &'static str = "broadcast trees that mend themselves (Plumtree on HyParView)";
+    const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
@@ -75,9 +75,9 @@ impl Protocol for Plumtree {
             Milestone::each_host("value-heard", "the host knows a value", |_, _, host: &Self| {
                 host.knows_anything()
             }),
-            Milestone::alike(
+            Milestone::converged(
                 "state-converged",
-                "all hosts know the same values, and at least one",
+                "all hosts know the same non-empty set of values",
                 |host: &Self| host.knows_anything().then_some(host.digest),
                 |_, _| true,
             ),
@@ -96,16 +96,16 @@ impl Protocol for Plumtree {
         params.bug.map(Bug::name)
     }
 
-    /// Everything is in memory, and hosts learn it from each other.
+    /// State is in memory. A restarted host recovers it from its peers.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &Params, strain: Strain, _: &str) -> bool {
-        matches!(strain, Strain::Clocks | Strain::Crashes)
+    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 
-    /// Neighbours find each other, and compare what they know, over the longest way.
+    /// The time to rebuild the overlay, plus one repair round per hop of the longest path.
     fn convergence_bound(params: &Params, hosts: usize) -> Duration {
         let Some(repair) = params.repair else { return params.graft_after.duration() * 10 };
         let hops = match params.overlay {
@@ -125,6 +125,6 @@ impl Protocol for Plumtree {
     }
 
     fn liveness_bound(_: &Params, hosts: usize) -> Duration {
-        Duration::from_secs(5) + ASKED_IN * hosts as u32
+        Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
     }
 }

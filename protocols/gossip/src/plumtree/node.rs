@@ -1,4 +1,4 @@
-//! A host: what it knows, and along which branches it passes it on.
+//! The node: forwards values and maintains the tree.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -7,56 +7,55 @@ use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, VecSet, codec};
 use serde::Serialize;
 
 use super::bugs::Bug;
-use super::message::{Message, ViewMessage};
+use super::message::{PlumtreeMessage, ViewMessage};
 use super::params::{Overlay, Params, Spread};
 use super::topology;
 use super::views::Views;
 use seedbed_services::{Broadcast, BroadcastOp, BroadcastRet};
 
-/// A host.
+/// A Plumtree node.
 #[derive(Debug, Serialize)]
 pub struct Plumtree {
     #[serde(skip)]
     params: Params,
     known: VecSet<u64>,
-    /// What it learned by comparing: that a branch brings it as well does not make the branch one
-    /// too many.
+    /// Values learned through repair. Their first copy from the tree must not cause a prune.
     repaired: VecSet<u64>,
-    /// Changes with what is known, in whatever order it was learned.
+    /// An order-independent digest of the known values.
     pub(super) digest: u64,
-    /// Who gets values.
+    /// Neighbours that receive values.
     pub(super) eager: VecSet<NodeId>,
-    /// Who gets only a word of them.
+    /// Neighbours that receive only announcements.
     pub(super) lazy: VecSet<NodeId>,
-    /// Who has announced a value that has not come, the first first.
+    /// For each missing value, the peers that announced it, oldest first.
     missing: VecMap<u64, VecDeque<NodeId>>,
-    /// What waits to be passed on, and who has it already.
+    /// The batch of values to forward, each with the peer that sent it.
     gathered: Vec<(u64, Option<NodeId>)>,
-    /// How it chooses its neighbours; none if they are given.
+    /// `None` if the overlay is fixed.
     views: Option<Views>,
 }
 
-/// When a host acts.
+/// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Timer {
-    /// Pass on what was gathered.
+pub enum PlumtreeTimer {
+    /// Forward the current batch.
     Gathered,
-    /// This value was announced, and has not come.
+    /// This announced value has not arrived in time.
     Missing(u64),
     /// Compare with a neighbour.
     Repair,
-    /// Exchange names.
+    /// Start a shuffle.
     Shuffle,
-    /// Tell the neighbours that it is there.
+    /// Send keep-alives to the neighbours.
     KeepAlive,
-    /// Take a neighbour from among all.
+    /// Make a random configured host a neighbour.
     Reconnect,
 }
 
 impl Node for Plumtree {
     type Service = Broadcast;
-    type Message = Message;
-    type Timer = Timer;
+    type Message = PlumtreeMessage;
+    type Timer = PlumtreeTimer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
@@ -66,7 +65,7 @@ impl Node for Plumtree {
         };
         if let Some(every) = params.repair {
             let first = ctx.rng().duration(Duration::ZERO, every.duration());
-            ctx.set_timer(Timer::Repair, first);
+            ctx.set_timer(PlumtreeTimer::Repair, first);
         }
         let neighbours = topology::neighbours(params.overlay, ctx.members(), ctx.me());
         Plumtree {
@@ -82,23 +81,23 @@ impl Node for Plumtree {
         }
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: PlumtreeMessage) {
         if let Some(views) = &mut self.views {
-            views.hear(from, ctx.elapsed());
+            views.mark_alive(from, ctx.elapsed());
         }
         match message {
-            Message::Values(values) => self.on_values(ctx, from, &values),
-            Message::Announce(values) => self.on_announce(ctx, from, &values),
-            Message::Graft(value) => {
-                self.grow(from);
+            PlumtreeMessage::Values(values) => self.on_values(ctx, from, &values),
+            PlumtreeMessage::Announce(values) => self.on_announce(ctx, from, &values),
+            PlumtreeMessage::Graft(value) => {
+                self.graft(from);
                 if self.known.contains(&value) {
-                    ctx.send(from, Message::Values(vec![value]));
+                    ctx.send(from, PlumtreeMessage::Values(vec![value]));
                 }
             }
-            Message::Prune => self.prune(from),
-            Message::Compare(digest) if digest == self.digest => {}
-            Message::Compare(_) => ctx.send(from, self.everything(true)),
-            Message::Everything(values, wants) => {
+            PlumtreeMessage::Prune => self.prune(from),
+            PlumtreeMessage::Compare(digest) if digest == self.digest => {}
+            PlumtreeMessage::Compare(_) => ctx.send(from, self.full_state(true)),
+            PlumtreeMessage::Everything(values, wants) => {
                 for value in values {
                     if !self.known.contains(&value) {
                         self.repaired.insert(value);
@@ -106,30 +105,30 @@ impl Node for Plumtree {
                     }
                 }
                 if wants {
-                    ctx.send(from, self.everything(false));
+                    ctx.send(from, self.full_state(false));
                 }
             }
-            Message::View(message) => self.on_view(ctx, from, message),
+            PlumtreeMessage::View(message) => self.on_view(ctx, from, message),
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: PlumtreeTimer) {
         match timer {
-            Timer::Gathered => self.pass_on(ctx),
-            Timer::Missing(value) => self.ask_for(ctx, value),
-            Timer::Repair => {
+            PlumtreeTimer::Gathered => self.forward(ctx),
+            PlumtreeTimer::Missing(value) => self.request_missing(ctx, value),
+            PlumtreeTimer::Repair => {
                 if let Some(every) = self.params.repair {
                     let neighbours: Vec<NodeId> =
                         self.eager.iter().chain(&self.lazy).copied().collect();
                     if let Some(neighbour) = ctx.rng().pick(&neighbours) {
-                        ctx.send(*neighbour, Message::Compare(self.digest));
+                        ctx.send(*neighbour, PlumtreeMessage::Compare(self.digest));
                     }
-                    ctx.set_timer(Timer::Repair, every.duration());
+                    ctx.set_timer(PlumtreeTimer::Repair, every.duration());
                 }
             }
-            Timer::Shuffle => self.with_views(ctx, Views::shuffle),
-            Timer::KeepAlive => self.with_views(ctx, Views::keep_alive),
-            Timer::Reconnect => self.with_views(ctx, Views::reconnect),
+            PlumtreeTimer::Shuffle => self.with_views(ctx, Views::shuffle),
+            PlumtreeTimer::KeepAlive => self.with_views(ctx, Views::keep_alive),
+            PlumtreeTimer::Reconnect => self.with_views(ctx, Views::reconnect),
         }
     }
 
@@ -145,18 +144,16 @@ impl Node for Plumtree {
     }
 
     fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
-        self.with_views(ctx, |views, ctx| views.on_silence(ctx, peer));
+        self.with_views(ctx, |views, ctx| views.on_peer_failure(ctx, peer));
     }
 }
 
 /// Values (Plumtree, algorithm 1).
 impl Plumtree {
-    /// How many values it knows.
     pub(super) fn known(&self) -> usize {
         self.known.len()
     }
 
-    /// Of how many it has only heard.
     pub(super) fn missing(&self) -> usize {
         self.missing.len()
     }
@@ -171,20 +168,20 @@ impl Plumtree {
         self.digest ^= codec::digest_of(&value);
         ctx.deliver(value);
         if self.missing.remove(&value).is_some() {
-            ctx.cancel_timer(Timer::Missing(value));
+            ctx.cancel_timer(PlumtreeTimer::Missing(value));
         }
         self.gathered.push((value, from));
         match self.params.gather {
-            None => self.pass_on(ctx),
+            None => self.forward(ctx),
             Some(time) if self.gathered.len() == 1 => {
-                ctx.set_timer(Timer::Gathered, time.duration());
+                ctx.set_timer(PlumtreeTimer::Gathered, time.duration());
             }
             Some(_) => {}
         }
     }
 
-    /// Sends what is new along the branches, and a word of it everywhere else.
-    fn pass_on(&mut self, ctx: &mut Context<'_, Self>) {
+    /// Sends the batch to eager neighbours and announces it to lazy ones.
+    fn forward(&mut self, ctx: &mut Context<'_, Self>) {
         let gathered = std::mem::take(&mut self.gathered);
         let news_for = |peer: &NodeId| -> Vec<u64> {
             let news = gathered.iter().filter(|(_, from)| *from != Some(*peer));
@@ -193,13 +190,13 @@ impl Plumtree {
         for peer in &self.eager {
             let values = news_for(peer);
             if !values.is_empty() {
-                ctx.send(*peer, Message::Values(values));
+                ctx.send(*peer, PlumtreeMessage::Values(values));
             }
         }
         for peer in &self.lazy {
             let values = news_for(peer);
             if !values.is_empty() {
-                ctx.send(*peer, Message::Announce(values));
+                ctx.send(*peer, PlumtreeMessage::Announce(values));
             }
         }
     }
@@ -211,11 +208,11 @@ impl Plumtree {
         }
         if self.params.spread == Spread::Plumtree {
             if is_news {
-                self.grow(from);
+                self.graft(from);
             } else {
-                // There is another way to here, and a faster one.
+                // The values already arrived over a faster path.
                 self.prune(from);
-                ctx.send(from, Message::Prune);
+                ctx.send(from, PlumtreeMessage::Prune);
             }
         }
         for value in values {
@@ -227,14 +224,14 @@ impl Plumtree {
         for value in values.iter().filter(|value| !self.known.contains(value)) {
             let announced_by = self.missing.entry(*value).or_default();
             if announced_by.is_empty() {
-                ctx.set_timer(Timer::Missing(*value), self.params.graft_after.duration());
+                ctx.set_timer(PlumtreeTimer::Missing(*value), self.params.graft_after.duration());
             }
             announced_by.push_back(from);
         }
     }
 
-    /// A value that was announced has not come: whoever announced it first becomes a branch.
-    fn ask_for(&mut self, ctx: &mut Context<'_, Self>, value: u64) {
+    /// Requests a missing value from the earliest peer that announced it, and grafts that link.
+    fn request_missing(&mut self, ctx: &mut Context<'_, Self>, value: u64) {
         let Some(announced_by) = self.missing.get_mut(&value) else { return };
         if self.params.bug == Some(Bug::NeverGrafts) {
             return;
@@ -243,27 +240,25 @@ impl Plumtree {
             self.missing.remove(&value);
             return;
         };
-        self.grow(peer);
-        ctx.send(peer, Message::Graft(value));
-        ctx.set_timer(Timer::Missing(value), self.params.graft_after.duration());
+        self.graft(peer);
+        ctx.send(peer, PlumtreeMessage::Graft(value));
+        ctx.set_timer(PlumtreeTimer::Missing(value), self.params.graft_after.duration());
     }
 
-    /// A neighbour gets values from now on.
-    fn grow(&mut self, peer: NodeId) {
+    fn graft(&mut self, peer: NodeId) {
         if self.lazy.remove(&peer) {
             self.eager.insert(peer);
         }
     }
 
-    /// A neighbour gets only a word of them.
     fn prune(&mut self, peer: NodeId) {
         if self.eager.remove(&peer) {
             self.lazy.insert(peer);
         }
     }
 
-    fn everything(&self, wants: bool) -> Message {
-        Message::Everything(self.known.iter().copied().collect(), wants)
+    fn full_state(&self, wants: bool) -> PlumtreeMessage {
+        PlumtreeMessage::Everything(self.known.iter().copied().collect(), wants)
     }
 }
 
@@ -273,7 +268,7 @@ impl Plumtree {
         self.with_views(ctx, |views, ctx| views.on_message(ctx, from, message));
     }
 
-    /// Lets the host reconsider its neighbours: new ones begin as branches.
+    /// Applies `change` to the views and updates the tree. New neighbours start as eager.
     fn with_views(
         &mut self,
         ctx: &mut Context<'_, Self>,
@@ -287,12 +282,10 @@ impl Plumtree {
         self.eager.extend(active.difference(&self.lazy).copied().collect::<Vec<_>>());
     }
 
-    /// Everybody whom it talks to.
     pub(super) fn neighbours(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.eager.iter().chain(&self.lazy).copied()
     }
 
-    /// Whether it knows anything.
     pub(super) fn knows_anything(&self) -> bool {
         !self.known.is_empty()
     }

@@ -9,24 +9,24 @@ use seedbed_services::options::options;
 use seedbed_services::units::Nanos;
 
 options! {
-    /// Who is whose neighbour, and what neighbours tell each other.
+    /// The overlay, and how values spread over it.
     pub struct Params {
-        /// Who is whose neighbour.
+        /// The topology that determines each host's neighbours.
         #[range("1..1000000", usual = "2..100", in = "tree")]
         #[nested(HyParView::schema, in = "hyparview")]
         pub overlay: Overlay = Overlay::Hyparview(HyParView::default()),
-        /// What a host does with a value that it has just learned.
+        /// How a host forwards a new value.
         pub spread: Spread = Spread::Plumtree,
-        /// How long a host gathers values before it passes them on: fewer messages, and later ones.
-        /// Not at all if absent.
+        /// How long a host batches values before forwarding them. Batching saves messages but adds
+        /// latency. Off by default.
         #[range("1ns..1000h", usual = "1ms..1s")]
         pub gather: Option<Nanos> = None,
-        /// How long a host that has heard of a value waits for it until it asks. Longer than a
-        /// message takes through the tree, or the tree is mended where it is whole.
+        /// How long a host waits for an announced value before requesting it. Should exceed the
+        /// latency of the tree, to avoid needless grafts.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pub graft_after: Nanos = Nanos::from_millis(500),
-        /// How often a host compares what it knows with a neighbour, for what got lost on the way.
-        /// Without it whatever the network loses may be lost.
+        /// How often a host compares its values with a neighbour to recover from lost messages.
+        /// `null` disables this.
         #[range("1ns..1000h", usual = "100ms..1min")]
         pub repair: Option<Nanos> = Some(Nanos::from_secs(1)),
         /// A published bug to plant.
@@ -34,66 +34,65 @@ options! {
     }
 }
 
-/// Who is whose neighbour.
+/// The topology that determines each host's neighbours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Overlay {
-    /// Everybody is everybody's.
+    /// A full mesh.
     Total,
-    /// Hosts stand in a row, in the order of their numbers.
+    /// A line, ordered by host number.
     Line,
-    /// Hosts stand in rows of equal length, as near to a square as can be.
+    /// A grid that is as close to square as possible.
     Grid,
-    /// A tree in which each host has so many below it; one level deep if it is as many as there are
-    /// hosts.
+    /// A tree with this number of children per host. A large enough number gives a star.
     Tree(NonZeroU32),
-    /// A few random ones, kept up by the hosts themselves.
+    /// A random overlay that the hosts maintain with HyParView.
     Hyparview(HyParView),
 }
 
-/// What a host does with a value that it has just learned.
+/// How a host forwards a new value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Spread {
-    /// Sends it along the branches of a tree, and only a word of it elsewhere.
+    /// Sends the value along the tree and announces it on the other links.
     Plumtree,
-    /// Sends it to all neighbours but the one that it is from.
+    /// Sends the value to all neighbours except the sender.
     Flood,
 }
 
 options! {
-    /// The sizes of a host's views, and how it keeps them up (HyParView, section 4). The defaults
-    /// are those of the paper.
+    /// View sizes and maintenance (HyParView, section 4). The defaults follow the paper.
     #[derive(Copy)]
     pub struct HyParView {
-        /// How many neighbours a host has at most.
+        /// The size of the active view: the maximum number of neighbours.
         #[range("1..1000", usual = "3..20")]
         pub active: NonZeroU32 = NonZeroU32::new(5).expect("5 is not 0"),
-        /// How many others it knows, to replace them.
+        /// The size of the passive view, which holds replacements for failed neighbours.
         #[range("0..10000", usual = "5..200")]
         pub passive: u32 = 30,
-        /// How far a newcomer's name walks until somebody takes it for a neighbour (ARWL).
+        /// The number of hops that a join travels before a host adds the newcomer as a neighbour
+        /// (ARWL).
         #[range("0..1000", usual = "2..10")]
         pub active_walk: u32 = 6,
-        /// After how many of these steps it is put among the passive ones (PRWL).
+        /// The number of remaining hops at which a host adds the newcomer to its passive view
+        /// (PRWL).
         #[range("0..1000", usual = "1..10")]
         pub passive_walk: u32 = 3,
-        /// How often a host exchanges names with another one.
+        /// How often a host exchanges a sample of its views with another host.
         #[range("1ns..1000h", usual = "100ms..1min")]
         pub shuffle: Nanos = Nanos::from_secs(1),
-        /// How many of its neighbours it names then.
+        /// The number of hosts from the active view in each sample.
         #[range("0..1000", usual = "1..10")]
         pub shuffle_active: u32 = 3,
-        /// How many of the others it names then.
+        /// The number of hosts from the passive view in each sample.
         #[range("0..1000", usual = "1..10")]
         pub shuffle_passive: u32 = 4,
-        /// How often a host tells its neighbours that it is there; one that is silent for three
-        /// times as long is replaced. Needed where hosts talk by datagrams. On ordered streams
-        /// (`"transport": "stream"`) a broken one tells as much.
+        /// The interval between keep-alives. A neighbour is replaced after three silent intervals.
+        /// Not needed with `"transport": "stream"`, where a broken connection signals the failure.
         #[range("1ns..1000h", usual = "100ms..1min")]
         pub keepalive: Option<Nanos> = Some(Nanos::from_secs(1)),
-        /// How long after another hosts join in the beginning, in the order of their numbers, as in
-        /// the paper's experiments. All within a period of `shuffle` if absent.
+        /// If set, hosts initially join in order at this interval, as in the paper's experiments.
+        /// By default, all join within the first `shuffle` interval.
         #[range("0s..1h", usual = "0s..10s")]
         pub join_every: Option<Nanos> = None,
         /// How often a host makes a configured host its neighbour, even if it must drop another.

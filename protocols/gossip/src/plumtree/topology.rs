@@ -1,10 +1,10 @@
-//! Neighbours that are given and stay.
+//! Fixed overlays.
 
 use seedbed_sim::NodeId;
 
 use super::params::Overlay;
 
-/// The neighbours of a host among `members`, in order; none where hosts choose their own.
+/// The sorted neighbours of `me`. Empty for HyParView, where hosts choose their own.
 pub(super) fn neighbours(overlay: Overlay, members: &[NodeId], me: NodeId) -> Vec<NodeId> {
     let Ok(place) = members.binary_search(&me) else { return Vec::new() };
     let count = members.len();
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_whose_neighbour_is_mutual_and_as_the_name_says() {
+    fn fixed_overlays_are_symmetric_and_have_the_right_shape() {
         let members: Vec<NodeId> = (0..10).map(NodeId::host).collect();
         let of = |overlay, place: usize| -> Vec<usize> {
             let found = neighbours(overlay, &members, members[place]);

@@ -1,50 +1,50 @@
-//! HyParView: a few random neighbours, and names of others who may replace them.
+//! HyParView: a random overlay with a reserve of replacement neighbours.
 //!
 //! Leitao, Pereira, Rodrigues, "HyParView: a membership protocol for reliable gossip-based
-//! broadcast", DSN 2007. The *active* view is small, mutual, and all that a host talks to; the
-//! *passive* one is larger, costs nothing but a shuffle of names now and then, and is what lets a
-//! group survive that most of it dies at once.
+//! broadcast", DSN 2007. The small, symmetric *active* view holds a host's neighbours. The larger
+//! *passive* view holds replacements and is refreshed by periodic shuffles. It lets the overlay
+//! recover even if most hosts fail at once.
 
 use std::time::Duration;
 
 use seedbed_sim::{Context, NodeId, VecMap, VecSet};
 use serde::Serialize;
 
-use super::message::{Message, ViewMessage};
-use super::node::{Plumtree, Timer};
+use super::message::{PlumtreeMessage, ViewMessage};
+use super::node::{Plumtree, PlumtreeTimer};
 use super::params::HyParView;
 
-/// Whom a host knows.
+/// A host's active and passive views.
 #[derive(Clone, Debug, Serialize)]
 pub struct Views {
     #[serde(skip)]
     params: HyParView,
-    /// Its neighbours, and when each was last heard.
+    /// The neighbours, each with the time of its last message.
     active: VecMap<NodeId, Duration>,
     passive: VecSet<NodeId>,
-    /// Whom it has asked to become its neighbour.
+    /// The target of the pending neighbour request.
     asked: Option<NodeId>,
-    /// Whom it has asked last to let it in.
+    /// The target of the latest join request.
     contact: Option<NodeId>,
-    /// Whether one of them has. That others have come to know it does not count: they may be as
-    /// new, and know nobody else.
+    /// Whether a join request was accepted. Having neighbours is not enough, because they may be
+    /// isolated newcomers too.
     is_in: bool,
 }
 
 impl Views {
-    /// A host that knows nobody yet, and joins soon.
+    /// Creates empty views and schedules the join.
     pub fn new(ctx: &mut Context<'_, Plumtree>, params: HyParView) -> Views {
         let first = match params.join_every {
             Some(apart) if ctx.incarnation() == 1 => apart.duration() * ctx.me().number(),
             Some(_) | None => ctx.rng().duration(Duration::ZERO, params.shuffle.duration()),
         };
-        ctx.set_timer(Timer::Shuffle, first);
+        ctx.set_timer(PlumtreeTimer::Shuffle, first);
         if let Some(every) = params.keepalive {
-            ctx.set_timer(Timer::KeepAlive, first + every.duration());
+            ctx.set_timer(PlumtreeTimer::KeepAlive, first + every.duration());
         }
         if let Some(every) = params.reconnect {
             let first = ctx.rng().duration(every.duration() / 2, every.duration());
-            ctx.set_timer(Timer::Reconnect, first);
+            ctx.set_timer(PlumtreeTimer::Reconnect, first);
         }
         let (active, passive) = (VecMap::new(), VecSet::new());
         Views { params, active, passive, asked: None, contact: None, is_in: false }
@@ -55,8 +55,8 @@ impl Views {
         self.active.keys().copied()
     }
 
-    /// A neighbour has been heard.
-    pub fn hear(&mut self, from: NodeId, now: Duration) {
+    /// Records the arrival of a message from a neighbour.
+    pub fn mark_alive(&mut self, from: NodeId, now: Duration) {
         if let Some(heard) = self.active.get_mut(&from) {
             *heard = now;
         }
@@ -77,9 +77,9 @@ impl Views {
                 let has_room = self.active.len() < self.params.active.get() as usize;
                 if is_urgent || has_room || self.active.contains_key(&from) {
                     self.add_active(ctx, from);
-                    say(ctx, from, ViewMessage::Accepted);
+                    send(ctx, from, ViewMessage::Accepted);
                 } else {
-                    say(ctx, from, ViewMessage::Refused);
+                    send(ctx, from, ViewMessage::Refused);
                 }
             }
             ViewMessage::Accepted => {
@@ -87,7 +87,7 @@ impl Views {
                 self.is_in |= self.contact == Some(from);
                 self.add_active(ctx, from);
             }
-            // There may be no room anywhere: the next shuffle asks again.
+            // All views may be full, so wait for the next shuffle before retrying.
             ViewMessage::Refused => self.asked = None,
             ViewMessage::Disconnect => {
                 if self.active.remove(&from).is_some() {
@@ -101,17 +101,16 @@ impl Views {
             ViewMessage::ShuffleReply(names) => {
                 names.into_iter().for_each(|name| self.add_passive(ctx, name));
             }
-            // That it was heard is all it says; but who takes this host for a neighbour and is not
-            // one must learn that.
+            // The sender wrongly lists this host as a neighbour.
             ViewMessage::KeepAlive if !self.active.contains_key(&from) => {
-                say(ctx, from, ViewMessage::Disconnect);
+                send(ctx, from, ViewMessage::Disconnect);
             }
             ViewMessage::KeepAlive => {}
         }
     }
 
-    /// A neighbour, or somebody who was to become one, does not answer any more.
-    pub fn on_silence(&mut self, ctx: &mut Context<'_, Plumtree>, peer: NodeId) {
+    /// Replaces a neighbour or candidate that has stopped responding.
+    pub fn on_peer_failure(&mut self, ctx: &mut Context<'_, Plumtree>, peer: NodeId) {
         self.passive.remove(&peer);
         let was_asked = self.asked == Some(peer);
         if was_asked {
@@ -122,10 +121,10 @@ impl Views {
         }
     }
 
-    /// Tells the neighbours that it is there, and gives up those that say nothing.
+    /// Drops silent neighbours and sends keep-alives to the rest.
     pub fn keep_alive(&mut self, ctx: &mut Context<'_, Plumtree>) {
         let Some(every) = self.params.keepalive else { return };
-        ctx.set_timer(Timer::KeepAlive, every.duration());
+        ctx.set_timer(PlumtreeTimer::KeepAlive, every.duration());
         let since = ctx.elapsed().checked_sub(every.duration() * 3);
         let silent: Vec<NodeId> = self
             .active
@@ -134,29 +133,29 @@ impl Views {
             .map(|(peer, _)| *peer)
             .collect();
         for peer in silent {
-            self.on_silence(ctx, peer);
+            self.on_peer_failure(ctx, peer);
         }
         for peer in self.active.keys() {
-            say(ctx, *peer, ViewMessage::KeepAlive);
+            send(ctx, *peer, ViewMessage::KeepAlive);
         }
     }
 
-    /// Takes any host for a neighbour, so that no group comes to know only itself.
+    /// Connects to a random configured host, so that a partitioned overlay merges again.
     pub fn reconnect(&mut self, ctx: &mut Context<'_, Plumtree>) {
         if let Some(every) = self.params.reconnect {
-            ctx.set_timer(Timer::Reconnect, every.duration());
+            ctx.set_timer(PlumtreeTimer::Reconnect, every.duration());
             let others: Vec<NodeId> =
                 ctx.peers().filter(|peer| !self.active.contains_key(peer)).collect();
             if let Some(host) = ctx.rng().pick(&others).copied() {
-                say(ctx, host, ViewMessage::Neighbour { is_urgent: true });
+                send(ctx, host, ViewMessage::Neighbour { is_urgent: true });
             }
         }
     }
 
-    /// Sends names on a walk; who is not in yet, or has no neighbour left, joins instead.
+    /// Starts a shuffle. Joins instead if this host has not joined yet or has no neighbours.
     pub fn shuffle(&mut self, ctx: &mut Context<'_, Plumtree>) {
-        ctx.set_timer(Timer::Shuffle, self.params.shuffle.duration());
-        // Who was asked a whole round ago and has not answered is not there.
+        ctx.set_timer(PlumtreeTimer::Shuffle, self.params.shuffle.duration());
+        // A candidate that has not replied by now is presumed dead.
         if let Some(asked) = self.asked.take() {
             self.passive.remove(&asked);
         }
@@ -170,29 +169,29 @@ impl Views {
         names.extend(sample(ctx, self.passive.iter(), self.params.shuffle_passive));
         names.retain(|name| *name != peer);
         let (origin, steps) = (ctx.me(), self.params.active_walk);
-        say(ctx, peer, ViewMessage::Shuffle { origin, steps, names });
+        send(ctx, peer, ViewMessage::Shuffle { origin, steps, names });
     }
 
-    /// Asks a host that it was configured with. In the beginning that is one before it in the order
-    /// of all, so that no group comes to be that knows nobody outside.
+    /// Sends a join request to a configured host. The first request goes to a host with a lower id,
+    /// which keeps the overlay connected.
     fn join(&mut self, ctx: &mut Context<'_, Plumtree>) {
         let me = ctx.me();
         let is_first = ctx.incarnation() == 1 && self.contact.is_none();
         let contacts: Vec<NodeId> = ctx.peers().filter(|peer| !is_first || *peer < me).collect();
         self.contact = random(ctx, contacts.iter());
         match self.contact {
-            Some(contact) => say(ctx, contact, ViewMessage::Join),
-            // The others come to the first of all.
+            Some(contact) => send(ctx, contact, ViewMessage::Join),
+            // The first host waits for the others to join it.
             None => self.is_in = true,
         }
     }
 
     fn on_join(&mut self, ctx: &mut Context<'_, Plumtree>, newcomer: NodeId) {
         self.add_active(ctx, newcomer);
-        say(ctx, newcomer, ViewMessage::Accepted);
+        send(ctx, newcomer, ViewMessage::Accepted);
         let steps = self.params.active_walk;
         for peer in self.active.keys().filter(|peer| **peer != newcomer) {
-            say(ctx, *peer, ViewMessage::ForwardJoin { newcomer, steps });
+            send(ctx, *peer, ViewMessage::ForwardJoin { newcomer, steps });
         }
     }
 
@@ -209,13 +208,13 @@ impl Views {
             return;
         }
         let Some(next) = next.filter(|_| steps > 0) else {
-            // It may be refused only by who has enough; a newcomer has not.
-            return say(ctx, newcomer, ViewMessage::Neighbour { is_urgent: true });
+            // The walk ends here. The request is urgent so that the newcomer must accept.
+            return send(ctx, newcomer, ViewMessage::Neighbour { is_urgent: true });
         };
         if steps == self.params.passive_walk {
             self.add_passive(ctx, newcomer);
         }
-        say(ctx, next, ViewMessage::ForwardJoin { newcomer, steps: steps - 1 });
+        send(ctx, next, ViewMessage::ForwardJoin { newcomer, steps: steps - 1 });
     }
 
     fn on_shuffle(
@@ -229,16 +228,16 @@ impl Views {
         let next = random(ctx, others).filter(|_| steps > 1);
         if let Some(next) = next {
             let steps = steps - 1;
-            return say(ctx, next, ViewMessage::Shuffle { origin, steps, names });
+            return send(ctx, next, ViewMessage::Shuffle { origin, steps, names });
         }
         let mine = sample(ctx, self.passive.iter(), names.len() as u32);
         if origin != ctx.me() {
-            say(ctx, origin, ViewMessage::ShuffleReply(mine));
+            send(ctx, origin, ViewMessage::ShuffleReply(mine));
         }
         names.into_iter().for_each(|name| self.add_passive(ctx, name));
     }
 
-    /// Takes a neighbour, and gives up another one if there are too many.
+    /// Adds a neighbour, evicting a random one if the view is full.
     fn add_active(&mut self, ctx: &mut Context<'_, Plumtree>, peer: NodeId) {
         if peer == ctx.me() || self.active.contains_key(&peer) {
             return;
@@ -247,7 +246,7 @@ impl Views {
             let Some(dropped) = random(ctx, self.active.keys()) else { break };
             self.active.remove(&dropped);
             self.add_passive(ctx, dropped);
-            say(ctx, dropped, ViewMessage::Disconnect);
+            send(ctx, dropped, ViewMessage::Disconnect);
         }
         self.passive.remove(&peer);
         self.active.insert(peer, ctx.elapsed());
@@ -264,24 +263,24 @@ impl Views {
         self.passive.insert(name);
     }
 
-    /// Asks one of the others to become a neighbour, if there are too few.
+    /// Sends a neighbour request to a host from the passive view if the active view has room.
     fn fill_active(&mut self, ctx: &mut Context<'_, Plumtree>, but: Option<NodeId>) {
         if self.active.len() >= self.params.active.get() as usize || self.asked.is_some() {
             return;
         }
         let is_urgent = self.active.is_empty();
         let names = self.passive.iter().filter(|name| Some(**name) != but);
-        // Who is alone asks even the one that has just given it up: it may know nobody else, and
-        // others who join it would be cut off with it.
+        // An isolated host falls back to the peer that just dropped it. Otherwise it would stay cut
+        // off, along with any hosts that join through it.
         if let Some(name) = random(ctx, names).or(but.filter(|_| is_urgent)) {
             self.asked = Some(name);
-            say(ctx, name, ViewMessage::Neighbour { is_urgent });
+            send(ctx, name, ViewMessage::Neighbour { is_urgent });
         }
     }
 }
 
-fn say(ctx: &mut Context<'_, Plumtree>, to: NodeId, message: ViewMessage) {
-    ctx.send(to, Message::View(message));
+fn send(ctx: &mut Context<'_, Plumtree>, to: NodeId, message: ViewMessage) {
+    ctx.send(to, PlumtreeMessage::View(message));
 }
 
 fn random<'a>(
@@ -292,7 +291,6 @@ fn random<'a>(
     ctx.rng().pick(&from).copied()
 }
 
-/// Up to `count` random ones.
 fn sample<'a>(
     ctx: &mut Context<'_, Plumtree>,
     from: impl Iterator<Item = &'a NodeId>,

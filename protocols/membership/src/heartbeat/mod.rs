@@ -1,55 +1,54 @@
-//! Heartbeats by gossip: who is there, if somebody has heard of them lately.
+//! Failure detection with gossiped heartbeat counters.
 //!
-//! Van Renesse, Minsky, Hayden, "A gossip-style failure detection service", Middleware 1998. Every
-//! member counts up, a beat in each period, and tells a random other one how far it has come, and
-//! how far all others have, as far as it knows. Whose count has not grown for long enough is dead.
+//! Van Renesse, Minsky, Hayden, "A gossip-style failure detection service", Middleware 1998. In
+//! each period, a member increments its own counter and sends all known counters to a random peer.
+//! A member is declared dead if its counter stops increasing.
 //!
-//! It is what [`super::swim`] was made to replace: simple, and each message carries the whole
-//! group, so that traffic grows with the square of it.
+//! The protocol is simple, but each message lists the whole group, so traffic grows quadratically.
+//! [`super::swim`] was designed to avoid this.
 //!
-//! # How long is long enough
+//! # Timeouts
 //!
-//! Either a time that somebody has chosen, or one that each member finds out for each other: the
-//! *phi-accrual* detector (Hayashibara, Defago, Yared, Katayama, SRDS 2004) looks at how regularly
-//! the count of a member has grown, and gives it up when a silence like this one would be too
-//! unlikely. [`Detector`] chooses.
+//! [`Detector`] selects a fixed timeout or the *phi-accrual* detector (Hayashibara, Defago, Yared,
+//! Katayama, SRDS 2004). Phi-accrual tracks the intervals between each member's heartbeats. It
+//! declares a member dead when the current silence becomes too improbable.
 //!
 //! # How this differs from the papers
 //!
-//! - Whoever is told of heartbeats answers with those that it knows of: a member that nobody
-//!   happens to talk to for a while would take all for dead.
-//! - A member that boots again begins to count at 0, where others wait for more. It hears how far
-//!   it had come, and goes on from there.
-//! - A member now and then tries a host that it was configured with and that does not take part.
-//!   So it joins, and so the halves of a group that was cut apart find each other.
-//! - A member that left repeats its goodbye to each sender that lists it as alive or dead.
-//! - Phi is not computed: the silence at which it reaches the threshold is, in whole microseconds.
+//! - The receiver replies with its own counters. Otherwise a member that happens to get no gossip
+//!   for a while would declare all others dead.
+//! - A restarted member starts at 0, learns its previous count from a peer, and continues from it.
+//! - A member periodically contacts a configured host that is not a live member. This is how
+//!   members join and how a group merges after a partition.
+//! - A member that left announces this again to each sender that lists it as alive or dead.
+//! - Instead of phi, the code computes the timeout at which phi reaches the threshold, in whole
+//!   microseconds.
 
+mod arrivals;
 mod bugs;
 mod node;
 mod params;
-mod rhythm;
 
 use std::time::Duration;
 
-use seedbed_sim::{Held, Invariant, Milestone};
+use seedbed_sim::{HostValue, Invariant, Milestone};
 
 pub use bugs::Bug;
-pub use node::{Beat, Heartbeat, Message};
+pub use node::{Beat, Heartbeat, HeartbeatMessage};
 pub use params::{Detector, Params, Phi};
 
 use seedbed_services::logarithm;
 use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{ASKED_IN, Standing, no_resurrection, roll_share};
-use seedbed_services::{Strain, Tolerance};
+use seedbed_services::{FINAL_READ_TIME, MemberStatus, member_digest, no_resurrection};
+use seedbed_services::{FaultClass, Tolerance};
 
 impl Protocol for Heartbeat {
     const NAME: &'static str = "heartbeat";
-    const ABOUT: &'static str = "who is there: counters that grow, by gossip (van Renesse et al.)";
+    const ABOUT: &'static str = "failure detection with gossiped heartbeats (van Renesse et al.)";
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
-        vec![self.living().len() as u64]
+        vec![self.live_peers().len() as u64]
     }
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
@@ -57,16 +56,16 @@ impl Protocol for Heartbeat {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::alike(
+        vec![Milestone::converged(
             "membership-agrees",
-            "every host that takes part lists exactly those that do",
+            "every live member lists exactly the live members",
             |member: &Self| match member.is_gone {
-                true => Held::Absent,
-                false => Held::Digest(member.digest),
+                true => HostValue::Absent,
+                false => HostValue::Digest(member.digest),
             },
             |world, digest| {
-                let present = world.everybody().filter(|(_, member)| !member.is_gone);
-                let shares = present.map(|(host, _)| roll_share(host, Standing::Alive));
+                let present = world.all_nodes().filter(|(_, member)| !member.is_gone);
+                let shares = present.map(|(host, _)| member_digest(host, MemberStatus::Alive));
                 digest == shares.fold(0, |all, share| all ^ share)
             },
         )]
@@ -80,13 +79,13 @@ impl Protocol for Heartbeat {
         params.bug.map(Bug::name)
     }
 
-    /// Everything is in memory, and who boots again joins again.
+    /// State is in memory. A restarted member rejoins.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &Params, strain: Strain, _: &str) -> bool {
-        matches!(strain, Strain::Clocks | Strain::Crashes)
+    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 
     fn convergence_bound(params: &Params, hosts: usize) -> Duration {
@@ -100,6 +99,6 @@ impl Protocol for Heartbeat {
     }
 
     fn liveness_bound(params: &Params, hosts: usize) -> Duration {
-        params.period.duration() * 5 + ASKED_IN * hosts as u32
+        params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32
     }
 }

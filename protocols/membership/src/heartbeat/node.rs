@@ -1,41 +1,40 @@
-//! A member.
+//! The node and its messages.
 
 use std::time::Duration;
 
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
+use super::arrivals::ArrivalWindow;
 use super::bugs::Bug;
 use super::params::Params;
-use super::rhythm::Rhythm;
 use seedbed_services::{
-    Membership, MembershipOp, MembershipRet, MembershipRoll, Opinion, Standing, roll_share,
+    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet, member_digest,
 };
 
-/// A member.
+/// A group member that gossips heartbeats.
 #[derive(Debug, Serialize)]
 pub struct Heartbeat {
     #[serde(skip)]
     params: Params,
-    /// How often its own heart has beaten.
+    /// This member's heartbeat counter.
     count: u64,
-    others: VecMap<NodeId, Other>,
-    /// Changes with who takes part, itself included, and with nothing else.
+    others: VecMap<NodeId, Peer>,
+    /// A digest of the set of live members, including this one.
     pub(super) digest: u64,
     pub(super) is_gone: bool,
 }
 
-/// What it knows of another member.
 #[derive(Debug, Serialize)]
-struct Other {
+struct Peer {
     count: u64,
-    standing: Standing,
-    rhythm: Rhythm,
-    /// When it was given up.
+    standing: MemberStatus,
+    rhythm: ArrivalWindow,
+    /// When the member left or was declared dead.
     gone: Duration,
 }
 
-/// How often the heart of a member has beaten, and whether it has said goodbye.
+/// A member's heartbeat counter, and whether the member has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Beat {
     member: NodeId,
@@ -43,64 +42,66 @@ pub struct Beat {
     has_left: bool,
 }
 
-/// What members say to each other.
+/// Messages between members.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-pub enum Message {
-    /// These hearts beat. Do you know of others, or of later beats?
+pub enum HeartbeatMessage {
+    /// The counters that the sender knows. The receiver replies with `Answer`.
     Beats(Vec<Beat>),
-    /// This is what I know.
+    /// The counters that the sender knows. Needs no reply.
     Answer(Vec<Beat>),
 }
 
-/// When a member acts.
+/// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Timer {
-    /// Its heart beats.
+pub enum HeartbeatTimer {
+    /// The next heartbeat is due.
     Beat,
-    /// Try somebody who does not take part.
+    /// Contact a host that is not a live member.
     Reconnect,
 }
 
 impl Node for Heartbeat {
     type Service = Membership;
-    type Message = Message;
-    type Timer = Timer;
+    type Message = HeartbeatMessage;
+    type Timer = HeartbeatTimer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        Heartbeat::set_out(ctx, params, 0)
+        Heartbeat::start(ctx, params, 0)
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: HeartbeatMessage) {
         if self.is_gone {
-            return self.repeat_goodbye(ctx, from, &message);
+            return self.repeat_leave(ctx, from, &message);
         }
         match message {
-            Message::Beats(beats) => {
-                beats.into_iter().for_each(|beat| self.hear(ctx, beat));
-                ctx.send(from, Message::Answer(self.beats(ctx, from)));
+            HeartbeatMessage::Beats(beats) => {
+                beats.into_iter().for_each(|beat| self.on_heartbeat(ctx, beat));
+                ctx.send(from, HeartbeatMessage::Answer(self.beats(ctx, from)));
             }
-            Message::Answer(beats) => beats.into_iter().for_each(|beat| self.hear(ctx, beat)),
+            HeartbeatMessage::Answer(beats) => {
+                beats.into_iter().for_each(|beat| self.on_heartbeat(ctx, beat))
+            }
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: HeartbeatTimer) {
         if self.is_gone {
             return;
         }
         match timer {
-            Timer::Beat => {
+            HeartbeatTimer::Beat => {
                 self.count += 1;
-                self.judge(ctx);
-                if let Some(other) = ctx.rng().pick(&self.living()).copied() {
-                    ctx.send(other, Message::Beats(self.beats(ctx, other)));
+                self.detect_failures(ctx);
+                if let Some(other) = ctx.rng().pick(&self.live_peers()).copied() {
+                    ctx.send(other, HeartbeatMessage::Beats(self.beats(ctx, other)));
                 }
-                ctx.set_timer(Timer::Beat, self.params.period.duration());
+                ctx.set_timer(HeartbeatTimer::Beat, self.params.period.duration());
             }
-            Timer::Reconnect => {
+            HeartbeatTimer::Reconnect => {
                 if let Some(every) = self.params.reconnect {
                     self.reconnect(ctx);
-                    ctx.set_timer(Timer::Reconnect, every.duration());
+                    ctx.set_timer(HeartbeatTimer::Reconnect, every.duration());
                 }
             }
         }
@@ -109,21 +110,21 @@ impl Node for Heartbeat {
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: MembershipOp) {
         match op {
             MembershipOp::Members if self.is_gone => {
-                ctx.reply(id, MembershipRet::Roll(MembershipRoll::of_one_who_left(ctx.me())));
+                ctx.reply(id, MembershipRet::Roll(MemberList::after_leaving(ctx.me())));
             }
-            MembershipOp::Members => ctx.reply(id, MembershipRet::Roll(self.told_roll(ctx.me()))),
+            MembershipOp::Members => ctx.reply(id, MembershipRet::Roll(self.member_list(ctx.me()))),
             MembershipOp::Leave => {
                 if !self.is_gone {
-                    self.say_goodbye(ctx);
+                    self.leave(ctx);
                 }
                 ctx.reply(id, MembershipRet::Left);
             }
             MembershipOp::Join => {
                 if self.is_gone {
-                    // By now the silence of all others would be their death: it begins anew.
+                    // Reset the state, or all peers would time out immediately.
                     let params = self.params.clone();
-                    *self = Heartbeat::set_out(ctx, &params, self.count + 1);
-                    self.say_of_myself(ctx, Standing::Alive);
+                    *self = Heartbeat::start(ctx, &params, self.count + 1);
+                    self.deliver_own_status(ctx, MemberStatus::Alive);
                 }
                 ctx.reply(id, MembershipRet::Joined);
             }
@@ -132,108 +133,106 @@ impl Node for Heartbeat {
 }
 
 impl Heartbeat {
-    /// A member that knows nobody, and whose heart has beaten so often.
-    fn set_out(ctx: &mut Context<'_, Self>, params: &Params, count: u64) -> Heartbeat {
+    /// Creates a member with no known peers and starts its timers.
+    fn start(ctx: &mut Context<'_, Self>, params: &Params, count: u64) -> Heartbeat {
         let period = params.period.duration();
         let first = ctx.rng().duration(Duration::ZERO, period);
-        ctx.set_timer(Timer::Beat, first);
+        ctx.set_timer(HeartbeatTimer::Beat, first);
         if let Some(every) = params.reconnect {
             let first = ctx.rng().duration(Duration::ZERO, every.duration().min(period));
-            ctx.set_timer(Timer::Reconnect, first);
+            ctx.set_timer(HeartbeatTimer::Reconnect, first);
         }
-        let digest = roll_share(ctx.me(), Standing::Alive);
+        let digest = member_digest(ctx.me(), MemberStatus::Alive);
         let others = VecMap::new();
         Heartbeat { params: params.clone(), count, others, digest, is_gone: false }
     }
 
     /// Announces the leave to the live members that it knows, and stops its heartbeats.
-    fn say_goodbye(&mut self, ctx: &mut Context<'_, Self>) {
+    fn leave(&mut self, ctx: &mut Context<'_, Self>) {
         (self.is_gone, self.count) = (true, self.count + 1);
-        for other in self.living() {
-            ctx.send(other, Message::Answer(self.beats(ctx, other)));
+        for other in self.live_peers() {
+            ctx.send(other, HeartbeatMessage::Answer(self.beats(ctx, other)));
         }
-        self.say_of_myself(ctx, Standing::Left);
+        self.deliver_own_status(ctx, MemberStatus::Left);
     }
 
-    /// Corrects a sender that lists this member as alive or dead. The first goodbye may have been
-    /// lost, or may have reached only members that also left.
-    fn repeat_goodbye(&self, ctx: &mut Context<'_, Self>, to: NodeId, message: &Message) {
-        let (Message::Beats(beats) | Message::Answer(beats)) = message;
+    /// Corrects a sender that lists this member as alive or dead. The first announcement may have
+    /// been lost, or may have reached only members that also left.
+    fn repeat_leave(&self, ctx: &mut Context<'_, Self>, to: NodeId, message: &HeartbeatMessage) {
+        let (HeartbeatMessage::Beats(beats) | HeartbeatMessage::Answer(beats)) = message;
         let member = ctx.me();
         if let Some(listed) = beats.iter().find(|beat| beat.member == member && !beat.has_left) {
             // The sender may know a higher count from before a restart.
             let count = self.count.max(listed.count.saturating_add(1));
-            ctx.send(to, Message::Answer(vec![Beat { member, count, has_left: true }]));
+            ctx.send(to, HeartbeatMessage::Answer(vec![Beat { member, count, has_left: true }]));
         }
     }
 
-    fn say_of_myself(&self, ctx: &mut Context<'_, Self>, standing: Standing) {
-        ctx.deliver(Opinion { member: ctx.me(), standing, version: self.count });
+    fn deliver_own_status(&self, ctx: &mut Context<'_, Self>, standing: MemberStatus) {
+        ctx.deliver(MemberUpdate { member: ctx.me(), standing, version: self.count });
     }
 
-    /// Whose hearts beat.
-    pub(super) fn living(&self) -> Vec<NodeId> {
+    pub(super) fn live_peers(&self) -> Vec<NodeId> {
         let living = self.others.iter().filter(|(_, other)| other.standing.takes_part());
         living.map(|(member, _)| *member).collect()
     }
 
-    /// Whose hearts beat, as far as it has heard; of those who have left that they have; and how
-    /// often the heart of `to` has beaten, which may have forgotten.
+    /// The counters of live members and of members that left recently. Includes the counter of
+    /// `to`, which may have lost it in a restart.
     fn beats(&self, ctx: &Context<'_, Self>, to: NodeId) -> Vec<Beat> {
         let own = Beat { member: ctx.me(), count: self.count, has_left: self.is_gone };
-        // Who has left long ago is not spoken of any more: those who have forgotten would learn of
-        // it again from those who have not, for ever.
+        // Stop gossiping a leave well before forgetting it. Otherwise members would keep learning
+        // it again from each other.
         let (now, told_for) = (ctx.elapsed(), self.params.forget_after.duration() / 2);
-        let is_told = |member: NodeId, other: &Other| match other.standing {
+        let is_told = |member: NodeId, other: &Peer| match other.standing {
             _ if member == to => true,
-            Standing::Left => now < other.gone + told_for,
+            MemberStatus::Left => now < other.gone + told_for,
             standing => standing.takes_part(),
         };
         let others = self.others.iter().filter(|(member, other)| is_told(**member, other));
         let others = others.map(|(member, other)| Beat {
             member: *member,
             count: other.count,
-            has_left: other.standing == Standing::Left,
+            has_left: other.standing == MemberStatus::Left,
         });
         [own].into_iter().chain(others).collect()
     }
 
-    /// A heart beats on, or has stopped on purpose.
-    fn hear(&mut self, ctx: &mut Context<'_, Self>, beat: Beat) {
+    fn on_heartbeat(&mut self, ctx: &mut Context<'_, Self>, beat: Beat) {
         let Beat { member, count, has_left } = beat;
         if member == ctx.me() {
-            // Others wait for more than it has counted in this life.
+            // Skip past the count from before the restart.
             if count > self.count && self.params.bug != Some(Bug::CountsFromZero) {
                 self.count = count.saturating_add(1);
             }
             return;
         }
         let (now, usual) = (ctx.elapsed(), self.params.period.duration() * 2);
-        let standing = if has_left { Standing::Left } else { Standing::Alive };
+        let standing = if has_left { MemberStatus::Left } else { MemberStatus::Alive };
         let before = match self.others.get_mut(&member) {
             Some(other) if other.count >= count => return,
             Some(other) => {
                 other.count = count;
                 if other.standing.takes_part() {
-                    other.rhythm.hear(now);
+                    other.rhythm.on_heartbeat(now);
                 } else {
-                    other.rhythm = Rhythm::new(now, usual);
+                    other.rhythm = ArrivalWindow::new(now, usual);
                 }
                 Some(std::mem::replace(&mut other.standing, standing))
             }
             None => {
-                let rhythm = Rhythm::new(now, usual);
-                self.others.insert(member, Other { count, standing, rhythm, gone: now });
+                let rhythm = ArrivalWindow::new(now, usual);
+                self.others.insert(member, Peer { count, standing, rhythm, gone: now });
                 None
             }
         };
         if before != Some(standing) {
-            self.note(ctx, member, before, standing, count);
+            self.record(ctx, member, before, standing, count);
         }
     }
 
-    /// Gives up those whose hearts have stopped, and forgets those who have been gone for long.
-    fn judge(&mut self, ctx: &mut Context<'_, Self>) {
+    /// Declares silent members dead and removes expired tombstones.
+    fn detect_failures(&mut self, ctx: &mut Context<'_, Self>) {
         let (now, detector) = (ctx.elapsed(), self.params.detector);
         let forget_after = match self.params.bug {
             Some(Bug::ForgetsAtOnce) => Duration::ZERO,
@@ -242,40 +241,40 @@ impl Heartbeat {
         let mut changed = Vec::new();
         self.others.retain(|member, other| {
             let before = other.standing;
-            if before.takes_part() && other.rhythm.has_stopped(now, detector) {
-                other.standing = Standing::Dead;
+            if before.takes_part() && other.rhythm.has_timed_out(now, detector) {
+                other.standing = MemberStatus::Dead;
                 other.gone = now;
-                changed.push((*member, before, Standing::Dead, other.count));
+                changed.push((*member, before, MemberStatus::Dead, other.count));
             } else if !before.takes_part() && now >= other.gone + forget_after {
-                changed.push((*member, before, Standing::Forgotten, other.count));
+                changed.push((*member, before, MemberStatus::Forgotten, other.count));
                 return false;
             }
             true
         });
         for (member, before, standing, count) in changed {
-            self.note(ctx, member, Some(before), standing, count);
+            self.record(ctx, member, Some(before), standing, count);
         }
     }
 
-    fn note(
+    fn record(
         &mut self,
         ctx: &mut Context<'_, Self>,
         member: NodeId,
-        before: Option<Standing>,
-        standing: Standing,
+        before: Option<MemberStatus>,
+        standing: MemberStatus,
         version: u64,
     ) {
-        let share = |standing: Standing| match standing.takes_part() {
-            true => roll_share(member, standing),
+        let share = |standing: MemberStatus| match standing.takes_part() {
+            true => member_digest(member, standing),
             false => 0,
         };
         self.digest ^= before.map_or(0, share) ^ share(standing);
-        if standing == Standing::Left
+        if standing == MemberStatus::Left
             && let Some(other) = self.others.get_mut(&member)
         {
             other.gone = ctx.elapsed();
         }
-        ctx.deliver(Opinion { member, standing, version });
+        ctx.deliver(MemberUpdate { member, standing, version });
     }
 
     /// Contacts a configured host that is not a live member. This is also how members join.
@@ -287,13 +286,13 @@ impl Heartbeat {
         };
         let absent: Vec<NodeId> = ctx.peers().filter(is_absent).collect();
         if let Some(host) = ctx.rng().pick(&absent).copied() {
-            ctx.send(host, Message::Beats(self.beats(ctx, host)));
+            ctx.send(host, HeartbeatMessage::Beats(self.beats(ctx, host)));
         }
     }
 
-    /// The roll as clients see it.
-    fn told_roll(&self, me: NodeId) -> MembershipRoll {
+    /// The member list for clients.
+    fn member_list(&self, me: NodeId) -> MemberList {
         let others = self.others.iter().map(|(member, other)| (*member, other.standing));
-        MembershipRoll::new(me, others.chain([(me, Standing::Alive)]))
+        MemberList::new(me, others.chain([(me, MemberStatus::Alive)]))
     }
 }

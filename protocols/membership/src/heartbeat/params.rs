@@ -7,22 +7,21 @@ use seedbed_services::options::options;
 use seedbed_services::units::Nanos;
 
 options! {
-    /// How members hear of each other, and when they give each other up.
+    /// Heartbeat intervals and failure detection.
     pub struct Params {
-        /// How often a member's heart beats, and it tells another one whose hearts it has heard of.
+        /// How often a member increments its counter and gossips to a random peer.
         #[range("1ns..1h", usual = "50ms..10s")]
         pub period: Nanos = Nanos::from_secs(1),
-        /// When silence is death.
+        /// The rule for declaring a silent member dead.
         #[range("1ns..1000h", usual = "1s..5min", in = "after")]
         #[range("1..16", usual = "3..16", in = "phi")]
         pub detector: Detector = Detector::Phi(Phi(8)),
-        /// How long the dead are remembered. Twice as long as it takes to notice a death, or
-        /// longer: who has not noticed yet would bring them back.
+        /// How long dead members are remembered. Use at least twice the detection time, or stale
+        /// gossip can bring them back.
         #[range("1ns..1000h", usual = "5s..24h")]
         pub forget_after: Nanos = Nanos::from_secs(60),
-        /// How often a member tries one of the hosts that it was configured with and that do not
-        /// take part. Without it two halves of a group that were cut apart never find each other
-        /// again.
+        /// How often a member contacts a configured host that is not a live member. Members also
+        /// join this way, so with `null` they never find each other.
         #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(5)),
         /// A published bug to plant.
@@ -30,16 +29,15 @@ options! {
     }
 }
 
-/// When silence is death.
+/// The rule for declaring a silent member dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Detector {
-    /// After so long.
+    /// A fixed timeout.
     After(Nanos),
-    /// When it is longer than a heart that beats as before would be silent, but for a chance of one
-    /// in ten to the power of this: from 1 to 16 (Hayashibara et al. 2004; phi). 8 is usual. That
-    /// holds if the times between beats are distributed normally. What comes by gossip is late more
-    /// often: in a group of hundreds healthy members are given up now and then.
+    /// The phi-accrual detector (Hayashibara et al. 2004), with a threshold from 1 to 16, usually
+    /// 8. A false positive has probability `10^-phi` if heartbeat intervals are normally
+    /// distributed. Gossip has a longer tail, so groups of hundreds see occasional false positives.
     Phi(Phi),
 }
 

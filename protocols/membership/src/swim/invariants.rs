@@ -1,25 +1,25 @@
-//! What must hold of members at every moment, beside what must hold of every membership.
+//! The invariants of SWIM, in addition to those of the membership service.
 
 use std::time::Duration;
 
 use seedbed_sim::{
-    Check, Invariant, NodeId, Observation, VecMap, VecSet, Watch, broken, ensure, invariant,
+    Broken, Check, Invariant, NodeId, Observation, VecMap, VecSet, Watch, broken, ensure, invariant,
 };
 
-use super::message::{Body, Message, Update};
+use super::members::Claim;
+use super::message::{Body, SwimMessage, Update};
 use super::node::Swim;
 use super::params::Params;
-use super::roll::Claim;
 use seedbed_services::host_map::HostMap;
 use seedbed_services::logarithm;
-use seedbed_services::{Opinion, Standing, no_resurrection};
+use seedbed_services::{MemberStatus, MemberUpdate, no_resurrection};
 
 pub(super) fn all(params: &Params) -> Vec<Box<dyn Invariant<Swim>>> {
     let retransmit = params.retransmit.get().into();
     let mut all = vec![own_word(), evidence_kept(), no_resurrection(), news_ends(retransmit)];
     if let Some(patience) = params.suspicion {
         let period = params.period.duration();
-        // Two periods are for hosts that are late.
+        // Allow two extra periods for slow hosts.
         let times = params.lifeguard.suspicion.map_or(1, |beta| beta.get());
         let longest = move |hosts| patience.time(period, hosts) * times + period * 2;
         all.push(verdict_after_suspicion(patience.time(period, 1)));
@@ -31,9 +31,9 @@ pub(super) fn all(params: &Params) -> Vec<Box<dyn Invariant<Swim>>> {
     all
 }
 
-/// Everything that a message says of members, the sender and the receiver included.
+/// All claims in a message, including those about its sender and receiver.
 fn updates<'a>(
-    message: &'a Message,
+    message: &'a SwimMessage,
     from: NodeId,
     to: NodeId,
 ) -> impl Iterator<Item = Update> + 'a {
@@ -46,20 +46,18 @@ fn updates<'a>(
     [own].into_iter().chain(of_you).chain(message.news.iter().chain(roll).copied())
 }
 
-/// Own word: a member is the first to tell its incarnation, and that it leaves (section 4.2: only a
-/// member raises its incarnation number).
+/// Checks that only a member itself raises its incarnation or announces its leave (section 4.2).
 ///
-/// Observes messages when they leave, and what members say to clients by what they believe of
-/// themselves.
+/// Observes outgoing messages.
 fn own_word() -> Box<dyn Invariant<Swim>> {
-    // The greatest incarnation in which each member has said that it is alive, and that it leaves.
+    // The highest incarnation in which each member announced that it is alive, or has left.
     let mut alive: HostMap<u32> = HostMap::default();
     let mut left: HostMap<u32> = HostMap::default();
-    let about = "only a member itself raises its incarnation, or says that it leaves";
+    let about = "only a member itself raises its incarnation or announces its leave";
     invariant::<Swim>("own-word", about, Watch::LEFT, move |seen, _| {
         let Observation::Left { from, to, message } = *seen else { return Ok(()) };
         for Update { member, claim, .. } in updates(message, from, to) {
-            let (incarnation, leaves) = (claim.incarnation, claim.standing == Standing::Left);
+            let (incarnation, leaves) = (claim.incarnation, claim.standing == MemberStatus::Left);
             if member == from {
                 let said = if leaves { &mut left } else { &mut alive };
                 let greatest = said.get_or_insert_with(member, u32::default);
@@ -67,28 +65,31 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
                 continue;
             }
             ensure(incarnation <= alive.get(member).copied().unwrap_or_default(), || {
-                format!(
-                    "{from} speaks of incarnation {incarnation} of {member}, which {member} never \
-                     did"
-                )
+                let message = format!(
+                    "{from} reports incarnation {incarnation} of {member}, which {member} never \
+                     announced"
+                );
+                Broken::new(message).hosts(&[from, member])
             })?;
             ensure(!leaves || left.get(member).is_some_and(|left| *left >= incarnation), || {
-                format!("{from} says that {member} has left, which never said so")
+                let message =
+                    format!("{from} reports that {member} left, which it never announced");
+                Broken::new(message).hosts(&[from, member])
             })?;
         }
         Ok(())
     })
 }
 
-/// Evidence kept: of each member a host believes nothing weaker than the strongest claim that it
-/// has heard (section 4.2; al8n/memberlist#197). A claim on a whole roll is only a reason to
-/// suspect, and does not count.
+/// Checks that a host keeps the strongest claim that it has received about each member (section
+/// 4.2; al8n/memberlist#197). Claims in a full member list do not count, because a death in such a
+/// list only starts a suspicion.
 ///
-/// Observes messages as they arrive, and the receiver's roll when it has handled them.
+/// Observes incoming messages, and the receiver's member list after it handles them.
 fn evidence_kept() -> Box<dyn Invariant<Swim>> {
     let mut evidence = Evidence::default();
     let watches = Watch::ARRIVED.and(Watch::HANDLED).and(Watch::BOOTED).and(Watch::DELIVERED);
-    let about = "a host believes of a member nothing weaker than what it has heard";
+    let about = "a host keeps the strongest claim that it has received about each member";
     invariant::<Swim>("evidence-kept", about, watches, move |seen, world| {
         match *seen {
             Observation::Booted { host, .. } => {
@@ -96,20 +97,20 @@ fn evidence_kept() -> Box<dyn Invariant<Swim>> {
             }
             // A host that has left remembers nothing when it comes back.
             Observation::Delivered { host, item }
-                if item.member == host && item.standing == Standing::Left =>
+                if item.member == host && item.standing == MemberStatus::Left =>
             {
                 evidence.heard.remove(host);
             }
-            Observation::Delivered { host, item } if item.standing == Standing::Forgotten => {
+            Observation::Delivered { host, item } if item.standing == MemberStatus::Forgotten => {
                 evidence.heard_by(host).remove(item.member);
             }
             // A host that has left ignores messages.
             Observation::Arrived { from, to, message }
                 if world.node(to).is_some_and(|node| !node.is_gone) =>
             {
-                evidence.hear(to, from, Claim::alive(message.incarnation));
+                evidence.on_update(to, from, Claim::alive(message.incarnation));
                 for Update { member, claim, .. } in &message.news {
-                    evidence.hear(to, *member, *claim);
+                    evidence.on_update(to, *member, *claim);
                 }
             }
             Observation::Handled { host, node } if !evidence.spoken_of.is_empty() => {
@@ -124,9 +125,9 @@ fn evidence_kept() -> Box<dyn Invariant<Swim>> {
 /// The claims about members that each host has received.
 #[derive(Default)]
 struct Evidence {
-    /// The members that the message tells of which is being handled.
+    /// The members mentioned in the current message.
     spoken_of: Vec<NodeId>,
-    /// The strongest claim, by the host that has heard it and the member.
+    /// The strongest claim, indexed by receiving host and then by member.
     heard: HostMap<HostMap<Claim>>,
 }
 
@@ -135,12 +136,12 @@ impl Evidence {
         self.heard.get_or_insert_with(host, HostMap::default)
     }
 
-    fn hear(&mut self, host: NodeId, member: NodeId, claim: Claim) {
+    fn on_update(&mut self, host: NodeId, member: NodeId, claim: Claim) {
         if member == host {
             return;
         }
         self.spoken_of.push(member);
-        // That all are alive in their first life is what a host begins with.
+        // Alive in incarnation 0 is the weakest claim and needs no entry.
         if claim != Claim::alive(0) {
             let strongest = self.heard_by(host).get_or_insert_with(member, || claim);
             *strongest = claim.max(*strongest);
@@ -155,23 +156,24 @@ impl Evidence {
             let known = node.roll.get(member);
             ensure(known.is_some_and(|known| known >= *claim), || {
                 let known = known.map_or("unknown".to_owned(), |known| known.to_string());
-                format!("{host} has heard that {member} is {claim}, and takes it for {known}")
+                let message =
+                    format!("{host} was told that {member} is {claim}, but lists it as {known}");
+                Broken::new(message).hosts(&[host, member]).item(format!("{member} is {claim}"))
             })?;
         }
         Ok(())
     }
 }
 
-/// News ends: each host tells a piece of news a limited number of times (section 4.1), so that a
-/// group in which nothing happens falls silent (hashicorp/serf#606).
+/// Checks that each host sends an update a limited number of times (section 4.1), so that gossip
+/// stops in a stable group (hashicorp/serf#606).
 ///
-/// Observes messages when they leave.
+/// Observes outgoing messages.
 fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
-    // By the host that tells and the member: the claim, the host that made it, and how often it was
-    // told.
+    // For each sender and member: the claim, its origin, and the number of transmissions.
     let mut told: HostMap<HostMap<(Claim, NodeId, u64)>> = HostMap::default();
     let watches = Watch::LEFT.and(Watch::BOOTED).and(Watch::DELIVERED);
-    let about = "a host tells each piece of news a limited number of times";
+    let about = "a host gossips each update a limited number of times";
     invariant::<Swim>("news-ends", about, watches, move |seen, world| {
         match *seen {
             Observation::Left { from, message, .. } => {
@@ -184,21 +186,27 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
                     }
                     told.2 += 1;
                     ensure(told.2 <= most, || {
-                        format!("{from} has told {} times that {member} is {claim}", told.2)
+                        let message = format!(
+                            "{from} has gossiped {} times that {member} is {claim}",
+                            told.2
+                        );
+                        Broken::new(message)
+                            .hosts(&[from, member])
+                            .item(format!("{member} is {claim}"))
                     })?;
                 }
             }
             Observation::Booted { host, .. } => {
                 told.remove(host);
             }
-            Observation::Delivered { host, item: &Opinion { member, standing, .. } } => {
+            Observation::Delivered { host, item: &MemberUpdate { member, standing, .. } } => {
                 match standing {
-                    // A member that comes back has forgotten what it knew.
-                    Standing::Alive if member == host => {
+                    // A member that rejoins starts with empty state.
+                    MemberStatus::Alive if member == host => {
                         told.remove(host);
                     }
                     // A host that has forgotten a member may hear of it again.
-                    Standing::Forgotten => {
+                    MemberStatus::Forgotten => {
                         told.get_or_insert_with(host, HostMap::default).remove(member);
                     }
                     _ => {}
@@ -210,64 +218,65 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
     })
 }
 
-/// Verdict after suspicion: a member is declared dead only in an incarnation in which it was
-/// suspected for `least`, the time that the smallest group gives it (section 4.2;
-/// daos-stack/daos#18635).
+/// Checks that a member is declared dead only after the same incarnation was suspected for `least`,
+/// the shortest suspicion timeout (section 4.2; daos-stack/daos#18635).
 ///
-/// Observes what hosts come to believe.
+/// Observes the membership changes that hosts deliver.
 fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
     // When each incarnation was first suspected, by any host.
     let mut since: VecMap<(NodeId, u64), Duration> = VecMap::new();
-    let about = "a member has time to object before it is declared dead";
+    let about = "a member has time to refute a suspicion before it is declared dead";
     invariant::<Swim>("verdict-after-suspicion", about, Watch::DELIVERED, move |seen, world| {
-        let Observation::Delivered { item: &Opinion { member, standing, version }, .. } = *seen
+        let Observation::Delivered { item: &MemberUpdate { member, standing, version }, .. } =
+            *seen
         else {
             return Ok(());
         };
         let now = Duration::from_nanos(world.now().nanos());
-        if standing == Standing::Suspect {
+        if standing == MemberStatus::Suspect {
             since.entry((member, version)).or_insert(now);
         }
-        if standing != Standing::Dead {
+        if standing != MemberStatus::Dead {
             return Ok(());
         }
-        // The host that declares it dead goes by its own clock, which may be fast.
+        // The declaring host uses its own clock, which may run fast.
         let is_enough = |since: Duration| {
             let real = |host| world.real_span(host, least) * 9 / 10;
             since + least * 9 / 10 <= now
-                || world.everybody().any(|(host, _)| since + real(host) <= now)
+                || world.all_nodes().any(|(host, _)| since + real(host) <= now)
         };
         ensure(since.get(&(member, version)).is_some_and(|since| is_enough(*since)), || {
-            format!(
-                "{member} is declared dead in its incarnation {version}, in which it had no time \
-                 to object"
-            )
+            let message = format!(
+                "{member} was declared dead in incarnation {version} before it had time to \
+                 refute a suspicion"
+            );
+            Broken::new(message).item(format!("{member} is {}", MemberStatus::Suspect))
         })
     })
 }
 
-/// Accusation after help: a host suspects a member by itself only after it has asked others to try
-/// (section 3.1; daos-stack/daos#10435).
+/// Checks that a host starts a suspicion only after an indirect probe (section 3.1;
+/// daos-stack/daos#10435).
 ///
-/// Observes what hosts come to believe, and the requests that left them.
+/// Observes membership changes and outgoing ping requests.
 fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
-    // The member for which each host has last asked others.
+    // The target of each host's latest indirect probe.
     let mut asked: VecMap<NodeId, NodeId> = VecMap::new();
-    // The hosts that had no other to ask at some moment since they began their last probe.
+    // Hosts that had no possible helper at some point since their last probe began.
     let mut alone: VecSet<NodeId> = VecSet::new();
-    // Accuser, member and incarnation: a host that has booted again may hear of it.
+    // (accuser, member, incarnation). A restarted host may receive its own earlier suspicion.
     let mut accused: VecSet<(NodeId, NodeId, u64)> = VecSet::new();
     let watches = Watch::DELIVERED.and(Watch::LEFT).and(Watch::HANDLED);
     let about = "a member is suspected only after others have tried to reach it";
     invariant::<Swim>("accusation-after-help", about, watches, move |seen, world| {
         match *seen {
-            Observation::Left { from, message: Message { body, .. }, .. } => {
+            Observation::Left { from, message: SwimMessage { body, .. }, .. } => {
                 let has_others = || world.node(from).is_some_and(|node| node.roll.present() > 2);
                 match body {
                     Body::PingRequest { target, .. } => {
                         asked.insert(from, *target);
                     }
-                    // A ping without a number is no probe.
+                    // A ping with sequence number 0 is not a probe.
                     Body::Ping { relay: None, sequence: 1.. } if has_others() => {
                         alone.remove(&from);
                     }
@@ -277,14 +286,15 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
             Observation::Handled { host, node } if node.roll.present() <= 2 => {
                 alone.insert(host);
             }
-            Observation::Delivered { host, item } if item.standing == Standing::Suspect => {
+            Observation::Delivered { host, item } if item.standing == MemberStatus::Suspect => {
                 let Some(node) = world.node(host) else { return Ok(()) };
                 let member = item.member;
                 let is_own = node.witness(member) == Some(host);
                 if is_own && accused.insert((host, member, item.version)) && !alone.contains(&host)
                 {
                     ensure(asked.get(&host) == Some(&member), || {
-                        format!("{host} suspects {member}, but has asked no other host to try")
+                        let message = format!("{host} suspects {member} without an indirect probe");
+                        Broken::new(message).hosts(&[host, member])
                     })?;
                 }
             }
@@ -294,15 +304,14 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     })
 }
 
-/// Suspicion ends: each suspect is alive or dead when its time is up (section 4.2).
+/// Checks that each suspicion is resolved by its deadline (section 4.2).
 ///
-/// Observes what hosts come to believe, and counts only time in which a host was at work: one that
-/// was paused is late with everything.
+/// Observes membership changes. The time during which a host is paused does not count.
 fn suspicion_ends(
     period: Duration,
     longest: impl Fn(usize) -> Duration + 'static,
 ) -> Box<dyn Invariant<Swim>> {
-    let mut hosts: HostMap<Watched> = HostMap::default();
+    let mut hosts: HostMap<Deadlines> = HostMap::default();
     let watches = Watch::DELIVERED.and(Watch::HANDLED).and(Watch::BOOTED);
     let about = "a suspect is found alive or declared dead in time";
     invariant::<Swim>("suspicion-ends", about, watches, move |seen, world| {
@@ -312,15 +321,15 @@ fn suspicion_ends(
             }
             // A host that has left suspects no member when it comes back.
             Observation::Delivered { host, item }
-                if item.member == host && item.standing == Standing::Left =>
+                if item.member == host && item.standing == MemberStatus::Left =>
             {
                 hosts.remove(host);
             }
             Observation::Delivered { host, item } => {
                 let longest = longest(world.host_count());
-                let it = hosts.get_or_insert_with(host, Watched::default);
+                let it = hosts.get_or_insert_with(host, Deadlines::default);
                 it.ends.retain(|(_, member)| *member != item.member);
-                if item.standing == Standing::Suspect {
+                if item.standing == MemberStatus::Suspect {
                     it.last = world.elapsed(host);
                     it.ends.insert((it.awake + longest, item.member));
                 }
@@ -334,7 +343,10 @@ fn suspicion_ends(
                 it.awake += passed.min(period);
                 let late = it.ends.first().filter(|(end, _)| *end < it.awake && !node.is_gone);
                 if let Some((_, member)) = late {
-                    return broken(format!("{host} still suspects {member}, whose time is up"));
+                    return broken(
+                        Broken::new(format!("{host} still suspects {member} after the timeout"))
+                            .hosts(&[host, *member]),
+                    );
                 }
             }
             _ => {}
@@ -343,13 +355,13 @@ fn suspicion_ends(
     })
 }
 
-/// A host that suspects others.
+/// The suspicion deadlines of one host.
 #[derive(Debug, Default)]
-struct Watched {
-    /// What its clock showed when it handled something last.
+struct Deadlines {
+    /// The host's monotonic clock at its last step.
     last: Duration,
-    /// How long it has been at work.
+    /// The host's running time, without pauses.
     awake: Duration,
-    /// When each suspicion must have ended, by that.
+    /// The deadline of each suspicion, in running time.
     ends: VecSet<(Duration, NodeId)>,
 }

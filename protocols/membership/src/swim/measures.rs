@@ -1,25 +1,24 @@
-//! What the paper's analysis counts.
+//! The measure from the paper's analysis.
 
 use seedbed_sim::{NodeId, Observation, VecMap, View, Watch};
 
 use super::node::Swim;
 use seedbed_services::measure::{Measure, Totals};
 
-/// Probes that failed although nothing had happened to their target: the false detections of
-/// section 3.1, before anybody had time to object.
+/// Counts failed probes of healthy members: the false positives of section 3.1, before refutation.
 #[derive(Debug, Default)]
-pub(super) struct ProbesInVain {
+pub(super) struct FailedProbes {
     seen: VecMap<NodeId, u64>,
     count: u64,
 }
 
-impl Measure<Swim> for ProbesInVain {
+impl Measure<Swim> for FailedProbes {
     fn name(&self) -> &'static str {
         "probes_in_vain"
     }
 
     fn about(&self) -> &'static str {
-        "how often a member got no answer from one that nothing had happened to"
+        "the number of failed probes of healthy members"
     }
 
     fn watches(&self) -> Watch {

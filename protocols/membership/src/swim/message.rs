@@ -1,81 +1,81 @@
-//! What members say to each other.
+//! Messages between members.
 
 use std::fmt;
 
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::roll::Claim;
+use super::members::Claim;
 
-/// Something to say, and the news that travels with it.
+/// A message with piggybacked membership updates.
 #[derive(Clone, Serialize, Deserialize, seedbed_sim::Message)]
-pub struct Message {
-    /// What this is about.
+pub struct SwimMessage {
+    /// The request or reply.
     #[message(flatten)]
     pub body: Body,
-    /// The incarnation in which the sender is alive.
+    /// The sender's incarnation.
     pub incarnation: u32,
-    /// What the sender takes the receiver for, if that is worth an objection.
+    /// The sender's claim about the receiver, if the receiver should refute it.
     pub about_you: Option<Claim>,
-    /// What the receiver may not have heard.
+    /// The piggybacked updates.
     pub news: Vec<Update>,
 }
 
-/// What a message is about.
+/// The request or reply in a message.
 #[derive(Clone, Serialize, Deserialize, seedbed_sim::Message)]
 pub enum Body {
-    /// Are you there?
+    /// Probes the receiver.
     Ping {
-        /// Counts the sender's probes, or those of whom it helps.
+        /// The probe's sequence number, assigned by the member that started it.
         sequence: u32,
-        /// Who has asked the sender to ask.
+        /// For an indirect probe, the member that requested it.
         relay: Option<NodeId>,
     },
-    /// I get no answer from this member: do you?
+    /// Asks the receiver for an indirect probe.
     PingRequest {
-        /// Whom to ping.
+        /// The member to ping.
         target: NodeId,
-        /// The sender's probe.
+        /// The probe's sequence number.
         sequence: u32,
     },
-    /// I am there; or, from a helper: it is.
+    /// The reply to a ping, sent directly or forwarded by a helper.
     Ack {
-        /// As in the ping.
+        /// Copied from the ping.
         sequence: u32,
-        /// As in the ping.
+        /// Copied from the ping.
         relay: Option<NodeId>,
     },
-    /// I get no answer either, but I am there (Lifeguard).
+    /// Reports that an indirect probe timed out, which shows that the helper is alive (Lifeguard).
     Nack {
-        /// The probe of the receiver.
+        /// The probe's sequence number.
         sequence: u32,
     },
-    /// Nothing but news.
+    /// Carries only piggybacked updates.
     Gossip,
-    /// This is the digest of those who take part, as far as I know.
+    /// The digest of the sender's member list.
     Digest(u64),
-    /// This is my whole roll.
+    /// A full state exchange.
     Compare {
-        /// What the sender takes everybody for.
+        /// The sender's member list.
         roll: Vec<Update>,
-        /// Whether it wants the receiver's in return.
+        /// Whether the receiver should reply with its own list.
         wants: bool,
     },
 }
 
-/// What somebody takes a member for.
+/// A claim about a member, with its origin.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Update {
-    /// Whom.
+    /// The member that the claim is about.
     pub member: NodeId,
-    /// For what.
+    /// The member's state and incarnation.
     pub claim: Claim,
-    /// Whose word it is: who did not get an answer from a suspect.
+    /// The origin of the claim. For a suspicion, this is the member whose probe failed.
     pub by: NodeId,
 }
 
-/// As traces show it: `Ping 33 in incarnation 2: n5 is dead in incarnation 1 (n3)`.
-impl fmt::Debug for Message {
+/// The format in traces: `Ping 33 in incarnation 2: n5 is dead in incarnation 1 (n3)`.
+impl fmt::Debug for SwimMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.body)?;
         if self.incarnation > 0 {

@@ -1,103 +1,106 @@
-//! SWIM: who is there, when hosts come, go and die without a word.
+//! SWIM: group membership and failure detection.
 //!
 //! Das, Gupta, Motivala, "SWIM: scalable weakly-consistent infection-style process group membership
 //! protocol", DSN 2002; and Dadgar, Phillips, Currey, "Lifeguard: SWIM-ing with situational
-//! awareness", 2017. Every member keeps a roll of all the others. Where each sends heartbeats to
-//! all, traffic grows with the square of the group; here a member does the same work however many
-//! there are.
+//! awareness", 2017.
+//!
+//! Every member keeps a list of all members. All-to-all heartbeats cause quadratic traffic; in
+//! SWIM, the load per member does not depend on the group size.
 //!
 //! # Probes
 //!
-//! Once in a *period* each member pings another one, all in turn. If no answer comes it asks a few
-//! *helpers* to try, for the fault may be in the link between the two, or in itself. If nobody has
-//! got an answer when the period is over, the target is *suspected*. (Sections 3.1 and 4.3.)
+//! In each *period*, a member pings one peer, in round-robin order. If the ping times out, it asks
+//! a few *helpers* to probe indirectly, because only the direct link may be faulty. If no ack
+//! arrives by the end of the period, the target is *suspected* (sections 3.1 and 4.3).
 //!
 //! # Suspicion
 //!
-//! A suspect still takes part. It has time to hear of the suspicion and to object; after that who
-//! suspects it declares it dead. An objection is a new *incarnation*: a number that only the member
-//! itself raises. Of two claims about a member the one of the later incarnation counts, and of the
-//! same one the worse. So claims may arrive in any order, and all come to believe the same.
-//! (Section 4.2.)
+//! A suspect remains a member, but is declared dead unless it refutes the suspicion in time. To
+//! refute, it raises its *incarnation* number, which no other member may do. A claim with a higher
+//! incarnation overrides one with a lower incarnation. Within one incarnation, the worse state
+//! wins. Members therefore converge regardless of message order (section 4.2).
 //!
-//! # News
+//! # Dissemination
 //!
-//! Changes travel on the probes and their answers, a few to a message, the least told first, and
-//! each is told a number of times that grows with the logarithm of the group. That is an epidemic,
-//! and it costs no message of its own. (Section 4.1.)
+//! Updates are piggybacked on pings and acks, so they need no extra messages. Each message carries
+//! the few updates that were sent least often. A member sends each update O(log n) times (section
+//! 4.1).
 //!
-//! # Self-doubt
+//! # Lifeguard
 //!
-//! Most healthy members that SWIM declares dead were accused by one that was itself too slow to
-//! read their answers. *Lifeguard* has three remedies, each a switch in [`Lifeguard`]: who gets few
-//! answers waits longer; a suspicion that few share lasts longer; and a suspect hears of it first.
+//! Most false positives come from a member that is itself too slow to process acks. [`Lifeguard`]
+//! has a switch for each of three remedies:
+//!
+//! - A member that misses acks extends its own timeouts.
+//! - A suspicion with few confirmations lasts longer.
+//! - Messages to a suspect tell it about the suspicion.
 //!
 //! # How this differs from the papers
 //!
-//! - Whoever is told nothing about itself cannot object. So a member tells one that it holds for
-//!   dead as much whenever it talks to it; and now and then it tries a host that it was configured
-//!   with and that does not take part. That is how two halves of a group find each other again.
-//! - Now and then two members compare their rolls, for news that got lost, as memberlist does;
-//!   first a digest, and the whole only if that differs. That a member is dead on the other's roll
-//!   is only a reason to suspect it.
-//! - Those who are gone are remembered for a while, so that old news does not revive them.
-//! - Each message says in which incarnation its sender lives.
-//! - Leaving is a last word, told to as many as any news.
+//! - A message to a member that is listed as dead says so, which lets that member refute the claim.
+//!   Members also periodically contact a configured host that is not a live member. Together, these
+//!   rules merge a group after a partition.
+//! - As in memberlist, pairs of members periodically compare their lists to recover lost updates.
+//!   They send the full lists only if the digests differ. A death in the peer's list only starts a
+//!   suspicion.
+//! - Members that died or left keep a tombstone for a while, so stale updates cannot revive them.
+//! - Each message carries its sender's incarnation.
+//! - A leaving member announces its leave directly, as many times as it would send any update.
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! Probes over a second, reliable channel, as memberlist has them; and keeping any of this on disk:
-//! who boots again joins again.
+//! - Fallback probes over a reliable channel, as in memberlist.
+//! - Persistence. A restarted member rejoins.
 
 mod bugs;
-mod graves;
 mod invariants;
 mod measures;
+mod members;
 mod message;
-mod news;
 mod node;
 mod params;
-mod roll;
 mod suspicion;
+mod tombstones;
+mod updates;
 
 use std::time::Duration;
 
-use seedbed_sim::{Held, Invariant, Milestone, NodeId, View};
+use seedbed_sim::{HostValue, Invariant, Milestone, NodeId, View};
 
 pub use bugs::Bug;
-pub use message::{Body, Message, Update};
+pub use members::Claim;
+pub use message::{Body, SwimMessage, Update};
 pub use node::Swim;
-pub use params::{Gossip, Lifeguard, Params, Patience};
-pub use roll::Claim;
+pub use params::{Gossip, Lifeguard, Params, SuspicionTimeout};
 
-use self::roll::Roll;
+use self::members::MemberTable;
 use seedbed_services::logarithm;
 use seedbed_services::measure::Measure;
 use seedbed_services::protocol::{Protocol, Schema};
 use seedbed_services::service::OptionsError;
-use seedbed_services::{ASKED_IN, Standing};
-use seedbed_services::{Strain, Tolerance};
+use seedbed_services::{FINAL_READ_TIME, MemberStatus};
+use seedbed_services::{FaultClass, Tolerance};
 
 impl Swim {
-    /// The last one that did not get an answer from a suspect, as far as this member has heard.
+    /// The latest member known to have suspected `member`.
     fn witness(&self, member: NodeId) -> Option<NodeId> {
         self.suspicions.witness(member)
     }
 
     fn remembers_dead(&self) -> bool {
-        self.roll.claims().any(|(_, claim)| claim.standing == Standing::Dead)
+        self.roll.claims().any(|(_, claim)| claim.standing == MemberStatus::Dead)
     }
 }
 
-/// Whether a roll with this digest has all who are up and take part, and nobody else.
-fn is_true_roll(world: &View<'_, Swim>, digest: u64) -> bool {
-    let present = world.everybody().filter(|(_, member)| !member.is_gone);
-    digest == Roll::digest_of(present.map(|(host, _)| host))
+/// Whether `digest` matches exactly the members that are running and have not left.
+fn matches_live_members(world: &View<'_, Swim>, digest: u64) -> bool {
+    let present = world.all_nodes().filter(|(_, member)| !member.is_gone);
+    digest == MemberTable::digest_of(present.map(|(host, _)| host))
 }
 
 impl Protocol for Swim {
     const NAME: &'static str = "swim";
-    const ABOUT: &'static str = "who is there: probes, suspicions and news (SWIM, with Lifeguard)";
+    const ABOUT: &'static str = "group membership with probes and gossip (SWIM with Lifeguard)";
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
@@ -112,23 +115,23 @@ impl Protocol for Swim {
         vec![
             Milestone::each_host(
                 "death-noticed",
-                "the host takes one for dead",
+                "the host lists a member as dead",
                 |_, _, it: &Self| it.remembers_dead(),
             ),
-            Milestone::alike(
+            Milestone::converged(
                 "membership-agrees",
-                "every host that takes part lists exactly those that do",
+                "every live member lists exactly the live members",
                 |member: &Self| match member.is_gone {
-                    true => Held::Absent,
-                    false => Held::Digest(member.roll.digest_of_present()),
+                    true => HostValue::Absent,
+                    false => HostValue::Digest(member.roll.digest_of_present()),
                 },
-                is_true_roll,
+                matches_live_members,
             ),
         ]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![Box::new(measures::ProbesInVain::default())]
+        vec![Box::new(measures::FailedProbes::default())]
     }
 
     fn bugs() -> &'static [seedbed_services::Bug] {
@@ -142,7 +145,7 @@ impl Protocol for Swim {
     fn check_params(params: &Params) -> Result<(), OptionsError> {
         if params.ping_timeout >= params.period {
             let message = format!(
-                "expected less than `period`, which is {}: nobody would have time to help",
+                "must be less than `period` ({}) to leave time for indirect probes",
                 params.period
             );
             return Err(OptionsError::new("ping_timeout", message));
@@ -150,17 +153,16 @@ impl Protocol for Swim {
         Ok(())
     }
 
-    /// Everything is in memory, and who boots again joins again.
+    /// State is in memory. A restarted member rejoins.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &Params, strain: Strain, _: &str) -> bool {
-        matches!(strain, Strain::Clocks | Strain::Crashes)
+    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 
-    /// Everybody finds somebody, those who were suspected have objected or are buried, and the news
-    /// of all that has gone round.
+    /// The time to resolve all suspicions, reconnect, and spread the resulting updates.
     fn convergence_bound(params: &Params, hosts: usize) -> Duration {
         let period = params.period.duration();
         let times = params.lifeguard.suspicion.map_or(1, |beta| beta.get());
@@ -171,6 +173,6 @@ impl Protocol for Swim {
     }
 
     fn liveness_bound(params: &Params, hosts: usize) -> Duration {
-        params.period.duration() * 5 + ASKED_IN * hosts as u32
+        params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32
     }
 }

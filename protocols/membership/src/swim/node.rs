@@ -1,4 +1,4 @@
-//! A member.
+//! The node: probes, suspicions and dissemination.
 
 use std::time::Duration;
 
@@ -6,101 +6,100 @@ use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
 use super::bugs::Bug;
-use super::graves::Graves;
-use super::message::{Body, Message, Update};
-use super::news::News;
+use super::members::{Claim, MemberTable, ProbeOrder};
+use super::message::{Body, SwimMessage, Update};
 use super::params::Params;
-use super::roll::{Claim, Roll, Turn};
-use super::suspicion::{Span, Suspicions};
+use super::suspicion::{Suspicions, TimeoutBounds};
+use super::tombstones::Tombstones;
+use super::updates::UpdateQueue;
 use seedbed_services::logarithm;
 use seedbed_services::{
-    Membership, MembershipOp, MembershipRet, MembershipRoll, Opinion, Standing,
+    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
 };
 
-/// The worst that a member may think of itself (S in Lifeguard).
-const DOUBT_MAX: u32 = 8;
+/// The limit of the local health multiplier (S in Lifeguard).
+const HEALTH_MULTIPLIER_MAX: u32 = 8;
 
-/// A member.
+/// A member of a SWIM group.
 #[derive(Debug, Serialize)]
 pub struct Swim {
     #[serde(skip)]
     pub(super) params: Params,
-    pub(super) roll: Roll,
-    turn: Turn,
-    news: News,
+    pub(super) roll: MemberTable,
+    turn: ProbeOrder,
+    news: UpdateQueue,
     pub(super) suspicions: Suspicions,
-    graves: Graves,
+    graves: Tombstones,
     probe: Option<Probe>,
     probes: u32,
-    /// How much reason it has to think that it is itself who is slow: 0 for none.
+    /// Lifeguard's local health multiplier. 0 means healthy; higher values extend the timeouts.
     doubt: u32,
-    /// Whether it has said goodbye.
+    /// Whether this member has left the group.
     pub(super) is_gone: bool,
     /// How many probes have failed, and the last one's target.
     pub(super) failed: (u64, Option<NodeId>),
 }
 
-/// A probe that is under way.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Probe {
     target: NodeId,
     sequence: u32,
     is_answered: bool,
-    /// How many were asked to help and have not said that they tried.
+    /// The number of helpers that have not sent a nack.
     silent_helpers: u32,
 }
 
-/// When a member acts.
+/// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Timer {
+pub enum SwimTimer {
     /// A period begins.
     Period,
-    /// The answer to a ping is late.
+    /// The direct ping timed out.
     Late,
-    /// So is the answer to a ping on behalf of this member, to its probe of that number.
+    /// The indirect ping for this requester and sequence number timed out.
     Help(NodeId, u32),
-    /// A suspect's time is up.
+    /// A suspicion expired.
     Verdict,
-    /// Tell the news.
+    /// Gossip the pending updates.
     Gossip,
-    /// Compare rolls with somebody.
+    /// Compare member lists with a random peer.
     Compare,
-    /// Try somebody who does not take part.
+    /// Contact a host that is not a live member.
     Reconnect,
 }
 
 impl Node for Swim {
     type Service = Membership;
-    type Message = Message;
-    type Timer = Timer;
+    type Message = SwimMessage;
+    type Timer = SwimTimer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let me = ctx.me();
-        // Who boots again does not know who has gone meanwhile.
+        // After a restart, the configured list may be out of date.
         let is_first = ctx.incarnation() == 1 && ctx.members().contains(&me);
         let mut member = Swim::new(params, me);
         if params.know_all && is_first {
-            member.roll = Roll::of(ctx.members());
-            member.turn = Turn::of(&member.roll, me);
-            member.news = News::default();
+            member.roll = MemberTable::of(ctx.members());
+            member.turn = ProbeOrder::of(&member.roll, me);
+            member.news = UpdateQueue::default();
         }
-        member.set_out(ctx);
+        member.start(ctx);
         member
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: SwimMessage) {
         if self.is_gone {
             return;
         }
-        let Message { body, incarnation, about_you, news } = message;
+        let SwimMessage { body, incarnation, about_you, news } = message;
         let was_alone = self.is_alone();
-        self.hear(ctx, Update { member: from, claim: Claim::alive(incarnation), by: from });
+        self.on_update(ctx, Update { member: from, claim: Claim::alive(incarnation), by: from });
         if let Some(claim) = about_you {
-            self.hear_of_myself(ctx, claim);
+            self.refute(ctx, claim);
         }
         for update in news {
-            self.hear(ctx, update);
+            self.on_update(ctx, update);
         }
         match body {
             Body::Ping { sequence, relay } => {
@@ -109,11 +108,11 @@ impl Node for Swim {
             Body::PingRequest { target, sequence } => {
                 self.send(ctx, target, Body::Ping { sequence, relay: Some(from) });
                 if self.params.lifeguard.probe {
-                    ctx.set_timer(Timer::Help(from, sequence), self.patience() * 4 / 5);
+                    ctx.set_timer(SwimTimer::Help(from, sequence), self.ping_timeout() * 4 / 5);
                 }
             }
             Body::Ack { sequence, relay: Some(asker) } if asker != ctx.me() => {
-                ctx.cancel_timer(Timer::Help(asker, sequence));
+                ctx.cancel_timer(SwimTimer::Help(asker, sequence));
                 self.send(ctx, asker, Body::Ack { sequence, relay: None });
             }
             Body::Ack { sequence, .. } => self.on_ack(ctx, sequence),
@@ -126,39 +125,39 @@ impl Node for Swim {
             }
             Body::Gossip => {}
             Body::Digest(digest) if digest == self.roll.digest() => {}
-            Body::Digest(_) => self.send_roll(ctx, from, true),
+            Body::Digest(_) => self.send_members(ctx, from, true),
             Body::Compare { roll, wants } => {
                 self.on_compare(ctx, from, roll, was_alone);
                 if wants {
-                    self.send_roll(ctx, from, false);
+                    self.send_members(ctx, from, false);
                 }
             }
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: SwimTimer) {
         if self.is_gone {
             return;
         }
         match timer {
-            Timer::Period => self.begin_period(ctx),
-            Timer::Late => self.ask_for_help(ctx),
-            Timer::Help(asker, sequence) => self.send(ctx, asker, Body::Nack { sequence }),
-            Timer::Verdict => self.pass_verdicts(ctx),
-            Timer::Gossip => self.gossip(ctx),
-            Timer::Compare => {
+            SwimTimer::Period => self.begin_period(ctx),
+            SwimTimer::Late => self.probe_indirectly(ctx),
+            SwimTimer::Help(asker, sequence) => self.send(ctx, asker, Body::Nack { sequence }),
+            SwimTimer::Verdict => self.expire_suspicions(ctx),
+            SwimTimer::Gossip => self.gossip(ctx),
+            SwimTimer::Compare => {
                 if let Some(every) = self.params.compare {
                     let me = ctx.me();
                     if let Some(other) = self.turn.random(&self.roll, &[me], ctx.rng()) {
                         self.send(ctx, other, Body::Digest(self.roll.digest()));
                     }
-                    ctx.set_timer(Timer::Compare, every.duration());
+                    ctx.set_timer(SwimTimer::Compare, every.duration());
                 }
             }
-            Timer::Reconnect => {
+            SwimTimer::Reconnect => {
                 if let Some(every) = self.params.reconnect {
                     self.reconnect(ctx);
-                    ctx.set_timer(Timer::Reconnect, every.duration());
+                    ctx.set_timer(SwimTimer::Reconnect, every.duration());
                 }
             }
         }
@@ -167,18 +166,18 @@ impl Node for Swim {
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: MembershipOp) {
         match op {
             MembershipOp::Members if self.is_gone => {
-                ctx.reply(id, MembershipRet::Roll(MembershipRoll::of_one_who_left(ctx.me())));
+                ctx.reply(id, MembershipRet::Roll(MemberList::after_leaving(ctx.me())));
             }
-            MembershipOp::Members => ctx.reply(id, MembershipRet::Roll(self.told_roll(ctx.me()))),
+            MembershipOp::Members => ctx.reply(id, MembershipRet::Roll(self.member_list(ctx.me()))),
             MembershipOp::Leave => {
                 if !self.is_gone {
-                    self.say_goodbye(ctx);
+                    self.leave(ctx);
                 }
                 ctx.reply(id, MembershipRet::Left);
             }
             MembershipOp::Join => {
                 if self.is_gone {
-                    self.come_back(ctx);
+                    self.rejoin(ctx);
                 }
                 ctx.reply(id, MembershipRet::Joined);
             }
@@ -186,19 +185,19 @@ impl Node for Swim {
     }
 }
 
-/// Coming and going.
+/// Joining and leaving.
 impl Swim {
-    /// A member that knows nobody, and has its own coming to tell.
+    /// Creates a member with no known peers and queues an update about its join.
     fn new(params: &Params, me: NodeId) -> Swim {
-        let mut news = News::default();
+        let mut news = UpdateQueue::default();
         news.add(me);
         Swim {
             params: params.clone(),
-            roll: Roll::of(&[me]),
-            turn: Turn::default(),
+            roll: MemberTable::of(&[me]),
+            turn: ProbeOrder::default(),
             news,
             suspicions: Suspicions::default(),
-            graves: Graves::default(),
+            graves: Tombstones::default(),
             probe: None,
             probes: 0,
             doubt: 0,
@@ -207,18 +206,18 @@ impl Swim {
         }
     }
 
-    fn set_out(&mut self, ctx: &mut Context<'_, Self>) {
+    fn start(&mut self, ctx: &mut Context<'_, Self>) {
         let period = self.params.period.duration();
         let first = if self.params.synchronous {
             period
         } else {
             ctx.rng().duration(Duration::ZERO, period)
         };
-        ctx.set_timer(Timer::Period, first);
+        ctx.set_timer(SwimTimer::Period, first);
         let others = [
-            (Timer::Compare, self.params.compare),
-            (Timer::Reconnect, self.params.reconnect),
-            (Timer::Gossip, self.params.gossip.map(|gossip| gossip.every)),
+            (SwimTimer::Compare, self.params.compare),
+            (SwimTimer::Reconnect, self.params.reconnect),
+            (SwimTimer::Gossip, self.params.gossip.map(|gossip| gossip.every)),
         ];
         for (timer, every) in others {
             if let Some(every) = every {
@@ -235,46 +234,46 @@ impl Swim {
         self.roll.present() <= 1
     }
 
-    /// Tells as many others as any news is told, and is silent from then on.
-    fn say_goodbye(&mut self, ctx: &mut Context<'_, Self>) {
+    /// Announces the leave to a few random peers, then stops sending.
+    fn leave(&mut self, ctx: &mut Context<'_, Self>) {
         let me = ctx.me();
-        let claim = self.own_claim(me).but(Standing::Left);
+        let claim = self.own_claim(me).with_status(MemberStatus::Left);
         self.roll.set(me, Some(claim));
         self.news.add(me);
-        let count = self.tellings() as u32;
-        for other in self.turn.several(count, &self.roll, me, ctx.rng()) {
+        let count = self.retransmit_limit() as u32;
+        for other in self.turn.sample(count, &self.roll, me, ctx.rng()) {
             self.send(ctx, other, Body::Gossip);
         }
         self.is_gone = true;
         let version = u64::from(claim.incarnation);
-        ctx.deliver(Opinion { member: me, standing: Standing::Left, version });
+        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Left, version });
     }
 
-    /// Begins anew, with a word that is later than its goodbye.
-    fn come_back(&mut self, ctx: &mut Context<'_, Self>) {
+    /// Resets the state and rejoins with a higher incarnation, which overrides the leave.
+    fn rejoin(&mut self, ctx: &mut Context<'_, Self>) {
         let me = ctx.me();
         let claim = Claim::alive(self.own_claim(me).incarnation.saturating_add(1));
         *self = Swim::new(&self.params, me);
         self.roll.set(me, Some(claim));
         let version = u64::from(claim.incarnation);
-        ctx.deliver(Opinion { member: me, standing: Standing::Alive, version });
-        self.set_out(ctx);
+        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
+        self.start(ctx);
     }
 
-    /// Tries a host that it was configured with and that does not take part. Who knows nobody asks
-    /// for a roll, which is how a member joins.
+    /// Contacts a configured host that is not a live member. A member without peers joins by
+    /// requesting the full member list.
     fn reconnect(&mut self, ctx: &mut Context<'_, Self>) {
         if self.roll.present() >= ctx.members().len() {
             return;
         }
         let has_left = |member: NodeId| {
-            self.roll.get(member).is_some_and(|claim| claim.standing == Standing::Left)
+            self.roll.get(member).is_some_and(|claim| claim.standing == MemberStatus::Left)
         };
         let absent: Vec<NodeId> =
             ctx.peers().filter(|peer| !self.roll.has(*peer) && !has_left(*peer)).collect();
         let Some(&host) = ctx.rng().pick(&absent) else { return };
         if self.is_alone() {
-            self.send_roll(ctx, host, true);
+            self.send_members(ctx, host, true);
         } else {
             self.send(ctx, host, Body::Ping { sequence: 0, relay: None });
         }
@@ -283,15 +282,15 @@ impl Swim {
 
 /// Probes (section 3.1).
 impl Swim {
-    /// How long it waits for an answer, now that it may be slow itself.
-    fn patience(&self) -> Duration {
+    /// The ping timeout, scaled by local health.
+    fn ping_timeout(&self) -> Duration {
         self.params.ping_timeout.duration() * (1 + self.doubt)
     }
 
     fn begin_period(&mut self, ctx: &mut Context<'_, Self>) {
         self.end_probe(ctx);
-        self.forget_the_gone(ctx);
-        ctx.set_timer(Timer::Period, self.params.period.duration() * (1 + self.doubt));
+        self.expire_tombstones(ctx);
+        ctx.set_timer(SwimTimer::Period, self.params.period.duration() * (1 + self.doubt));
         if self.is_alone() {
             return self.reconnect(ctx);
         }
@@ -306,7 +305,7 @@ impl Swim {
             let sequence = self.probes;
             self.probe = Some(Probe { target, sequence, is_answered: false, silent_helpers: 0 });
             self.send(ctx, target, Body::Ping { sequence, relay: None });
-            ctx.set_timer(Timer::Late, self.patience());
+            ctx.set_timer(SwimTimer::Late, self.ping_timeout());
         }
     }
 
@@ -316,11 +315,11 @@ impl Swim {
             && !probe.is_answered
         {
             probe.is_answered = true;
-            ctx.cancel_timer(Timer::Late);
+            ctx.cancel_timer(SwimTimer::Late);
         }
     }
 
-    fn ask_for_help(&mut self, ctx: &mut Context<'_, Self>) {
+    fn probe_indirectly(&mut self, ctx: &mut Context<'_, Self>) {
         let Some(Probe { target, sequence, .. }) = self.probe else { return };
         if self.params.bug == Some(Bug::NoHelpWaitedFor) {
             self.accuse(ctx, target);
@@ -336,23 +335,22 @@ impl Swim {
         }
     }
 
-    /// A period is over: whoever has not answered by now is suspected.
+    /// Suspects the target if the period ended without an ack.
     fn end_probe(&mut self, ctx: &mut Context<'_, Self>) {
         let Some(probe) = self.probe.take() else { return };
         if probe.is_answered {
             self.doubt = self.doubt.saturating_sub(1);
             return;
         }
-        // Where helpers say that they tried, the target is to blame; where one is silent as well,
-        // it may be oneself (Lifeguard, section IV-A).
-        self.doubt_myself(1 + u32::from(probe.silent_helpers > 0));
+        // A missing nack suggests that the problem is local (Lifeguard, section IV-A).
+        self.degrade_health(1 + u32::from(probe.silent_helpers > 0));
         self.failed = (self.failed.0 + 1, Some(probe.target));
         self.accuse(ctx, probe.target);
     }
 
-    fn doubt_myself(&mut self, more: u32) {
+    fn degrade_health(&mut self, more: u32) {
         if self.params.lifeguard.probe && self.params.bug != Some(Bug::NoSelfDoubt) {
-            self.doubt = (self.doubt + more).min(DOUBT_MAX);
+            self.doubt = (self.doubt + more).min(HEALTH_MULTIPLIER_MAX);
         }
     }
 
@@ -361,23 +359,22 @@ impl Swim {
             return;
         };
         let is_sure = self.params.suspicion.is_none() || self.params.bug == Some(Bug::OneWitness);
-        let standing = if is_sure { Standing::Dead } else { Standing::Suspect };
-        self.hear(ctx, Update { member, claim: claim.but(standing), by: ctx.me() });
+        let standing = if is_sure { MemberStatus::Dead } else { MemberStatus::Suspect };
+        self.on_update(ctx, Update { member, claim: claim.with_status(standing), by: ctx.me() });
     }
 }
 
-/// What members know of each other (sections 4.1 and 4.2).
+/// Membership updates (sections 4.1 and 4.2).
 impl Swim {
     fn own_claim(&self, me: NodeId) -> Claim {
-        self.roll.get(me).expect("a member is on its own roll")
+        self.roll.get(me).expect("a member lists itself")
     }
 
-    /// How often a piece of news is told.
-    fn tellings(&self) -> u64 {
+    /// How many times each update is sent.
+    fn retransmit_limit(&self) -> u64 {
         u64::from(self.params.retransmit.get()) * logarithm::rounds(self.roll.present())
     }
 
-    /// What there is to tell `to` of a member.
     fn update(&self, to: NodeId, member: NodeId, me: NodeId) -> Option<Update> {
         if member == to && self.params.bug == Some(Bug::AccusationsNotTold) {
             return None;
@@ -391,167 +388,173 @@ impl Swim {
         let news = if self.news.is_empty() {
             Vec::new()
         } else {
-            let members = self.news.take(self.params.piggyback, self.tellings()).into_iter();
+            let members =
+                self.news.take(self.params.piggyback, self.retransmit_limit()).into_iter();
             members.filter_map(|member| self.update(to, member, me)).collect()
         };
         let is_told = |claim: &Claim| match claim.standing {
-            Standing::Dead | Standing::Left => self.params.bug != Some(Bug::AccusationsNotTold),
-            Standing::Suspect => {
+            MemberStatus::Dead | MemberStatus::Left => {
+                self.params.bug != Some(Bug::AccusationsNotTold)
+            }
+            MemberStatus::Suspect => {
                 self.params.lifeguard.buddy && matches!(body, Body::Ping { relay: None, .. })
             }
-            Standing::Alive | Standing::Forgotten => false,
+            MemberStatus::Alive | MemberStatus::Forgotten => false,
         };
         let about_you = self.roll.get(to).filter(is_told);
         let incarnation = self.own_claim(me).incarnation;
-        ctx.send(to, Message { body, incarnation, about_you, news });
+        ctx.send(to, SwimMessage { body, incarnation, about_you, news });
     }
 
-    /// Hears what somebody takes a member for.
-    fn hear(&mut self, ctx: &mut Context<'_, Self>, update: Update) {
+    fn on_update(&mut self, ctx: &mut Context<'_, Self>, update: Update) {
         let Update { member, claim, by } = update;
         if member == ctx.me() {
-            return self.hear_of_myself(ctx, claim);
+            return self.refute(ctx, claim);
         }
         let known = self.roll.get(member);
         match known {
             Some(known) if self.ignores(known, claim) => {}
-            Some(known) if known == claim => self.hear_again(ctx, update),
-            Some(known) if known > claim && !self.is_taken_in(known, claim) => {}
+            Some(known) if known == claim => self.on_duplicate(ctx, update),
+            Some(known) if known > claim && !self.accepts_weaker(known, claim) => {}
             Some(_) | None => {
-                self.believe(ctx, member, claim);
-                if claim.standing == Standing::Suspect {
-                    self.suspicions.share(member, by, ctx.elapsed(), self.span());
-                    self.await_verdict(ctx);
+                self.accept(ctx, member, claim);
+                if claim.standing == MemberStatus::Suspect {
+                    self.suspicions.confirm(member, by, ctx.elapsed(), self.timeout_bounds());
+                    self.set_suspicion_timer(ctx);
                 }
             }
         }
     }
 
-    /// Whether a planted bug makes it miss a claim.
+    /// Whether a planted bug drops this claim.
     fn ignores(&self, known: Claim, claim: Claim) -> bool {
         match self.params.bug {
             Some(Bug::DeathHeardOnce) => {
-                known.standing == Standing::Dead && claim.standing == Standing::Dead
+                known.standing == MemberStatus::Dead && claim.standing == MemberStatus::Dead
             }
             Some(Bug::LeaveAfterDeathIgnored) => {
-                known.standing == Standing::Dead && claim.standing == Standing::Left
+                known.standing == MemberStatus::Dead && claim.standing == MemberStatus::Left
             }
             _ => false,
         }
     }
 
-    /// Whether a planted bug makes it believe a claim that is worth less.
-    fn is_taken_in(&self, known: Claim, claim: Claim) -> bool {
+    /// Whether a planted bug accepts this weaker claim.
+    fn accepts_weaker(&self, known: Claim, claim: Claim) -> bool {
         self.params.bug == Some(Bug::AliveWinsTies)
             && claim.incarnation == known.incarnation
-            && (known.standing, claim.standing) == (Standing::Suspect, Standing::Alive)
+            && (known.standing, claim.standing) == (MemberStatus::Suspect, MemberStatus::Alive)
     }
 
-    /// What is known already is no news, unless one more has not got an answer.
-    fn hear_again(&mut self, ctx: &mut Context<'_, Self>, update: Update) {
+    /// Handles a known claim. It is gossiped again only if a new member confirms a suspicion.
+    fn on_duplicate(&mut self, ctx: &mut Context<'_, Self>, update: Update) {
         let Update { member, claim, by } = update;
         match claim.standing {
-            Standing::Suspect => {
-                let span = self.span();
+            MemberStatus::Suspect => {
+                let span = self.timeout_bounds();
                 if self.params.bug == Some(Bug::SuspicionRestarts) {
                     self.suspicions.restart(member, ctx.elapsed(), span);
                 }
-                if self.suspicions.share(member, by, ctx.elapsed(), span)
+                if self.suspicions.confirm(member, by, ctx.elapsed(), span)
                     && self.params.lifeguard.suspicion.is_some()
                 {
                     self.news.add(member);
                 }
-                self.await_verdict(ctx);
+                self.set_suspicion_timer(ctx);
             }
-            Standing::Left if self.params.bug == Some(Bug::LeaveToldAnew) => self.news.add(member),
-            Standing::Alive | Standing::Dead | Standing::Left | Standing::Forgotten => {}
+            MemberStatus::Left if self.params.bug == Some(Bug::LeaveRebroadcast) => {
+                self.news.add(member)
+            }
+            MemberStatus::Alive
+            | MemberStatus::Dead
+            | MemberStatus::Left
+            | MemberStatus::Forgotten => {}
         }
     }
 
-    /// Takes a claim for the truth, and passes it on.
-    fn believe(&mut self, ctx: &mut Context<'_, Self>, member: NodeId, mut claim: Claim) {
+    /// Stores a claim and queues it for gossip.
+    fn accept(&mut self, ctx: &mut Context<'_, Self>, member: NodeId, mut claim: Claim) {
         let before = self.roll.get(member);
         let was_there = before.is_some_and(|before| before.standing.takes_part());
         if self.params.bug == Some(Bug::JoinKeepsLeft)
-            && before.is_some_and(|before| before.standing == Standing::Left)
+            && before.is_some_and(|before| before.standing == MemberStatus::Left)
         {
-            claim.standing = Standing::Left;
+            claim.standing = MemberStatus::Left;
         }
         self.roll.set(member, Some(claim));
-        if self.params.bug != Some(Bug::WordNotSpread) || claim.standing != Standing::Alive {
+        if self.params.bug != Some(Bug::WordNotSpread) || claim.standing != MemberStatus::Alive {
             self.news.add(member);
         }
         let version = u64::from(claim.incarnation);
-        ctx.deliver(Opinion { member, standing: claim.standing, version });
+        ctx.deliver(MemberUpdate { member, standing: claim.standing, version });
         match claim.standing {
-            Standing::Alive | Standing::Suspect
+            MemberStatus::Alive | MemberStatus::Suspect
                 if self.params.bug == Some(Bug::SuspicionOutlives) => {}
-            // A suspicion of an earlier incarnation says nothing of this one.
-            Standing::Alive | Standing::Suspect | Standing::Forgotten => {
+            // A suspicion of an earlier incarnation no longer applies.
+            MemberStatus::Alive | MemberStatus::Suspect | MemberStatus::Forgotten => {
                 self.suspicions.end(member);
             }
-            Standing::Dead | Standing::Left => {
+            MemberStatus::Dead | MemberStatus::Left => {
                 self.suspicions.end(member);
-                self.graves.dig(member, ctx.elapsed());
+                self.graves.insert(member, ctx.elapsed());
             }
         }
         if claim.standing.takes_part() && !was_there {
-            self.graves.open(member);
+            self.graves.remove(member);
             self.turn.admit(member, ctx.rng());
         }
-        if self.params.bug == Some(Bug::NoTombstones) && claim.standing == Standing::Dead {
+        if self.params.bug == Some(Bug::NoTombstones) && claim.standing == MemberStatus::Dead {
             self.forget(ctx, member);
         }
     }
 
-    /// Objects if it is taken for anything but alive, with a later word than anybody has heard.
-    fn hear_of_myself(&mut self, ctx: &mut Context<'_, Self>, claim: Claim) {
+    /// Refutes a claim about this member by moving to a higher incarnation.
+    fn refute(&mut self, ctx: &mut Context<'_, Self>, claim: Claim) {
         let me = ctx.me();
         if claim <= self.own_claim(me) || self.params.bug == Some(Bug::NoRefutation) {
             return;
         }
-        // Of the incarnation that is heard it may have said goodbye, or it may have lost its memory
-        // since: only the next one is surely new.
+        // This member may have left in the claimed incarnation and forgotten that in a restart.
+        // Only the next incarnation is sure to be new.
         let claim = Claim::alive(claim.incarnation.saturating_add(1));
         self.roll.set(me, Some(claim));
-        self.doubt_myself(1);
+        self.degrade_health(1);
         if self.params.bug != Some(Bug::WordNotSpread) {
             self.news.add(me);
         }
         let version = u64::from(claim.incarnation);
-        ctx.deliver(Opinion { member: me, standing: Standing::Alive, version });
+        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
     }
 }
 
-/// Suspects, and those who are gone.
+/// Suspicions and tombstones.
 impl Swim {
-    /// How long a suspicion lasts now.
-    fn span(&self) -> Span {
+    fn timeout_bounds(&self) -> TimeoutBounds {
         let period = self.params.period.duration();
         let patience = self.params.suspicion.map(|it| it.time(period, self.roll.present()));
         let shortest = patience.unwrap_or_default();
         let times = self.params.lifeguard.suspicion.map_or(1, |beta| beta.get());
-        Span { shortest, longest: shortest * times }
+        TimeoutBounds { shortest, longest: shortest * times }
     }
 
-    fn await_verdict(&mut self, ctx: &mut Context<'_, Self>) {
+    fn set_suspicion_timer(&mut self, ctx: &mut Context<'_, Self>) {
         if let Some(end) = self.suspicions.next_end() {
-            ctx.set_timer(Timer::Verdict, end.saturating_sub(ctx.elapsed()));
+            ctx.set_timer(SwimTimer::Verdict, end.saturating_sub(ctx.elapsed()));
         }
     }
 
-    fn pass_verdicts(&mut self, ctx: &mut Context<'_, Self>) {
+    fn expire_suspicions(&mut self, ctx: &mut Context<'_, Self>) {
         while let Some(member) = self.suspicions.take_due(ctx.elapsed()) {
             let claim = self.roll.get(member).filter(|claim| claim.standing.takes_part());
             if let Some(claim) = claim {
-                let (claim, by) = (claim.but(Standing::Dead), ctx.me());
-                self.hear(ctx, Update { member, claim, by });
+                let (claim, by) = (claim.with_status(MemberStatus::Dead), ctx.me());
+                self.on_update(ctx, Update { member, claim, by });
             }
         }
-        self.await_verdict(ctx);
+        self.set_suspicion_timer(ctx);
     }
 
-    fn forget_the_gone(&mut self, ctx: &mut Context<'_, Self>) {
+    fn expire_tombstones(&mut self, ctx: &mut Context<'_, Self>) {
         let then = ctx.elapsed().checked_sub(self.params.forget_after.duration());
         while let Some(member) = self.graves.take_older(then) {
             self.forget(ctx, member);
@@ -561,10 +564,10 @@ impl Swim {
     fn forget(&mut self, ctx: &mut Context<'_, Self>, member: NodeId) {
         if let Some(claim) = self.roll.get(member) {
             self.roll.set(member, None);
-            self.graves.open(member);
+            self.graves.remove(member);
             self.news.drop(member);
             let version = u64::from(claim.incarnation);
-            ctx.deliver(Opinion { member, standing: Standing::Forgotten, version });
+            ctx.deliver(MemberUpdate { member, standing: MemberStatus::Forgotten, version });
         }
     }
 
@@ -572,19 +575,19 @@ impl Swim {
         let Some(gossip) = self.params.gossip else { return };
         if !self.news.is_empty() {
             let (me, fanout) = (ctx.me(), gossip.fanout.get());
-            for other in self.turn.several(fanout, &self.roll, me, ctx.rng()) {
+            for other in self.turn.sample(fanout, &self.roll, me, ctx.rng()) {
                 self.send(ctx, other, Body::Gossip);
             }
         }
-        ctx.set_timer(Timer::Gossip, gossip.every.duration());
+        ctx.set_timer(SwimTimer::Gossip, gossip.every.duration());
     }
 }
 
-/// Whole rolls.
+/// Full state exchange.
 impl Swim {
-    fn send_roll(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, wants: bool) {
-        // Who is gone for long is not spoken of any more, or those who have forgotten would learn
-        // of it again from those who have not, for ever.
+    fn send_members(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, wants: bool) {
+        // Omit old tombstones. Otherwise members would keep learning them again from each other,
+        // and they would never expire.
         let then = ctx.elapsed().checked_sub(self.params.forget_after.duration() / 2);
         let me = ctx.me();
         let told = self.roll.claims().map(|(member, _)| member);
@@ -593,7 +596,7 @@ impl Swim {
         self.send(ctx, to, Body::Compare { roll, wants });
     }
 
-    /// That somebody takes a member for dead whom this one can hear is a suspicion, and no more.
+    /// Merges a peer's list. If it marks a live member as dead, that member only becomes a suspect.
     fn on_compare(
         &mut self,
         ctx: &mut Context<'_, Self>,
@@ -602,20 +605,24 @@ impl Swim {
         joins: bool,
     ) {
         for mut update in roll {
-            if update.claim.standing == Standing::Dead && self.roll.has(update.member) {
-                update = Update { claim: update.claim.but(Standing::Suspect), by: from, ..update };
+            if update.claim.standing == MemberStatus::Dead && self.roll.has(update.member) {
+                update = Update {
+                    claim: update.claim.with_status(MemberStatus::Suspect),
+                    by: from,
+                    ..update
+                };
             }
-            self.hear(ctx, update);
+            self.on_update(ctx, update);
         }
         if joins {
-            // What a newcomer learns is news to nobody else; that it is there is.
+            // The group already knows these updates, so gossip only the join.
             self.news.keep_only(ctx.me());
         }
     }
 
-    /// The roll as clients see it.
-    fn told_roll(&self, me: NodeId) -> MembershipRoll {
+    /// The member list for clients.
+    fn member_list(&self, me: NodeId) -> MemberList {
         let claims = self.roll.claims();
-        MembershipRoll::new(me, claims.map(|(member, claim)| (member, claim.standing)))
+        MemberList::new(me, claims.map(|(member, claim)| (member, claim.standing)))
     }
 }

@@ -13,45 +13,43 @@ use seedbed_services::units::Nanos;
 const THREE: NonZeroU32 = NonZeroU32::new(3).expect("3 is not 0");
 
 options! {
-    /// How members watch each other, and how they pass on what they notice.
+    /// How members probe each other and spread updates.
     pub struct Params {
-        /// How often a member probes another one: the protocol period of the paper. Everything else
-        /// that is counted in periods grows with it.
+        /// How often a member probes a peer: the paper's protocol period. The suspicion timeout
+        /// scales with it.
         #[range("1ns..1h", usual = "50ms..10s")]
         pub period: Nanos = Nanos::from_secs(1),
-        /// How long a member waits for the answer to a ping until it asks others to try. Well above
-        /// a round trip, and well below `period`, so that others have time to help.
+        /// How long a member waits for an ack before it requests indirect probes. Should be well
+        /// above the round-trip time and well below `period`.
         #[range("0s..1h", usual = "10ms..5s")]
         pub ping_timeout: Nanos = Nanos::from_millis(200),
-        /// How many others are asked to try (k in the paper). 0 makes every lost packet an
-        /// accusation.
+        /// The number of members asked for an indirect probe (k in the paper). With 0, every lost
+        /// ping or ack causes a suspicion.
         #[range("0..1000", usual = "0..10")]
         pub helpers: u32 = 3,
-        /// Whether members are probed in turn, each once before any comes again (section 4.3): then
-        /// no failure goes unnoticed for longer than 2n - 1 periods. Else each probe is of a random
-        /// one.
+        /// Whether to probe members in round-robin order instead of at random (section 4.3). This
+        /// limits the detection time to 2n - 1 periods.
         pub round_robin: bool = true,
-        /// Whether all members begin their periods when they boot, as the paper's analysis assumes.
-        /// Else each has its own rhythm.
+        /// Whether periods start at boot, as the paper's analysis assumes. Otherwise they start at
+        /// a random offset.
         pub synchronous: bool = false,
-        /// How long a member that did not answer may object before it is declared dead (section
-        /// 4.2). Without it, one failed probe is death.
+        /// How long a suspect has to refute the suspicion (section 4.2). With `null`, one failed
+        /// probe declares a member dead.
         #[range("1..100", usual = "1..10", in = "ln")]
         #[range("1..100", usual = "1..10", in = "log10")]
-        pub suspicion: Option<Patience> = Some(Patience::Ln(THREE)),
-        /// How many pieces of news a message carries at most (section 4.1).
+        pub suspicion: Option<SuspicionTimeout> = Some(SuspicionTimeout::Ln(THREE)),
+        /// The maximum number of updates per message (section 4.1).
         #[range("0..1000000", usual = "1..100")]
         pub piggyback: u32 = 6,
-        /// How often a member tells each piece of news: this factor times the logarithm of the
-        /// number of members (lambda in the paper). With 1 some news dies out before all have heard
-        /// it.
+        /// A member sends each update this factor times log n times (lambda in the paper). With 1,
+        /// some updates do not reach every member.
         #[range("1..1000", usual = "1..10")]
         pub retransmit: NonZeroU32 = THREE,
-        /// Whether news also travels by itself, and not only on probes. Faster, and more messages
-        /// while there is news.
+        /// If set, members also send updates in separate gossip messages. This is faster than
+        /// piggybacking alone, but adds traffic.
         #[nested(Gossip::schema)]
         pub gossip: Option<Gossip> = None,
-        /// How often a member compares its whole roll with that of another one, for what got lost.
+        /// How often a member compares its full list with a peer to recover lost updates.
         #[range("1ns..1000h", usual = "1s..10min")]
         pub compare: Option<Nanos> = Some(Nanos::from_secs(30)),
         /// How often a member contacts a configured host that is not a live member. `null` is
@@ -59,14 +57,14 @@ options! {
         /// merge (uber/ringpop-go#135). The scenario `swim/no-reconnect` shows this.
         #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(5)),
-        /// How long members remember who is gone. Much longer than anybody is out of the world and
-        /// comes back with old news.
+        /// How long tombstones are kept. Should be much longer than any outage after which a member
+        /// can return with stale state.
         #[range("1ns..1000h", usual = "5s..24h")]
         pub forget_after: Nanos = Nanos::from_secs(300),
-        /// Whether the hosts that boot first begin with a list of all. Else each knows whom it may
-        /// ask, and joins. Hosts that boot again or later always join.
+        /// Whether the initial hosts start with the full member list instead of joining. Hosts that
+        /// restart or are added later always join.
         pub know_all: bool = true,
-        /// What makes members doubt themselves before they doubt others.
+        /// The Lifeguard extensions, which reduce false positives caused by slow members.
         #[nested(Lifeguard::schema)]
         pub lifeguard: Lifeguard = Lifeguard::default(),
         /// A published bug to plant.
@@ -74,24 +72,24 @@ options! {
     }
 }
 
-/// How long somebody may take to object, in periods.
+/// The suspicion timeout in periods, as a function of the group size n.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Patience {
+pub enum SuspicionTimeout {
     /// A multiple of ln(n + 1), rounded up: the paper's experiments use 3.
     Ln(NonZeroU32),
     /// A multiple of the decimal logarithm of n (at least 1): alpha in Lifeguard, which uses 5.
     Log10(NonZeroU32),
 }
 
-impl Patience {
-    /// How long that is in a group of this size.
+impl SuspicionTimeout {
+    /// The timeout for a group of this size.
     pub(super) fn time(self, period: Duration, members: usize) -> Duration {
         let periods = match self {
-            Patience::Ln(times) => {
+            SuspicionTimeout::Ln(times) => {
                 u64::from(times.get()).saturating_mul(logarithm::rounds(members)) << 32
             }
-            Patience::Log10(times) => {
+            SuspicionTimeout::Log10(times) => {
                 u64::from(times.get()).saturating_mul(logarithm::log10(members as u64).max(ONE))
             }
         };
@@ -100,30 +98,30 @@ impl Patience {
 }
 
 options! {
-    /// How news travels by itself.
+    /// Gossip messages that are separate from probes.
     #[derive(Copy)]
     pub struct Gossip {
-        /// How often a member that has news tells it.
+        /// How often a member sends its pending updates.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_millis(200),
-        /// To how many others.
+        /// The number of peers that receive them each time.
         #[range("1..1000", usual = "1..10")]
         pub fanout: NonZeroU32 = THREE,
     }
 }
 
 options! {
-    /// The parts of Lifeguard (Dadgar et al. 2017), each of which can be had alone.
+    /// The parts of Lifeguard (Dadgar et al. 2017). Each can be enabled separately.
     #[derive(Copy)]
     pub struct Lifeguard {
-        /// Local health aware probe: a member that has reason to doubt itself probes less often and
-        /// waits longer for answers.
+        /// Local health aware probe: a member whose probes fail probes less often and waits longer
+        /// for acks.
         pub probe: bool = false,
-        /// Local health aware suspicion: a suspicion that few share lasts longer by up to this
-        /// factor (beta; the paper has 6).
+        /// Local health aware suspicion: a suspicion with few confirmations lasts longer by up to
+        /// this factor (beta, 6 in the paper).
         #[range("1..100", usual = "1..10")]
         pub suspicion: Option<NonZeroU32> = None,
-        /// Buddy system: a probe of a suspect carries the suspicion first.
+        /// Buddy system: a ping to a suspect always carries the suspicion.
         pub buddy: bool = false,
     }
 }

@@ -1,4 +1,4 @@
-//! Members that have not answered, and how long each may take to object.
+//! Suspected members and their deadlines.
 
 use std::time::Duration;
 
@@ -8,44 +8,44 @@ use serde::Serialize;
 use seedbed_services::host_map::HostMap;
 use seedbed_services::logarithm::log2;
 
-/// So many others must share a suspicion until it ends as early as it may (K in Lifeguard).
-pub(super) const WITNESSES: usize = 3;
+/// The number of confirmations that reduces the timeout to its minimum (K in Lifeguard).
+pub(super) const CONFIRMATIONS: usize = 3;
 
 /// `SHARES[n]` is the binary logarithm of n + 1.
-const SHARES: [u64; WITNESSES + 1] = [log2(1), log2(2), log2(3), log2(4)];
+const SHARES: [u64; CONFIRMATIONS + 1] = [log2(1), log2(2), log2(3), log2(4)];
 
-/// The suspicions of a member.
+/// The members that this node suspects.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Suspicions {
     of: HostMap<Suspicion>,
-    /// When each ends, in order.
+    /// The deadlines, earliest first.
     ends: VecSet<(Duration, NodeId)>,
 }
 
-/// Why a member is suspected, and since when on the monotonic clock.
+/// One suspicion. Times are on the monotonic clock.
 #[derive(Clone, Debug, Serialize)]
 struct Suspicion {
     since: Duration,
-    /// Who has not got an answer, in the order in which they were heard of.
+    /// The members whose probes failed, in the order in which their reports arrived.
     witnesses: Vec<NodeId>,
     ends: Duration,
 }
 
-/// How long a suspicion lasts: `longest` if nobody shares it.
+/// The bounds of the suspicion timeout.
 #[derive(Clone, Copy, Debug)]
-pub struct Span {
-    /// When at least [`WITNESSES`] others share it.
+pub struct TimeoutBounds {
+    /// The timeout with at least [`CONFIRMATIONS`] confirmations.
     pub shortest: Duration,
-    /// When nobody does. The same as `shortest` without Lifeguard.
+    /// The timeout without confirmations. Equal to `shortest` without Lifeguard.
     pub longest: Duration,
 }
 
-impl Span {
-    /// Each witness shortens it by less than the one before (Lifeguard, section IV-B).
+impl TimeoutBounds {
+    /// The timeout falls logarithmically with the confirmations (Lifeguard, section IV-B).
     fn with(self, others: usize) -> Duration {
-        let others = others.min(WITNESSES);
+        let others = others.min(CONFIRMATIONS);
         let spare = (self.longest - self.shortest).as_nanos();
-        let gone = spare * u128::from(SHARES[others]) / u128::from(SHARES[WITNESSES]);
+        let gone = spare * u128::from(SHARES[others]) / u128::from(SHARES[CONFIRMATIONS]);
         self.longest - Duration::from_nanos(gone as u64)
     }
 }
@@ -56,15 +56,21 @@ impl Suspicions {
         self.of.count()
     }
 
-    /// Somebody has not got an answer from `member`. True if that was not known, and one of the
-    /// few witnesses that count.
-    pub fn share(&mut self, member: NodeId, witness: NodeId, now: Duration, span: Span) -> bool {
+    /// Records that `witness` suspects `member`. Returns false if this was already known, or if the
+    /// suspicion has enough confirmations.
+    pub fn confirm(
+        &mut self,
+        member: NodeId,
+        witness: NodeId,
+        now: Duration,
+        span: TimeoutBounds,
+    ) -> bool {
         let suspicion = self.of.get_or_insert_with(member, || {
             let ends = now + span.longest;
             Suspicion { since: now, witnesses: Vec::new(), ends }
         });
         let is_news = !suspicion.witnesses.contains(&witness);
-        if !is_news || suspicion.witnesses.len() > WITNESSES {
+        if !is_news || suspicion.witnesses.len() > CONFIRMATIONS {
             return false;
         }
         suspicion.witnesses.push(witness);
@@ -74,33 +80,32 @@ impl Suspicions {
         true
     }
 
-    /// There is no reason to suspect `member` any more.
     pub fn end(&mut self, member: NodeId) {
         if let Some(suspicion) = self.of.remove(member) {
             self.ends.remove(&(suspicion.ends, member));
         }
     }
 
-    /// Begins a suspicion anew: what nobody should do who hears of it again.
-    pub fn restart(&mut self, member: NodeId, now: Duration, span: Span) {
+    /// Restarts a suspicion's timeout. Used only by the planted bug `suspicion-restarts`.
+    pub fn restart(&mut self, member: NodeId, now: Duration, span: TimeoutBounds) {
         let witnesses = self.of.get(member).map(|it| it.witnesses.clone()).unwrap_or_default();
         self.end(member);
         for witness in witnesses {
-            self.share(member, witness, now, span);
+            self.confirm(member, witness, now, span);
         }
     }
 
-    /// The last one to accuse `member`.
+    /// The latest accuser of `member`.
     pub fn witness(&self, member: NodeId) -> Option<NodeId> {
         self.of.get(member)?.witnesses.last().copied()
     }
 
-    /// When the next one ends.
+    /// The earliest deadline.
     pub fn next_end(&self) -> Option<Duration> {
         self.ends.first().map(|(end, _)| *end)
     }
 
-    /// A member whose time is up.
+    /// Removes one expired suspicion and returns its member.
     pub fn take_due(&mut self, now: Duration) -> Option<NodeId> {
         let &(_, member) = self.ends.first().filter(|(end, _)| *end <= now)?;
         self.end(member);
@@ -116,19 +121,19 @@ mod tests {
     #[test]
     fn a_suspicion_that_others_share_ends_earlier() {
         let seconds = Duration::from_secs;
-        let span = Span { shortest: seconds(10), longest: seconds(60) };
+        let span = TimeoutBounds { shortest: seconds(10), longest: seconds(60) };
         let [member, other, a, b, c, d] = [0, 1, 2, 3, 4, 5].map(NodeId::host);
         let mut all = Suspicions::default();
-        assert!(all.share(member, a, seconds(100), span));
-        assert!(all.share(other, a, seconds(101), span));
+        assert!(all.confirm(member, a, seconds(100), span));
+        assert!(all.confirm(other, a, seconds(101), span));
         assert_eq!(all.next_end(), Some(seconds(160)));
-        assert!(!all.share(member, a, seconds(105), span), "the same witness");
-        assert!(all.share(member, b, seconds(105), span));
-        assert_eq!(all.next_end(), Some(seconds(135)), "half of the spare time is gone");
-        assert!(all.share(member, c, seconds(105), span));
-        assert!(all.share(member, d, seconds(105), span));
+        assert!(!all.confirm(member, a, seconds(105), span), "the same witness");
+        assert!(all.confirm(member, b, seconds(105), span));
+        assert_eq!(all.next_end(), Some(seconds(135)), "halfway to the minimum");
+        assert!(all.confirm(member, c, seconds(105), span));
+        assert!(all.confirm(member, d, seconds(105), span));
         assert_eq!(all.next_end(), Some(seconds(110)));
-        assert!(!all.share(member, NodeId::host(6), seconds(105), span), "enough");
+        assert!(!all.confirm(member, NodeId::host(6), seconds(105), span), "enough");
         assert_eq!(all.take_due(seconds(109)), None);
         assert_eq!(all.take_due(seconds(110)), Some(member));
         assert_eq!(all.next_end(), Some(seconds(161)));

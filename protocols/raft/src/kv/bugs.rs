@@ -1,48 +1,92 @@
-//! Published bugs that `params.bug` plants, one at a time. Those of the log are in
-//! `params.raft.bug`.
+//! Published bugs that `params.bug` plants, one at a time. `params.raft.bug` plants Raft's bugs.
 
+use seedbed_services::KvOp;
+use seedbed_services::kv::Sessions;
 use seedbed_services::planted::bugs;
+use seedbed_sim::{Context, OpId};
+
+use super::machine::{Machine, Request};
+use super::node::Kv;
 
 bugs! {
     NoSessions = "no-sessions" breaks "state-from-log" {
-        about: "Nobody remembers what a client has asked: a repeated request is carried out again.",
+        about: "Servers ignore client sessions, so a retried request executes again.",
         source: "sorock#317, ahelwer/PaxosCluster#3",
     }
     SessionsNotInSnapshot = "sessions-not-in-snapshot" breaks "state-from-log" {
-        about: "A snapshot has the keys and not the sessions: who recovers from it repeats \
-                requests.",
+        about: "Snapshots omit the sessions, so a server that recovers from one executes \
+             duplicates.",
         source: "openraft#2096; thesis, section 6.3",
     }
     SessionsOfLeaderOnly = "sessions-of-leader-only" breaks "state-from-log" {
-        about: "Repeated requests are recognised when they arrive and not when they are applied: \
-                one that reaches two leaders is carried out twice.",
+        about: "Duplicates are detected on arrival instead of when they are applied, so a \
+             request that reaches two leaders executes twice.",
         source: "CurvineIO/curvine#676",
     }
     OnlyLatestRecognised = "only-latest-recognised" breaks "state-from-log" {
-        about: "A request counts as repeated only if it is the client's latest, so that a delayed \
-                copy of an earlier one is carried out again.",
-        source: "an equality where an order is meant",
+        about: "Only a client's latest request is detected as a duplicate, so a delayed copy of \
+             an earlier request executes again.",
+        source: "a comparison with == instead of >=",
     }
     AnswerNotKept = "answer-not-kept" breaks "state-from-log" {
-        about: "A repeated request is recognised, and answered as if it had just found its own \
-                effect.",
-        source: "thesis, section 6.3: the answer is stored with the session, left out",
+        about: "A duplicate request is detected, but its reply is recomputed from the current \
+             state.",
+        source: "thesis, section 6.3, omitting the reply stored in the session",
     }
     ExpiryByOwnClock = "expiry-by-own-clock" breaks "state-from-log" {
-        about: "Each host forgets sessions by its own clock: the copies are no longer alike.",
-        source: "etcd-io/etcd#8214 (applying depends on what only one host knows)",
+        about: "Each host expires sessions by its own clock, so the replicas diverge.",
+        source: "etcd-io/etcd#8214 (applying an entry depends on host-local state)",
     }
     ReadsOwnState = "reads-own-state" breaks "linearizable" {
-        about: "Whoever is asked answers reads from what it has, and asks nobody.",
+        about: "Any server answers reads from its local state without contacting a quorum.",
         source: "aphyr.com/posts/316 (etcd and Consul)",
     }
     AnswersOnAppend = "answers-on-append" breaks "answer-truth" {
-        about: "A leader carries a request out, and answers, when it has appended it.",
-        source: "the paper, section 8: committed before it is answered, left out",
+        about: "A leader executes a request and replies as soon as it has appended the entry.",
+        source: "the paper, section 8, omitting the commit before the reply",
     }
     AppliedIndexApart = "applied-index-apart" breaks "state-from-log" {
-        about: "How far the log was applied is kept apart from the state, and is one behind it in \
-                a snapshot: after a restart an entry is carried out twice.",
+        about: "A snapshot's applied index is one behind its state, so an entry is applied twice \
+             after a restart.",
         source: "etcd-io/etcd#13766, #13967",
+    }
+}
+
+// The buggy code that `planted!` hooks call.
+
+pub(super) fn omit_sessions(machine: &Machine) -> Vec<u8> {
+    Machine { sessions: Sessions::default(), ..machine.clone() }.encode()
+}
+
+pub(super) fn lower_applied(machine: &Machine) -> Vec<u8> {
+    Machine { applied: machine.applied.saturating_sub(1), ..machine.clone() }.encode()
+}
+
+/// Replaces the stored reply of a duplicate with its result on the current state.
+pub(super) fn recompute_reply(machine: &mut Machine, id: OpId, op: &KvOp) {
+    if machine.sessions.latest(id.client) == Some(id.number) {
+        let answer = machine.keys.clone().apply(op);
+        machine.sessions.enter(id, machine.time_ns, answer);
+    }
+}
+
+/// Makes the session timeout depend on this host's clock.
+pub(super) fn subtract_uptime(ctx: &Context<'_, Kv>, timeout_ns: u64) -> u64 {
+    timeout_ns.saturating_sub(ctx.elapsed().as_nanos() as u64)
+}
+
+/// Replies from local state, which may be stale.
+pub(super) fn read_local(server: &Kv, ctx: &mut Context<'_, Kv>, id: OpId, op: KvOp) {
+    ctx.reply(id, server.machine.read(&op));
+}
+
+/// Replies with the result on a copy of the state, without waiting for the commit.
+pub(super) fn reply_early(server: &Kv, ctx: &mut Context<'_, Kv>, request: &Request) {
+    if server.raft.is_leader() {
+        let mut copy = server.machine.clone();
+        copy.apply(copy.applied() + 1, Some(request), u64::MAX);
+        if let Some(answer) = copy.sessions().answer_to(request.id) {
+            ctx.reply(request.id, answer.clone());
+        }
     }
 }

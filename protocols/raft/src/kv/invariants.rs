@@ -1,14 +1,15 @@
-//! What must hold of the store at every moment, beside all that must hold of Raft.
+//! The invariants that the store adds to Raft's.
 //!
-//! Both invariants compare with a state machine of their own, which applies every entry once, when
-//! the first host knows it to be committed.
+//! Both compare against a reference state machine. The reference applies each entry once, when the
+//! first host commits it.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Answer, Invariant, NodeId, Observation, OpId, Watch, broken, codec, ensure, invariant, lift,
+    Answer, Broken, Invariant, NodeId, Observation, OpId, Watch, broken, codec, ensure, invariant,
+    lift,
 };
 
 use super::machine::Machine;
@@ -17,16 +18,16 @@ use super::params::Params;
 use crate::raft::{Index, invariants as raft};
 use seedbed_services::{Command, KvRet};
 
-/// All of them, Raft's first: they tell earlier.
+/// All invariants. Raft's come first because they detect problems earlier.
 pub(super) fn all(params: &Params) -> Vec<Box<dyn Invariant<Kv>>> {
     let log = Rc::new(RefCell::new(Reference::new(params)));
     let lifted = raft::all().into_iter().map(|one| lift(one, RAFT, Kv::raft));
     lifted.chain([state_from_log(log.clone()), answer_truth(log)]).collect()
 }
 
-type Shared = Rc<RefCell<Reference>>;
+type SharedReference = Rc<RefCell<Reference>>;
 
-/// What the committed log leads to.
+/// The result of applying the committed log.
 struct Reference {
     machine: Machine,
     session_timeout_ns: u64,
@@ -44,8 +45,8 @@ impl Reference {
         Reference { machine, session_timeout_ns, states, answers: BTreeMap::new() }
     }
 
-    /// Applies what `server` is the first to know to be committed.
-    fn read_on(&mut self, server: &Kv) {
+    /// Applies the entries that `server` is the first to commit.
+    fn catch_up(&mut self, server: &Kv) {
         let raft = server.raft();
         while self.machine.applied() < raft.commit() {
             let index = self.machine.applied() + 1;
@@ -70,14 +71,14 @@ impl Reference {
     }
 }
 
-/// State from the log: after the same entries every host has the same keys and sessions, whether it
-/// applied them or took over a snapshot, and every operation is in them once (thesis, section 6.3).
+/// After the same entries, all hosts have the same keys and sessions, even if they loaded a
+/// snapshot. Each operation takes effect once (thesis, section 6.3).
 ///
-/// Observes the state machines themselves, each whenever it has applied something.
-fn state_from_log(log: Shared) -> Box<dyn Invariant<Kv>> {
+/// Checks a host's state machine whenever its applied index changes.
+fn state_from_log(log: SharedReference) -> Box<dyn Invariant<Kv>> {
     // How far each host had applied the log at its last step.
     let mut applied: BTreeMap<NodeId, Index> = BTreeMap::new();
-    let about = "every host's state is what the committed log leads to, each request counted once";
+    let about = "every host's state equals the result of the committed log, without duplicates";
     invariant::<Kv>("state-from-log", about, Watch::HANDLED.and(Watch::CRASHED), move |seen, _| {
         let (host, node) = match *seen {
             Observation::Handled { host, node } => (host, node),
@@ -92,26 +93,29 @@ fn state_from_log(log: Shared) -> Box<dyn Invariant<Kv>> {
             return Ok(());
         }
         let mut log = log.borrow_mut();
-        log.read_on(node);
+        log.catch_up(node);
         ensure(log.state_after(index) == Some(codec::digest_of(node.machine())), || {
-            format!("the state of {host} is not what the log up to index {index} leads to")
+            let message = format!(
+                "the state of {host} differs from the result of the log up to index {index}"
+            );
+            Broken::new(message).item(format!("index {index}"))
         })
     })
 }
 
-/// Answer truth: the answer to a change is the result of applying its entry for the first time.
-/// (Reads have no entry: the history tells whether they are right.)
+/// The reply to a write is the result of applying its entry for the first time. Reads need no
+/// entry, so the history checker verifies them.
 ///
-/// Observes answers when they leave; and steps, to read every entry before a snapshot replaces it.
-fn answer_truth(log: Shared) -> Box<dyn Invariant<Kv>> {
-    let about = "clients get the result of their requests, and only when it is committed";
+/// Also observes every step, to read each entry before a snapshot replaces it.
+fn answer_truth(log: SharedReference) -> Box<dyn Invariant<Kv>> {
+    let about = "a client gets the correct result of a request, and only after it is committed";
     invariant::<Kv>(
         "answer-truth",
         about,
         Watch::REPLIED.and(Watch::HANDLED),
         move |seen, world| {
             if let Observation::Handled { node, .. } = *seen {
-                log.borrow_mut().read_on(node);
+                log.borrow_mut().catch_up(node);
             }
             let Observation::Replied { host, op: id, answer: Answer::Done(answer) } = *seen else {
                 return Ok(());
@@ -121,14 +125,20 @@ fn answer_truth(log: Shared) -> Box<dyn Invariant<Kv>> {
             }
             let mut log = log.borrow_mut();
             if let Some(server) = world.node(host) {
-                log.read_on(server);
+                log.catch_up(server);
             }
             match log.answers.get(&id) {
                 Some(truth) if *truth == codec::digest_of(answer) => Ok(()),
-                Some(_) => broken(format!("{host} tells of {id} what did not come of it")),
-                // That may be the answer to a read.
+                Some(_) => broken(
+                    Broken::new(format!("{host} returned the wrong result for {id}"))
+                        .item(id.to_string()),
+                ),
+                // This may be the reply to a read.
                 None if *answer == KvRet::NoKey => Ok(()),
-                None => broken(format!("{host} has answered {id}, which is not committed")),
+                None => broken(
+                    Broken::new(format!("{host} replied to {id} before it was committed"))
+                        .item(id.to_string()),
+                ),
             }
         },
     )

@@ -1,78 +1,65 @@
-//! The state machine: what the log has led to. Every host that applies the same entries has the
-//! same state, for it depends on nothing else.
+//! The deterministic state machine. Hosts that apply the same entries reach the same state.
 
 use seedbed_sim::OpId;
 use seedbed_sim::codec::{self, DecodeError};
 use serde::{Deserialize, Serialize};
 
-use super::bugs::Bug;
+use super::bugs::{self, Bug};
+use crate::planted;
 use crate::raft::Index;
 use seedbed_services::kv::{Keys, Sessions};
 use seedbed_services::{KvOp, KvRet};
 
-/// Answers that are too old are looked for whenever so many entries have been applied.
+/// The number of applied entries between two scans for expired replies.
 const ENTRIES_UNTIL_EXPIRY: u64 = 64;
 
-/// What a client has asked for, as an entry of the log.
+/// A client request, as stored in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
-    /// Which operation of which client.
+    /// The client and its operation number.
     pub id: OpId,
-    /// When the leader has appended it, on its wall clock. The time of the log is the latest of
-    /// these so far.
+    /// The leader's wall clock when it appended the request. The highest value applied so far is
+    /// the *log time*.
     pub at_ns: u64,
-    /// What is asked for.
+    /// The operation.
     pub op: KvOp,
 }
 
-/// Keys, sessions, and how much of the log is in them.
+/// The replicated state: keys, sessions and the applied index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
-    applied: Index,
-    time_ns: u64,
-    keys: Keys,
-    sessions: Sessions,
+    pub(super) applied: Index,
+    pub(super) time_ns: u64,
+    pub(super) keys: Keys,
+    pub(super) sessions: Sessions,
 }
 
 impl Machine {
-    /// Reads what [`Machine::encode`] wrote.
+    /// Decodes the output of [`Machine::encode`].
     ///
     /// # Errors
-    /// If it is not that.
+    /// Fails if `bytes` is not an encoded state machine.
     pub fn decode(bytes: &[u8]) -> Result<Machine, DecodeError> {
         codec::decode(bytes)
     }
 
-    /// All of it, for a snapshot.
+    /// Encodes the whole state for a snapshot.
     pub fn encode(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// The same with a planted bug.
-    pub(super) fn encode_with(&self, bug: Option<Bug>) -> Vec<u8> {
-        match bug {
-            Some(Bug::SessionsNotInSnapshot) => {
-                Machine { sessions: Sessions::default(), ..self.clone() }.encode()
-            }
-            Some(Bug::AppliedIndexApart) => {
-                Machine { applied: self.applied.saturating_sub(1), ..self.clone() }.encode()
-            }
-            _ => self.encode(),
-        }
-    }
-
-    /// The last entry that was applied.
+    /// The index of the last applied entry.
     pub fn applied(&self) -> Index {
         self.applied
     }
 
-    /// What was done for each client.
+    /// Each client's latest operation and its reply.
     pub fn sessions(&self) -> &Sessions {
         &self.sessions
     }
 
-    /// Carries out what an entry asks for, unless that was done before. An entry without a request,
-    /// such as a new leader's no-op, changes nothing. Returns whether it was carried out.
+    /// Applies an entry, and returns whether it executed a request. Duplicates and entries without
+    /// a request, such as a new leader's no-op, execute nothing.
     pub fn apply(
         &mut self,
         index: Index,
@@ -82,7 +69,7 @@ impl Machine {
         self.apply_with(index, request, session_timeout_ns, None)
     }
 
-    /// The same with a planted bug.
+    /// Like [`Machine::apply`], with an optional planted bug.
     pub(super) fn apply_with(
         &mut self,
         index: Index,
@@ -97,22 +84,18 @@ impl Machine {
         let Some(&Request { id, at_ns, ref op }) = request else { return false };
         self.time_ns = self.time_ns.max(at_ns);
         let latest = self.sessions.latest(id.client);
-        let is_done = match bug {
-            Some(Bug::NoSessions | Bug::SessionsOfLeaderOnly) => false,
-            Some(Bug::OnlyLatestRecognised) => latest == Some(id.number),
-            _ => latest >= Some(id.number),
-        };
+        let is_done = latest >= Some(id.number);
+        planted!(in bug, NoSessions | SessionsOfLeaderOnly => let is_done = false);
+        planted!(in bug, OnlyLatestRecognised => let is_done = latest == Some(id.number));
         if !is_done {
-            let answer = self.keys.carry_out(op);
-            self.sessions.enter(id, self.time_ns, answer);
-        } else if bug == Some(Bug::AnswerNotKept) && latest == Some(id.number) {
-            let answer = self.keys.clone().carry_out(op);
+            let answer = self.keys.apply(op);
             self.sessions.enter(id, self.time_ns, answer);
         }
+        planted!(in bug, AnswerNotKept if is_done => bugs::recompute_reply(self, id, op));
         !is_done
     }
 
-    /// The answer to a read.
+    /// Executes a read.
     pub fn read(&self, op: &KvOp) -> KvRet {
         self.keys.read(op)
     }

@@ -1,46 +1,44 @@
 //! A fault-tolerant key/value store on Raft.
 //!
-//! # The idea
+//! # Overview
 //!
-//! Several servers keep the same log (see [`crate::raft`]) and apply its entries in order to equal
-//! state machines. Because what an entry does depends on nothing but the entries before it, the
-//! copies stay equal, and any of them can go on when others fail.
+//! The servers replicate a log (see [`crate::raft`]) and apply its entries in order to a
+//! deterministic state machine. The replicas therefore stay identical, and any server can take over
+//! when others fail.
 //!
-//! # A write
+//! # Writes
 //!
-//! A client sends its request to the server that it takes for the leader; others refuse and name
-//! the leader. The leader appends the request to the log. When the entry is committed, every server
-//! applies it, and the leader answers with what came of it. If the leader loses its office before
-//! that, it does not know what will become of the entry, and says so.
+//! A client sends its request to the presumed leader. Other servers refuse it and name the leader.
+//! The leader appends the request to the log. Once the entry is committed, every server applies it,
+//! and the leader replies with the result. A leader that steps down before the commit replies that
+//! the outcome is unknown.
 //!
 //! # Exactly once
 //!
-//! A client that is not answered asks again, and then its request may be in the log twice. So each
-//! server remembers the number of every client's latest operation, and the answer to it
-//! ([`Sessions`]; thesis, section 6.3): an entry that was carried out before is passed over, and
-//! its client gets the answer that there was the first time. The sessions are a part of the state,
-//! in the log's order and in its snapshots, for the copies must agree on them as well.
+//! A client retries when it gets no reply, so its request may be in the log twice. Each server
+//! therefore stores the number and the reply of every client's latest operation ([`Sessions`];
+//! thesis, section 6.3). The server skips a duplicate entry and returns the stored reply. Replicas
+//! must agree on the sessions, so sessions are part of the state machine and its snapshots.
 //!
 //! [`Sessions`]: seedbed_services::kv::Sessions
 //!
 //! # Reads
 //!
-//! A server answers a read from its own state, when it is sure to know everything that was
-//! committed before the read came: Raft's barrier ([`seedbed_services::LogOp::Barrier`]) sees to
-//! that, by a round of heartbeats or by a lease. With `reads: log` reads are entries like writes.
+//! A server answers a read from local state once it has applied every entry that was committed
+//! before the read arrived. Raft's barrier ([`seedbed_services::LogOp::Barrier`]) ensures this with
+//! a heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
 //!
 //! # Snapshots
 //!
-//! When Raft's log has grown by as much as its options say, the server gives it the state machine
-//! as bytes, and Raft gives up the entries before. A server that restarts, or was away for too
-//! long, begins with such a snapshot.
+//! When Raft's log reaches the snapshot threshold, the server passes it the encoded state machine,
+//! and Raft compacts the log. A server that restarts or lags far behind loads such a snapshot.
 //!
 //! # How this differs from the thesis
 //!
-//! - Clients do not register: their name and the number of the operation are enough. So the number
-//!   of a client's latest operation is kept for ever, a few bytes each, and only answers expire, in
-//!   the time of the log.
-//! - Answers that are known are given again without another entry.
+//! - Clients do not register: the client id and the operation number identify a request. Each
+//!   client's latest operation number is therefore kept forever, at a few bytes each. Only replies
+//!   expire, based on the timestamps in the log.
+//! - A stored reply is resent without appending another entry.
 
 mod bugs;
 mod invariants;
@@ -55,13 +53,13 @@ use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};
 pub use machine::{Machine, Request};
-pub use node::{Kv, Message};
-pub use params::{Params, Reads};
+pub use node::{Kv, KvMessage};
+pub use params::{Params, ReadPath};
 
 use crate::raft::Raft;
 use node::RAFT;
 use seedbed_services::protocol::{self, FileRange, Protocol, Schema, Selector};
-use seedbed_services::{Strain, Tolerance};
+use seedbed_services::{FaultClass, Tolerance};
 
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
@@ -70,6 +68,10 @@ impl Protocol for Kv {
 
     fn standing(&self) -> Vec<u64> {
         self.raft().standing()
+    }
+
+    fn current_term(&self) -> Option<u64> {
+        self.raft().current_term()
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
@@ -107,9 +109,9 @@ impl Protocol for Kv {
         Raft::core(&params.raft, hosts, rng)
     }
 
-    /// All that the store promises rests on what Raft promises of its log.
-    fn promises_beyond(params: &Params, strain: Strain, property: &str) -> bool {
-        Raft::promises_beyond(&params.raft, strain, property)
+    /// All of the store's guarantees derive from Raft's.
+    fn promises_beyond(params: &Params, fault_class: FaultClass, property: &str) -> bool {
+        Raft::promises_beyond(&params.raft, fault_class, property)
     }
 
     fn liveness_bound(params: &Params, hosts: usize) -> Duration {

@@ -2,51 +2,54 @@
 
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
-use seedbed_sim::{Answer, Context, DiskError, Hosted, Hosts, Node, NodeId, OpId, Upward, codec};
+use seedbed_sim::{
+    Answer, Context, DiskError, Hosted, HostedOutput, Hosts, Node, NodeId, OpId, codec,
+};
 use serde::{Deserialize, Serialize};
 
-use super::bugs::Bug;
+use super::bugs::{self, Bug};
 use super::machine::{Machine, Request};
-use super::params::{Params, Reads};
+use super::params::{Params, ReadPath};
+use crate::planted;
 use crate::raft::{self, Raft};
 use seedbed_services::kv::Applied;
 use seedbed_services::{Command, Committed, Kv as KvService, KvOp, LogOp, LogRet};
 
-/// Where Raft's files are.
+/// The directory of Raft's files.
 pub(super) const RAFT: &str = "raft";
 
-/// A server.
+/// A server of the key/value store.
 #[derive(Debug, Serialize)]
 pub struct Kv {
     #[serde(skip)]
     pub(super) params: Params,
     pub(super) raft: Hosted<Raft>,
     pub(super) machine: Machine,
-    /// Reads that wait until everything that was committed before them is known here.
+    /// Reads that wait for Raft's barrier.
     reads: VecMap<OpId, KvOp>,
 }
 
-/// All that servers say to each other is Raft's.
+/// A wrapped Raft message. The store has no messages of its own.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-pub struct Message(#[message(hosted = RAFT)] raft::Message);
+pub struct KvMessage(#[message(hosted = RAFT)] raft::Message);
 
 impl Hosts<Raft> for Kv {
-    fn message(message: raft::Message) -> Message {
-        Message(message)
+    fn message(message: raft::Message) -> KvMessage {
+        KvMessage(message)
     }
 
     fn timer(timer: raft::Timer) -> raft::Timer {
         timer
     }
 
-    fn inner(message: &Message) -> Option<&raft::Message> {
+    fn inner(message: &KvMessage) -> Option<&raft::Message> {
         Some(&message.0)
     }
 }
 
 impl Node for Kv {
     type Service = KvService;
-    type Message = Message;
+    type Message = KvMessage;
     type Timer = raft::Timer;
     type Params = Params;
 
@@ -55,49 +58,39 @@ impl Node for Kv {
         let (raft, upward) = Hosted::boot(ctx, RAFT, &options);
         let params = params.clone();
         let mut server = Kv { params, raft, machine: Machine::default(), reads: VecMap::new() };
-        server.take_up(ctx, upward);
+        server.process_output(ctx, upward);
         server
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
-        self.ask_raft(ctx, |raft, ctx| raft.on_message(ctx, from, message.0));
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: KvMessage) {
+        self.run_raft(ctx, |raft, ctx| raft.on_message(ctx, from, message.0));
     }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: raft::Timer) {
-        self.ask_raft(ctx, |raft, ctx| raft.on_timer(ctx, timer));
+        self.run_raft(ctx, |raft, ctx| raft.on_timer(ctx, timer));
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
-        // planted bug reads-own-state: what else would it say?
-        if op.is_read() && self.has(Bug::ReadsOwnState) {
-            return ctx.reply(id, self.machine.read(&op));
-        }
-        // Only who leads can append: others make sure that they may answer.
-        if op.is_read() && (self.params.reads == Reads::Barrier || !self.raft.is_leader()) {
+        planted!(self, ReadsOwnState if op.is_read() => return bugs::read_local(self, ctx, id, op));
+        // Only the leader can append, so other servers always use the barrier.
+        if op.is_read() && (self.params.reads == ReadPath::Barrier || !self.raft.is_leader()) {
             self.reads.insert(id, op);
-            return self.ask_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Barrier));
+            return self.run_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Barrier));
         }
-        // planted bug no-sessions: it cannot know.
-        if let Some(answer) = self.machine.sessions().answer_to(id)
-            && !self.has(Bug::NoSessions)
-        {
+        let stored = self.machine.sessions().answer_to(id);
+        planted!(self, NoSessions => let stored = None);
+        if let Some(answer) = stored {
             return ctx.reply(id, answer.clone());
         }
         let at_ns = ctx.now().nanos().max(0) as u64;
         let request = Request { id, at_ns, op };
-        // planted bug answers-on-append: it will be committed, will it not?
-        if self.has(Bug::AnswersOnAppend) && self.raft.is_leader() {
-            let mut soon = self.machine.clone();
-            soon.apply(soon.applied() + 1, Some(&request), u64::MAX);
-            if let Some(answer) = soon.sessions().answer_to(id) {
-                ctx.reply(id, answer.clone());
-            }
-        }
+        planted!(self, AnswersOnAppend => bugs::reply_early(self, ctx, &request));
         let command = Command::Bytes(codec::encode(&request).into());
-        self.ask_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Append(command)));
+        self.run_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Append(command)));
     }
 
-    /// What invariants look at is Raft's, and the state machine, which changes with each entry.
+    /// Invariants read Raft's state and the state machine, which changes only with the applied
+    /// index.
     fn stamp(&self) -> Option<u64> {
         let mut stamp = Digest::from_value(self.raft.stamp()?);
         stamp.fold(self.machine.applied());
@@ -106,45 +99,41 @@ impl Node for Kv {
 
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
         match self.raft.disk_error(ctx, &error) {
-            Some(upward) => self.take_up(ctx, upward),
+            Some(upward) => self.process_output(ctx, upward),
             None => ctx.crash(),
         }
     }
 }
 
 impl Kv {
-    /// The Raft node inside.
+    /// The embedded Raft node.
     pub fn raft(&self) -> &Raft {
         &self.raft
     }
 
-    /// What the log has led to here.
+    /// This server's state machine.
     pub fn machine(&self) -> &Machine {
         &self.machine
     }
 
-    fn has(&self, bug: Bug) -> bool {
-        self.params.bug == Some(bug)
-    }
-
-    /// Lets Raft handle something, and takes up what comes of it.
-    pub(super) fn ask_raft(
+    /// Runs a Raft handler and processes its output.
+    pub(super) fn run_raft(
         &mut self,
         ctx: &mut Context<'_, Self>,
         handle: impl FnOnce(&mut Raft, &mut Context<'_, Raft>),
     ) {
         let ((), upward) = self.raft.run(ctx, handle);
-        self.take_up(ctx, upward);
+        self.process_output(ctx, upward);
     }
 
-    /// Applies what is committed, and answers clients.
-    fn take_up(&mut self, ctx: &mut Context<'_, Self>, upward: Vec<Upward<Raft>>) {
+    /// Applies committed entries and replies to clients.
+    fn process_output(&mut self, ctx: &mut Context<'_, Self>, upward: Vec<HostedOutput<Raft>>) {
         self.load_snapshot(ctx);
         for up in upward {
             match up {
-                Upward::Delivered(item) => self.apply(ctx, item),
-                Upward::Replied(id, answer) => self.on_answer(ctx, id, answer),
-                Upward::Accepted(id, index) => ctx.accepted(id, index),
+                HostedOutput::Delivered(item) => self.apply(ctx, item),
+                HostedOutput::Replied(id, answer) => self.on_answer(ctx, id, answer),
+                HostedOutput::Accepted(id, index) => ctx.accepted(id, index),
             }
         }
         self.take_snapshot(ctx);
@@ -156,31 +145,28 @@ impl Kv {
             return;
         }
         let request: Option<Request> = command.map(|command| match command {
-            Command::Bytes(bytes) => codec::decode(&bytes).expect("a request of this protocol"),
-            Command::Number(_) | Command::Text(_) => unreachable!("no client asks Raft itself"),
+            Command::Bytes(bytes) => codec::decode(&bytes).expect("entries hold encoded requests"),
+            Command::Number(_) | Command::Text(_) => unreachable!("the store appends only bytes"),
         });
-        // planted bug expiry-by-own-clock: sessions end when this host thinks so.
-        let mut timeout = self.params.session_timeout.0;
-        if self.has(Bug::ExpiryByOwnClock) {
-            timeout = timeout.saturating_sub(ctx.elapsed().as_nanos() as u64);
-        }
+        let timeout = self.params.session_timeout.0;
+        planted!(self, ExpiryByOwnClock => let timeout = bugs::subtract_uptime(ctx, timeout));
         let is_new = self.machine.apply_with(index, request.as_ref(), timeout, self.params.bug);
         if let Some(request) = request.filter(|_| is_new) {
             ctx.deliver(Applied { index, op: Some(request.op) });
         }
     }
 
-    /// Raft has answered what it was asked for a client.
+    /// Turns Raft's reply into a reply to the client.
     fn on_answer(&mut self, ctx: &mut Context<'_, Self>, id: OpId, answer: Answer<LogRet>) {
         let read = self.reads.remove(&id);
         let answer = match (answer, read) {
             (Answer::Done(_) | Answer::Once(_), Some(read)) => {
                 Answer::Done(self.machine.read(&read))
             }
-            // A client that has asked twice is answered once.
+            // The second barrier of a retried read: the client already has its reply.
             (Answer::Done(LogRet::Done) | Answer::Once(LogRet::Done), None) => return,
-            // It is applied. Only if the client has given it up and asked for more meanwhile, its
-            // answer is gone.
+            // The entry is applied. Its reply is missing only if the client has since sent a later
+            // request.
             (Answer::Done(_) | Answer::Once(_), None) => {
                 match self.machine.sessions().answer_to(id) {
                     Some(answer) => Answer::Done(answer.clone()),

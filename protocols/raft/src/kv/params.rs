@@ -8,15 +8,15 @@ use seedbed_services::options::options;
 use seedbed_services::units::Nanos;
 
 options! {
-    /// How the store is run.
+    /// The options of the key/value store.
     pub struct Params {
-        /// The options of the Raft that replicates the log. Its planted bugs work here, too.
+        /// The options of the underlying Raft, including its planted bugs.
         #[nested(raft::Params::schema)]
         pub raft: raft::Params = raft::Params::default(),
-        /// How reads find out what is committed.
-        pub reads: Reads = Reads::Barrier,
-        /// How long the answer to a client's last operation is kept, in the time of the log, so
-        /// that it can be given again.
+        /// How servers keep reads linearizable.
+        pub reads: ReadPath = ReadPath::Barrier,
+        /// How long the reply to a client's last operation is kept for retries, measured by the
+        /// timestamps in the log.
         #[range("0s..1000h", usual = "1s..24h")]
         pub session_timeout: Nanos = Nanos::from_secs(60),
         /// Plants a published bug.
@@ -24,14 +24,14 @@ options! {
     }
 }
 
-/// How reads find out what is committed.
+/// How servers keep reads linearizable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Reads {
-    /// Whoever is asked makes sure that it knows all that was committed before, as `raft.reads`
-    /// says: by a round of heartbeats, or by a lease. Any host can answer.
+pub enum ReadPath {
+    /// The server first catches up with the leader's commit index. The leader confirms that index
+    /// with a heartbeat round or a lease (see `raft.reads`). Any host can answer.
     Barrier,
-    /// They are entries of the log like writes (thesis, section 6.4): slower, and there is nothing
-    /// to be proven about them. A server that does not lead cannot append, and answers as above.
+    /// Reads go through the log like writes (thesis, section 6.4). This is slower, but trivially
+    /// correct. Followers cannot append, so they still use the barrier.
     Log,
 }

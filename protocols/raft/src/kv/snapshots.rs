@@ -1,32 +1,35 @@
-//! Snapshots: what the log has led to, in the place of the log.
+//! Snapshots of the state machine.
 //!
-//! Raft says when its log has grown too long, keeps what it is given, and sends it to servers that
-//! are too far behind.
+//! Raft decides when a snapshot is due, persists it, and sends it to servers that lag too far.
 
 use seedbed_sim::Context;
 
+use super::bugs::{self, Bug};
 use super::machine::Machine;
 use super::node::Kv;
+use crate::planted;
 use crate::raft::Content;
 use seedbed_services::kv::Applied;
 
 impl Kv {
-    /// Gives Raft the state for the entries that led to it, if its log is too long.
+    /// Passes the encoded state to Raft if a snapshot is due.
     pub(super) fn take_snapshot(&mut self, ctx: &mut Context<'_, Self>) {
         if self.raft.is_snapshot_due() {
-            let state = self.machine.encode_with(self.params.bug);
-            self.ask_raft(ctx, |raft, ctx| raft.take_hosted_snapshot(ctx, state));
+            let state = self.machine.encode();
+            planted!(self, SessionsNotInSnapshot => let state = bugs::omit_sessions(&self.machine));
+            planted!(self, AppliedIndexApart => let state = bugs::lower_applied(&self.machine));
+            self.run_raft(ctx, |raft, ctx| raft.take_hosted_snapshot(ctx, state));
         }
     }
 
-    /// Takes over the state of a snapshot that is ahead of this one: after a restart, and where the
-    /// leader has sent its own. Raft delivers what follows it.
+    /// Loads Raft's snapshot if it is ahead of the state machine, as after a restart or
+    /// InstallSnapshot. Raft then delivers the entries that follow it.
     pub(super) fn load_snapshot(&mut self, ctx: &mut Context<'_, Self>) {
         let snapshot = self.raft.snapshot();
         if let Content::Hosted(state) = &snapshot.content
             && snapshot.index > self.machine.applied()
         {
-            self.machine = Machine::decode(state).expect("Raft has checked that it is whole");
+            self.machine = Machine::decode(state).expect("Raft has verified the snapshot");
             ctx.deliver(Applied { index: self.machine.applied(), op: None });
         }
     }

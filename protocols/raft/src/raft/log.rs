@@ -1,44 +1,44 @@
-//! The replicated log as a node holds it in memory.
+//! The in-memory log.
 
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::members::Members;
+use super::membership::Members;
 use seedbed_services::Command;
 
 /// A term: Raft's logical clock. 0 is before the first election.
 pub type Term = u64;
-/// A place in the log, from 1. 0 is before the first entry.
+/// A position in the log, starting at 1. 0 is before the first entry.
 pub type Index = u64;
 
-/// One entry.
+/// A log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The term of the leader that created it.
     pub term: Term,
-    /// What it says.
+    /// The content.
     pub payload: Payload,
 }
 
-/// What an entry says.
+/// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Payload {
-    /// Nothing: a new leader's no-op.
+    /// A new leader's no-op.
     Noop,
-    /// What a client asked for.
+    /// A client's command.
     Command(Command),
-    /// From here on these are the members of the cluster (section 6).
+    /// A new cluster configuration (section 6).
     Members(Members),
 }
 
 impl Entry {
-    /// An entry that a client asked for.
+    /// Creates an entry with a client's command.
     pub fn command(term: Term, command: Command) -> Self {
         Entry { term, payload: Payload::Command(command) }
     }
 
-    /// What a client asked for, if one did.
+    /// The client's command, if the entry has one.
     pub fn as_command(&self) -> Option<&Command> {
         match &self.payload {
             Payload::Command(command) => Some(command),
@@ -47,71 +47,69 @@ impl Entry {
     }
 }
 
-/// The log: entries without gaps, from behind its *base* on. What lies at or below the base is
-/// committed, and has been given up for a snapshot (section 7).
+/// The consecutive entries after the *base* index. Entries up to the base are committed and have
+/// been compacted into a snapshot (section 7).
 ///
-/// - Terms never decrease along it.
-/// - Entries are added at its end, and removed from its end; from its beginning only when a
-///   snapshot has them.
-/// - What is known to be committed is never removed otherwise.
+/// - Terms never decrease along the log.
+/// - Entries are appended and truncated at the end. Only compaction removes them from the start.
+/// - Committed entries are never truncated.
 ///
-/// It remembers enough of its own changes to tell a reader with a [`LogCursor`] from where on it
-/// may differ from what the reader saw: invariants look at what is new, and at nothing twice.
+/// The log records its truncations, so a reader with a [`LogCursor`] can find the first changed
+/// index. Invariants use this to check each entry only once.
 #[derive(Clone, Debug)]
 pub struct Log {
     base: Index,
     /// The term of the entry at `base`, 0 if that is 0.
     base_term: Term,
     entries: Vec<Entry>,
-    /// Which life of the host this log is of: a new one is new to every reader.
-    life: u32,
+    /// The host's incarnation. A restart invalidates all cursors.
+    incarnation: u32,
     version: u64,
-    /// Cuts with the version that made them. Versions and indices both increase: a cut at or above
-    /// a later one tells no reader anything that the later one does not.
-    cuts: Vec<Cut>,
+    /// Invariant: versions and indices both increase. A truncation supersedes earlier ones at the
+    /// same or a higher index.
+    cuts: Vec<Truncation>,
 }
 
 /// Everything from `index` on was removed or replaced.
 #[derive(Clone, Copy, Debug)]
-struct Cut {
+struct Truncation {
     version: u64,
     index: Index,
 }
 
-/// Where a reader of one log stands. A new cursor has read nothing.
+/// A reader's position in a log. A new cursor has read nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogCursor {
-    life: u32,
+    incarnation: u32,
     version: u64,
     len: u64,
 }
 
 impl LogCursor {
-    /// The last index of the log when the reader was there.
+    /// The log's last index at the previous read.
     pub fn len(&self) -> u64 {
         self.len
     }
 
-    /// Whether the log was empty, or has never been looked at.
+    /// Whether the log was empty or has never been read.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 }
 
 impl Log {
-    /// The log of a host in its life number `life`, with what its disk has kept behind `base`, an
-    /// entry of `base_term`.
-    pub fn new(life: u32, (base, base_term): (Index, Term), entries: Vec<Entry>) -> Self {
-        Log { base, base_term, entries, life, version: 0, cuts: Vec::new() }
+    /// Creates the log of an incarnation from the recovered `entries`, which follow index `base`.
+    pub fn new(incarnation: u32, (base, base_term): (Index, Term), entries: Vec<Entry>) -> Self {
+        Log { base, base_term, entries, incarnation, version: 0, cuts: Vec::new() }
     }
 
-    /// The index before the first entry that is still there.
+    /// The index before the first retained entry.
     #[inline]
     pub fn base(&self) -> Index {
         self.base
     }
 
-    /// Counts every change but compaction.
+    /// A counter of all changes except compaction.
     #[inline]
     pub fn version(&self) -> u64 {
         self.version
@@ -128,18 +126,17 @@ impl Log {
         self.entries.last().map_or(self.base_term, |entry| entry.term)
     }
 
-    /// The entry at an index, if it is still there.
+    /// The entry at an index, unless it is compacted or past the end.
     pub fn get(&self, index: Index) -> Option<&Entry> {
         self.entries.get(usize::try_from(index.checked_sub(self.base + 1)?).ok()?)
     }
 
-    /// The term at an index, that of the base included; 0 is the term of index 0. None beyond the
-    /// end, and below the base.
+    /// The term at an index, from the base to the last index. Index 0 has term 0.
     pub fn term_at(&self, index: Index) -> Option<Term> {
         if index == self.base { Some(self.base_term) } else { self.get(index).map(|it| it.term) }
     }
 
-    /// At most `count` entries from `index` on, which lies behind the base.
+    /// At most `count` entries starting at `index`, which should be greater than the base.
     pub fn from(&self, index: Index, count: usize) -> &[Entry] {
         let start = (index.max(self.base + 1) - self.base - 1) as usize;
         let start = start.min(self.entries.len());
@@ -147,19 +144,19 @@ impl Log {
         &self.entries[start..end]
     }
 
-    /// All entries that are still there.
+    /// All retained entries.
     pub fn entries(&self) -> &[Entry] {
         &self.entries
     }
 
-    /// The first index that the log has of the run of entries with the term of the one at `index`.
+    /// The first retained index that has the same term as `index`.
     pub fn first_of_term_at(&self, index: Index) -> Index {
         let Some(term) = self.term_at(index) else { return self.last_index() + 1 };
         // Terms never decrease along the log.
         self.base + self.entries.partition_point(|entry| entry.term < term) as u64 + 1
     }
 
-    /// The last index of `term`, if the log has an entry of it or its base is one.
+    /// The last index with `term`, if any. The base counts as well.
     pub fn last_of_term(&self, term: Term) -> Option<Index> {
         let end = self.base + self.entries.partition_point(|entry| entry.term <= term) as u64;
         (self.term_at(end) == Some(term) && end > 0).then_some(end)
@@ -174,12 +171,12 @@ impl Log {
 
     /// Removes the entry at `index` and all that follow.
     pub(super) fn truncate_from(&mut self, index: Index) {
-        assert!(index > self.base, "what is in a snapshot is committed, and cannot conflict");
+        assert!(index > self.base, "compacted entries are committed and cannot conflict");
         self.cut(index);
         self.entries.truncate((index - self.base) as usize - 1);
     }
 
-    /// Gives up the entries up to `index`, which a snapshot has: the log says what it said.
+    /// Discards the entries up to `index`, which a snapshot covers. Cursors stay valid.
     pub(super) fn compact(&mut self, index: Index) {
         if let Some(term) = self.term_at(index).filter(|_| index > self.base) {
             self.entries.drain(..(index - self.base) as usize);
@@ -187,18 +184,18 @@ impl Log {
         }
     }
 
-    /// Gives up all entries for a snapshot that ends at `index`, with one of `term`.
+    /// Replaces all entries with a snapshot that ends at `index` and `term`.
     pub(super) fn restart(&mut self, index: Index, term: Term) {
         self.cut(1);
         self.entries.clear();
         (self.base, self.base_term) = (index, term);
     }
 
-    /// Replaces one entry and keeps those behind it: what no log of Raft may do. For a planted bug.
+    /// Overwrites one entry and keeps the later ones. Only a planted bug does this.
     pub(super) fn replace(&mut self, index: Index, entry: Entry) {
         self.cut(index);
-        let place = (index - self.base) as usize - 1;
-        self.entries[place] = entry;
+        let slot = (index - self.base) as usize - 1;
+        self.entries[slot] = entry;
     }
 
     fn cut(&mut self, index: Index) {
@@ -206,19 +203,19 @@ impl Log {
         while self.cuts.last().is_some_and(|cut| cut.index >= index) {
             self.cuts.pop();
         }
-        self.cuts.push(Cut { version: self.version, index });
+        self.cuts.push(Truncation { version: self.version, index });
     }
 
-    /// Whether the reader has seen the log as it is.
+    /// Whether the log is unchanged since the cursor's last read.
     #[inline]
     pub fn seen_by(&self, cursor: &LogCursor) -> bool {
-        cursor.version == self.version && cursor.life == self.life
+        cursor.version == self.version && cursor.incarnation == self.incarnation
     }
 
-    /// The lowest index at which the log may differ from what the reader saw (one past its end, if
-    /// nothing does), and moves the cursor.
+    /// Advances the cursor and returns the lowest index that may have changed since its last read.
+    /// Returns the last index plus 1 if nothing changed.
     pub fn changed_since(&self, cursor: &mut LogCursor) -> Index {
-        let unchanged = if cursor.life == self.life {
+        let unchanged = if cursor.incarnation == self.incarnation {
             let later = self.cuts.partition_point(|cut| cut.version <= cursor.version);
             let cut = self.cuts.get(later).map_or(u64::MAX, |cut| cut.index - 1);
             cut.min(cursor.len)
@@ -226,12 +223,12 @@ impl Log {
             0
         };
         let len = self.last_index();
-        *cursor = LogCursor { life: self.life, version: self.version, len };
+        *cursor = LogCursor { incarnation: self.incarnation, version: self.version, len };
         unchanged + 1
     }
 }
 
-/// Reports show the entries, and what they stand behind.
+/// Reports show only the base and the entries.
 impl Serialize for Log {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut log = serializer.serialize_struct("Log", 2)?;
@@ -262,8 +259,8 @@ mod tests {
         assert_eq!(last, [None, Some(2), None, Some(5), Some(6), None]);
     }
 
-    /// Section 7: what a snapshot has is gone, but for the term of its last entry, which the check
-    /// of the next append needs.
+    /// Section 7: compaction keeps the term of the last compacted entry for the next consistency
+    /// check.
     #[test]
     fn a_compacted_log_keeps_its_indices() {
         let mut log = log(&[1, 1, 4, 4, 4, 6]);
@@ -283,8 +280,7 @@ mod tests {
         assert_eq!((log.last_index(), log.last_term(), log.entries()), (20, 7, &[][..]));
     }
 
-    /// A reader that trusts its cursor sees the same log as one that reads everything, whatever
-    /// happened in between.
+    /// Incremental reads with a cursor give the same log as a full read.
     #[test]
     fn a_cursor_misses_nothing() {
         let mut state = 7_u64;
@@ -304,7 +300,7 @@ mod tests {
                 2 => {
                     let kept = log.entries().to_vec();
                     let base = (log.base(), log.base_term);
-                    log = Log::new(log.life + 1, base, kept);
+                    log = Log::new(log.incarnation + 1, base, kept);
                 }
                 3 if count > 20 => log.compact(base + 1 + draw(count)),
                 4..=6 => drop(log.append(noop(draw(1000)))),
@@ -312,7 +308,7 @@ mod tests {
                     let reader = (reader as usize + draw(2) as usize) % 3;
                     let from = log.changed_since(&mut cursors[reader]) as usize - 1;
                     let copy = &mut copies[reader];
-                    // What was given up for a snapshot is as the reader knew it, or is not asked.
+                    // Compacted entries are padded and not compared.
                     copy.truncate(from);
                     copy.resize(copy.len().max(log.base() as usize), noop(0));
                     copy.extend_from_slice(log.from(copy.len() as u64 + 1, usize::MAX));

@@ -1,38 +1,38 @@
-//! What Raft nodes say to each other.
+//! The messages between Raft nodes.
 
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::log::{Entry, Index, Term};
 
-/// A message. The sender's identity comes with its arrival, so the paper's `candidateId` and
-/// `leaderId` are not repeated inside.
+/// A Raft message. The network identifies the sender, so the paper's `candidateId` and `leaderId`
+/// are omitted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, seedbed_sim::Message)]
 #[serde(rename_all = "kebab-case")]
 pub enum Message {
-    /// A follower that has heard of no leader for an election timeout asks whether it would be
-    /// elected (thesis, section 9.6). It has not begun a term yet.
+    /// After an election timeout, a follower asks whether it would be elected (thesis, section
+    /// 9.6). It has not incremented its term yet.
     PreVote {
-        /// The sender's term: it would be a candidate in the next.
+        /// The sender's current term. It would campaign in the next term.
         term: Term,
-        /// The index of the last entry of its log, 0 if that is empty.
+        /// The sender's last log index, or 0 if its log is empty.
         last_index: Index,
         /// The term of that entry, 0 if there is none.
         last_term: Term,
-        /// Whether the receiver has told the sender of a leader, and the sender hears nothing of
-        /// it. So they hear each other, and the receiver might lead both.
+        /// Whether the sender knows of a leader but cannot communicate with it. The receiver then
+        /// sends [`Message::Unheard`] to the leader.
         appeals: bool,
     },
-    /// The answer to [`Message::PreVote`]: no promise, and nothing is written for it.
+    /// The reply to [`Message::PreVote`]. It is neither binding nor persisted.
     PreVoteReply {
-        /// The sender's term: a higher one tells a host that it lags.
+        /// The sender's term, so that a lagging host can catch up.
         term: Term,
-        /// Whether the sender would vote for it.
+        /// Whether the sender would vote for the receiver.
         granted: bool,
-        /// Whether that is because the sender hears from a leader.
+        /// Whether the sender refused because it has an active leader.
         has_leader: bool,
     },
-    /// A follower tells its leader of a voter that does not hear from it, but from the sender.
+    /// A follower tells its leader about a voter that can reach the follower but not the leader.
     Unheard {
         /// The sender's term.
         term: Term,
@@ -43,83 +43,84 @@ pub enum Message {
     Vote {
         /// The term in which the sender is a candidate.
         term: Term,
-        /// The index of the last entry of its log, 0 if that is empty.
+        /// The candidate's last log index, or 0 if its log is empty.
         last_index: Index,
         /// The term of that entry, 0 if there is none.
         last_term: Term,
-        /// Whether the leader has asked for this election (thesis, section 3.10): those that hear
-        /// from a leader ignore any other candidate.
+        /// Whether the leader requested this election (thesis, section 3.10). Hosts with an active
+        /// leader ignore all other candidates.
         handover: bool,
     },
-    /// The answer to [`Message::Vote`]. A candidate sends one to itself, too, so that its own vote
-    /// counts when it is durable and not before.
+    /// The reply to [`Message::Vote`]. A candidate also sends one to itself, so that its own vote
+    /// counts only when it is durable.
     VoteReply {
-        /// The sender's term, after it saw the request: a higher one deposes the candidate.
+        /// The sender's term after handling the request. A higher term ends the candidacy.
         term: Term,
-        /// Whether the sender's vote of this term is the candidate's.
+        /// Whether the sender voted for the candidate.
         granted: bool,
     },
     /// AppendEntries: new entries for a follower's log, or none, as a heartbeat (section 5.3).
     AppendEntries(Append),
-    /// The answer to [`Message::AppendEntries`].
+    /// The reply to [`Message::AppendEntries`].
     AppendReply {
         /// The sender's term: a higher one deposes the leader.
         term: Term,
-        /// The round of the request, which the sender thereby confirms.
+        /// The heartbeat round, echoed from the request.
         round: u64,
-        /// What became of the entries.
+        /// Whether the follower accepted the entries.
         outcome: AppendOutcome,
     },
-    /// InstallSnapshot: a piece of the leader's snapshot, for a follower that needs entries which
-    /// the leader has no more (section 7).
-    InstallSnapshot(Piece),
-    /// The answer to [`Message::InstallSnapshot`], but for the last piece: when the whole snapshot
-    /// is durable, the follower has the log up to its end, and says so with an `append-reply`.
+    /// InstallSnapshot: a chunk of the leader's snapshot, for a follower that needs compacted
+    /// entries (section 7).
+    InstallSnapshot(SnapshotChunk),
+    /// The reply to each [`Message::InstallSnapshot`] chunk except the last. The follower
+    /// acknowledges the complete snapshot with an `append-reply` once it is durable.
     InstallReply {
         /// The sender's term: a higher one deposes the leader.
         term: Term,
         /// The last index of the snapshot.
         index: Index,
-        /// How many bytes of it the follower has.
+        /// The number of bytes that the follower has received.
         received: u64,
     },
-    /// TimeoutNow: the leader hands over to the receiver, which begins an election at once (thesis,
-    /// section 3.10).
+    /// TimeoutNow: the leader tells the receiver to start an election immediately (thesis, section
+    /// 3.10).
     TimeoutNow {
         /// The leader's term.
         term: Term,
     },
-    /// From a leader to itself: its own log is durable up to here. The paper lets a leader write
-    /// to its disk while its followers do (thesis, section 10.2.1); it counts itself only then.
+    /// From a leader to itself: its log is durable up to `index`. The leader writes in parallel
+    /// with its followers (thesis, section 10.2.1), and counts toward the quorum only after this
+    /// message.
     Persisted {
         /// The term in which the entries were written.
         term: Term,
         /// The last entry that is durable.
         index: Index,
     },
-    /// From a host to itself: a snapshot is durable, so that what it replaces can go.
+    /// From a host to itself: a snapshot is durable, so the log can be compacted.
     SnapshotSaved {
-        /// The sender's term when it began to write. Of no consequence.
+        /// The sender's term when the write started. The handler ignores it.
         term: Term,
         /// The last index of the snapshot.
         index: Index,
     },
-    /// A host that was asked to read asks its leader how far the log is committed (section 8; the
-    /// paper serves all reads at the leader, so this message is ours).
+    /// A follower requests the leader's commit index to serve a read. This message is an extension:
+    /// the paper serves all reads at the leader (section 8).
     ReadIndex {
         /// The sender's term.
         term: Term,
-        /// The sender's own number for the question.
+        /// The request id, unique per sender.
         serial: u64,
     },
-    /// The answer to [`Message::ReadIndex`].
+    /// The reply to [`Message::ReadIndex`].
     ReadIndexReply {
         /// The leader's term.
         term: Term,
-        /// The number of the question.
+        /// The id of the request.
         serial: u64,
-        /// Everything committed before the question was asked lies at or below this index; none
-        /// if the leader cannot know, because it has committed nothing in its own term yet.
+        /// An index that covers every entry committed before the request. `None` if the leader has
+        /// not yet committed an entry in its term.
         commit: Option<Index>,
     },
 }
@@ -133,10 +134,10 @@ pub struct Append {
     pub prev_index: Index,
     /// The term of that entry.
     pub prev_term: Term,
-    /// How far the leader knows the log to be committed.
+    /// The leader's commit index.
     pub commit: Index,
-    /// Counts up with every read that the leader has to confirm, and comes back in the answer: an
-    /// answer to a message sent after the read began says that nobody has replaced the leader.
+    /// The current heartbeat round, which the reply echoes. The leader uses it to confirm its
+    /// leadership for reads and leases.
     pub round: u64,
     /// The new entries, from `prev_index + 1` on. None in a heartbeat.
     pub entries: Vec<Entry>,
@@ -144,36 +145,35 @@ pub struct Append {
 
 /// The body of [`Message::InstallSnapshot`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Piece {
+pub struct SnapshotChunk {
     /// The leader's term.
     pub term: Term,
-    /// The snapshot replaces all entries up to here.
+    /// The last index that the snapshot covers.
     pub index: Index,
-    /// The term of the last of them.
+    /// The term of the entry at `index`.
     pub index_term: Term,
-    /// Where the piece begins, in bytes from the beginning of the snapshot.
+    /// The byte offset of this chunk in the snapshot.
     pub offset: u64,
     /// The size of the whole snapshot in bytes.
     pub size: u64,
-    /// The bytes.
+    /// The chunk's data.
     #[serde(with = "seedbed_sim::codec::bytes")]
     pub bytes: Vec<u8>,
 }
 
-/// What became of the entries of an append.
+/// The result of an AppendEntries request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AppendOutcome {
-    /// The follower's log agrees with the leader's up to here, durably: what the request was
-    /// about, not what else the follower may have.
+    /// The follower's durable log matches the leader's up to `index`. Later entries may differ.
     Matched {
         /// `prev_index` of the request plus the number of its entries.
         index: Index,
     },
-    /// The follower has no entry at `prev_index`, or one of another term. The hint lets the leader
-    /// skip all entries of that term at once (section 5.3, at its end).
+    /// The follower's entry at `prev_index` is missing or has a different term. The hint lets the
+    /// leader skip all entries of that term at once (end of section 5.3).
     Conflict {
-        /// `prev_index` of the request, by which a leader recognises a late answer.
+        /// `prev_index` of the request, so that the leader can detect a late reply.
         rejected: Index,
         /// The term of the follower's entry at `prev_index`; none if its log is too short.
         term: Option<Term>,
@@ -194,7 +194,7 @@ impl Message {
             | Message::VoteReply { term, .. }
             | Message::AppendEntries(Append { term, .. })
             | Message::AppendReply { term, .. }
-            | Message::InstallSnapshot(Piece { term, .. })
+            | Message::InstallSnapshot(SnapshotChunk { term, .. })
             | Message::InstallReply { term, .. }
             | Message::TimeoutNow { term }
             | Message::Persisted { term, .. }
@@ -206,8 +206,7 @@ impl Message {
 }
 
 impl Message {
-    /// Whether it is a candidate that asks, or one that would like to be, and no leader has told it
-    /// to.
+    /// Whether this is a pre-vote or vote request outside a leadership transfer.
     pub fn is_candidacy(&self) -> bool {
         matches!(self, Message::PreVote { .. } | Message::Vote { handover: false, .. })
     }

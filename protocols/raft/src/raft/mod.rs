@@ -1,82 +1,104 @@
 //! Raft: a replicated log with a strong leader.
 //!
 //! Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)",
-//! 2014. Section numbers below are that paper's; "the thesis" is Ongaro's, of the same year.
+//! 2014. Section numbers refer to that paper. "The thesis" is Ongaro's dissertation of the same
+//!       year.
+//!
+//! # Reading order
+//!
+//! | file | content | thesis |
+//! |---|---|---|
+//! | `log.rs` | entries, terms and indices | 3.5 |
+//! | `message.rs` | the RPCs | figure 3.1 |
+//! | `basics.rs` | node state, dispatch and the term rules | 3.3 |
+//! | `election.rs` | pre-vote, campaigning and voting | 3.4, 3.6.1, 9.6 |
+//! | `replication.rs` | AppendEntries and the commit rule | 3.5, 3.6.2 |
+//! | `persistence.rs` | writes, syncs and restarts | 3.8 |
+//! | `leadership.rs` | heartbeats, stepping down, leadership transfer | 3.10, 6.2 |
+//! | `membership.rs` | quorums and membership changes | 4 |
+//! | `compaction.rs` | snapshots | 5 |
+//! | `clients.rs` | client writes, reads and leases | 6 |
+//! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
+//!
+//! The other modules support the algorithm: `params` (options), `storage` (file formats),
+//! [`invariants`], `metrics` (milestones, selectors and measures) and `bugs`.
+//!
+//! Skip every `planted!` line when reading. It is the hook for a planted bug, and does nothing
+//! unless a scenario selects that bug.
 //!
 //! # The log
 //!
-//! Every host holds a log of commands. Raft makes the logs agree: once an entry is *committed*, it
-//! is at its index in the log of every later leader, and no host ever applies another one there.
-//! A state machine that applies committed entries in order is then the same on every host.
-//! (Section 5.3. In memory: [`Log`]; on the disk: `storage`.)
+//! Every host stores a log of commands. Once an entry is *committed*, every later leader has it at
+//! the same index, and no host applies a different entry there. All hosts apply committed entries
+//! in order, so their state machines agree. (Section 5.3; [`Log`].)
 //!
 //! # Terms
 //!
-//! Time is divided into *terms*, numbered by consecutive integers; each begins with an election and
-//! has at most one leader. Every message carries its sender's term. Who sees a higher one adopts it
-//! and is a follower; who gets a message of a lower one ignores it, but for telling the sender.
-//! That is one place in the code ([`Raft`]'s `on_message`), so no other handler ever sees a message
-//! that is not of its own term. (Section 5.1.)
+//! Time is divided into consecutively numbered *terms*. Each term starts with an election and has
+//! at most one leader. Every message carries its sender's term. A host that sees a higher term
+//! adopts it and becomes a follower. It rejects requests with a lower term. One function, `handle`,
+//! enforces these rules, so the other handlers see only messages of the current term. (Section
+//! 5.1.)
 //!
 //! # Leader election
 //!
-//! Each host is a *follower*, a *candidate* or the *leader*. A follower that hears of no leader for
-//! an election timeout, drawn anew each time, begins a term of its own, votes for itself and asks
-//! the others. A host gives one vote a term, to the first who asks and whose log is at least as
-//! up-to-date as its own. A majority of votes makes a leader: two majorities share a host, so a
-//! term has one leader at most, and an elected leader's log has every committed entry. (Sections
-//! 5.2 and 5.4.1; `candidate`.)
+//! Each host is a *follower*, a *candidate* or the *leader*. If a follower hears from no leader
+//! within a random election timeout, it starts a new term, votes for itself and requests votes. A
+//! host grants one vote per term, to the first candidate whose log is at least as up-to-date as its
+//! own. A majority of votes wins. Any two majorities overlap, so a term has at most one leader, and
+//! that leader has every committed entry. (Sections 5.2 and 5.4.1.)
 //!
-//! Three rules keep hosts that cannot win from disturbing those that work. Before it begins a term,
-//! a follower asks around whether it would be elected (`pre_vote`; thesis, section 9.6). Who hears
-//! from a leader ignores candidates, and a leader that no majority answers steps down
-//! (`check_quorum`; section 6, at its end; thesis, section 6.2). And a leader may tell a follower
-//! to take over, whom the others do not ignore (thesis, section 3.10; `handover`).
+//! Three extensions reduce disruption:
+//!
+//! - A follower starts a new term only if a majority would elect it (`pre_vote`; thesis, section
+//!   9.6).
+//! - Hosts with an active leader ignore candidates, and a leader that loses its quorum steps down
+//!   (`check_quorum`; end of section 6; thesis, section 6.2).
+//! - A leader can transfer leadership to a follower, which the others do not ignore (thesis,
+//!   section 3.10).
 //!
 //! # Replication
 //!
-//! The leader appends what clients ask for, and sends entries to its followers together with the
-//! index and the term of the entry before them. A follower takes them only if it has that entry:
-//! by induction, two logs that have an entry of the same index and term agree up to it. A follower
-//! that refuses says where its conflicting term begins, and the leader tries again from there. What
-//! conflicts is removed from the follower's log, and nothing else ever is. (Section 5.3.)
+//! The leader appends client commands and sends them to its followers, with the index and term of
+//! the preceding entry. A follower accepts them only if it has that entry. By induction, two logs
+//! that share an index and term are identical up to that index. A follower that rejects entries
+//! reports where its conflicting term starts, and the leader retries from there. Followers truncate
+//! their logs only on a conflict. (Section 5.3.)
 //!
-//! Of each follower the leader knows how far their logs agree, and from there on it sends without
-//! waiting for answers, up to a window (thesis, section 10.2.2; `progress`). What gets lost shows
-//! in the answer to the next message, or to a heartbeat.
+//! Once the leader knows where a follower's log matches, it pipelines messages up to a window
+//! (thesis, section 10.2.2). The reply to the next message or heartbeat reveals any loss.
 //!
 //! # Commitment
 //!
-//! An entry of the leader's own term is committed when a majority has it on disk; all before it
-//! are committed with it. Entries of earlier terms are never committed by counting: figure 8 of the
-//! paper shows a majority that is not enough. (Section 5.4.2; `replication`.)
+//! An entry of the leader's own term is committed when a majority has it on disk. This also commits
+//! all earlier entries. Entries of earlier terms are never committed by counting replicas; figure 8
+//! of the paper shows why. (Section 5.4.2.)
 //!
 //! # Snapshots
 //!
-//! A log cannot grow for ever. A host writes down the state that its committed entries have led to,
-//! and when that is durable gives them up. A follower that needs entries which the leader has no
-//! more gets the leader's snapshot, in pieces. (Section 7; [`Snapshot`].)
+//! To bound the log, a host writes a snapshot of its committed state. Once the snapshot is durable,
+//! the host discards the entries that it covers. A follower that needs discarded entries receives
+//! the leader's snapshot in chunks. (Section 7; [`Snapshot`].)
 //!
-//! # Who takes part
+//! # Membership
 //!
-//! The members are in the log, too. A configuration counts from the moment that it is appended, and
-//! the next change waits until it is committed. Voters change all at once, through a configuration
-//! that is both the old and the new and needs a majority of each; or one at a time, so that any two
-//! majorities overlap. New hosts listen first, and vote when they have caught up. (Section 6;
-//! thesis, chapter 4; [`Members`], `change`.)
+//! Configurations are log entries. Each takes effect when it is appended, and the next change waits
+//! until it is committed. Voters change either through a joint configuration or one at a time, so
+//! old and new quorums always overlap. New hosts join as learners and become voters after catching
+//! up. (Section 6; thesis, chapter 4; [`Members`].)
 //!
 //! # Reads
 //!
-//! Reads write nothing, but who answers must know that it is not outdated. (Section 8; thesis,
-//! section 6.4; `reads`.)
+//! Reads bypass the log, so a host must confirm that its state is current before it replies.
+//! (Section 8; thesis, section 6.4.)
 //!
-//! # What is on the disk
+//! # Persistence
 //!
-//! Term, vote, log and snapshot. All of it is written before anything is promised that depends on
-//! it: a vote, an acknowledgement, a leader's counting of itself. Every promise goes through one
-//! function (`promise`), which calls `ctx.sync()` first. The commit index is not kept: a restarted
-//! host knows what its snapshot holds, and learns the rest from the leader. (`storage`, where it is
-//! also told how a torn tail differs from damage.)
+//! Term, vote, log and snapshot are persistent. They must be durable before a host votes,
+//! acknowledges entries, or counts itself toward a quorum. All such messages go through
+//! `send_after_sync`. The commit index is volatile: a restarted host starts from its snapshot and
+//! learns the rest from the leader. `storage` explains how recovery tells a torn tail from
+//! corruption.
 //!
 //! # Disk stalls
 //!
@@ -97,74 +119,64 @@
 //!
 //! # How this differs from the paper
 //!
-//! - The leader writes to its disk while its followers do (thesis, section 10.2.1), and so it tells
-//!   itself what is durable, in a message of its own kind (`persisted`). Snapshots become durable
-//!   in the same way (`snapshot-saved`).
-//! - Heartbeats carry no entries. Each begins a *round* whose number comes back in the answers:
-//!   that tells a leader whether it still is one, for reads, for leases and for stepping down.
-//! - The paper has only the leader answer reads. Here any host does: a follower asks its leader how
-//!   far the log is committed (`read-index`), and answers from its own log when it is committed as
-//!   far. So a host answers only with a complete log; while it cannot know, it refuses, and the
-//!   client asks again.
-//! - It wants no more of the network than datagrams: what is lost is found missing and sent again.
-//!   Over ordered streams it works as well, and ignores `on_disconnect`: the next heartbeat, or the
-//!   next election, finds out all that it must know.
-//! - The no-op at the start of a term is a choice (`noop`), and so are most rules of the thesis:
-//!   see [`Params`]. With pre-vote, check-quorum and the no-op turned off and a window of 1, this
-//!   is the Raft of figure 2.
-//! - A leader that has lost a voter whom others still hear hands over to one of those (`handover`).
-//! - After a crash, a host that leases may rest on ignores candidates for as long as if it had just
-//!   heard from a leader. The thesis does not speak of it.
+//! - The leader writes to its disk in parallel with its followers (thesis, section 10.2.1). A
+//!   message to itself (`persisted`) signals that the write is durable. Snapshots use the same
+//!   mechanism (`snapshot-saved`).
+//! - Heartbeats carry no entries. Each starts a numbered *round* that the replies echo. Rounds
+//!   confirm the leadership for reads, leases and `check_quorum`.
+//! - Followers also serve reads. A follower requests the leader's commit index (`read-index`) and
+//!   replies once its own commit index reaches it. If it cannot get the index, it refuses the read
+//!   and the client retries.
+//! - Datagrams are sufficient, because lost messages are detected and resent. Ordered streams also
+//!   work. `on_disconnect` is ignored, since heartbeats and elections detect failures.
+//! - The no-op at the start of a term and most extensions from the thesis are optional: see
+//!   [`Params`]. Without pre-vote, check-quorum and the no-op, and with a window of 1, this is the
+//!   Raft of figure 2.
+//! - A leader that cannot reach a voter transfers leadership to a follower that can.
+//! - With leases, a restarted host ignores candidates as if it had just heard from a leader. The
+//!   thesis does not cover this case.
 //!
-//! # What is left out
+//! # Limitations
 //!
-//! A host whose log is damaged stays away until it reads well again; it is not mended from the
-//! others. And membership knows hosts by their names alone: one that comes back with a blank disk
-//! under its old name may vote twice, and must be given a new one.
+//! A host with a corrupt log stays down until the log is readable again; other replicas do not
+//! repair it. Members are identified only by name. A host that returns with a blank disk needs a
+//! new name, or it may vote twice.
 
+mod basics;
 mod bugs;
-mod candidate;
-mod change;
-mod follower;
-mod handover;
+mod clients;
+mod compaction;
+mod election;
 pub mod invariants;
-mod leader;
+mod leadership;
 mod log;
-mod measures;
-mod members;
+mod membership;
 mod message;
-mod milestones;
-mod node;
+mod metrics;
 mod params;
-mod progress;
-mod quorum;
-mod reads;
+mod persistence;
+mod pipelining;
 mod replication;
-mod rounds;
-mod snapshot;
 mod storage;
 
 use std::time::Duration;
 
-use seedbed_services::{Strain, Tolerance};
+use seedbed_services::{FaultClass, Tolerance};
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
+pub use basics::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use bugs::{BUGS, Bug};
-pub use candidate::Candidate;
-pub use follower::Follower;
-pub use leader::Leader;
+pub use compaction::{Content, Snapshot};
 pub use log::{Entry, Index, Log, LogCursor, Payload, Term};
-pub use members::{Members, Roster};
-pub use message::{Append, AppendOutcome, Message, Piece};
-pub use node::{Raft, Role, Timer};
+pub use membership::{ConfigHistory, Members};
+pub use message::{Append, AppendOutcome, Message, SnapshotChunk};
 pub use params::{Membership, Params, Reads};
-pub use progress::{Flow, Install, Progress};
-pub use snapshot::{Content, Snapshot};
+pub use pipelining::{Flow, Install, Progress};
 
 use seedbed_services::measure::Measure;
 use seedbed_services::protocol::{self, CLIENTS_FINISHED, FileRange, Protocol, Schema, Selector};
 
-/// Liveness is promised within so many of the longest election timeouts.
+/// The liveness bound, in multiples of the longest election timeout.
 const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
 
 impl Protocol for Raft {
@@ -177,20 +189,24 @@ impl Protocol for Raft {
         vec![self.term(), self.commit(), self.log().last_index()]
     }
 
+    fn current_term(&self) -> Option<u64> {
+        Some(self.term())
+    }
+
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        milestones::milestones()
+        metrics::milestones()
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::measures()
+        metrics::measures()
     }
 
     fn selectors() -> Vec<Selector<Self>> {
-        milestones::selectors()
+        metrics::selectors()
     }
 
     fn bugs() -> &'static [protocol::Bug] {
@@ -201,11 +217,10 @@ impl Protocol for Raft {
         params.bug.map(Bug::name)
     }
 
-    /// A majority must be up. Disks must keep what they said they have: an entry is committed by
-    /// a majority of copies and not by one more, and a host that has lost its copy without knowing
-    /// it votes for a log that lacks it. A copy that is noticed to be damaged is another matter:
-    /// its host stays away, as if it were down. Nothing that is safe rests on a clock (section
-    /// 5.6), but for leases.
+    /// A majority must be up, and disks must keep synced data. A committed entry may be on a bare
+    /// majority, so a host that silently loses it may elect a leader without it. Detected
+    /// corruption is tolerated like a crash, because the host stays down. Safety depends on clocks
+    /// only with leases (section 5.6).
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         let minority = hosts.saturating_sub(1) / 2;
         Tolerance {
@@ -220,9 +235,9 @@ impl Protocol for Raft {
         Some(storage::checked_ranges(&world.durable(host)))
     }
 
-    /// Any majority, drawn anew each time. Hosts outside can keep it from making progress only
-    /// without `pre_vote` and `check_quorum`: one that can send and not receive then deposes one
-    /// leader after the other (scenario `raft/faults/deaf-host`).
+    /// A random majority. Other hosts can block its progress only without `pre_vote` and
+    /// `check_quorum`. A host that can send but not receive then deposes every leader (scenario
+    /// `raft/faults/deaf-host`).
     fn core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
         let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
         rng.shuffle(&mut core);
@@ -231,28 +246,29 @@ impl Protocol for Raft {
         Some(core)
     }
 
-    /// Safety needs no clock (section 5.6: it must not depend on timing), and no majority that is
-    /// up. Where disks forget or messages lie, two leaders may share a term, and what is left is
-    /// what each host sees to alone.
-    fn promises_beyond(params: &Params, strain: Strain, property: &str) -> bool {
+    /// Safety needs neither accurate clocks (section 5.6) nor a running majority. If disks lose
+    /// data or messages are corrupted, two leaders may share a term, and only host-local invariants
+    /// still hold.
+    fn promises_beyond(params: &Params, fault_class: FaultClass, property: &str) -> bool {
         let rests_on_clocks = ["lease-disjoint", "log-consistent"].contains(&property);
-        let left: &[&str] = match strain {
-            Strain::Crashes => return true,
-            Strain::Clocks if params.reads == Reads::Lease && rests_on_clocks => return false,
-            Strain::Clocks => return property != CLIENTS_FINISHED,
-            Strain::Amnesia => &["commit-rule", "leader-append-only", "persist-before-send"],
-            Strain::Disks | Strain::Rot => {
+        let left: &[&str] = match fault_class {
+            FaultClass::Crashes => return true,
+            FaultClass::Clocks if params.reads == Reads::Lease && rests_on_clocks => return false,
+            FaultClass::Clocks => return property != CLIENTS_FINISHED,
+            FaultClass::Amnesia => &["commit-rule", "leader-append-only", "persist-before-send"],
+            FaultClass::Disks | FaultClass::Rot => {
                 &["commit-rule", "leader-append-only", "persist-before-send"]
             }
-            Strain::Corruption | Strain::Misdirection => &["leader-append-only", "one-vote"],
+            FaultClass::Corruption | FaultClass::Misdirection => {
+                &["leader-append-only", "one-vote"]
+            }
         };
         left.contains(&property)
     }
 
-    /// Ten of the longest election timeouts: an election is won in the first or second, split votes
-    /// and terms that the partition left behind take a few more, and the rest is for followers to
-    /// catch up. A log whose replication takes longer than that (a round trip for each `batch_max`
-    /// entries missed) needs a longer timeout, or larger batches.
+    /// Ten of the longest election timeouts. An election takes one or two. Split votes and terms
+    /// raised during a partition take a few more. The rest lets followers catch up, at one round
+    /// trip per `batch_max` entries. A longer backlog needs a longer timeout or larger batches.
     fn liveness_bound(params: &Params, _: usize) -> Duration {
         params.election_timeout().1 * ELECTION_TIMEOUTS_UNTIL_LIVE
     }

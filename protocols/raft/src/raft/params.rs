@@ -10,122 +10,115 @@ use super::bugs::Bug;
 use seedbed_services::options::options;
 use seedbed_services::units::{Nanos, Size};
 
-/// The most that `clock_drift_ppm` may be.
 const DRIFT_PPM_MAX: u32 = 100_000;
 
 options! {
-    /// The options of Raft, as a scenario's `params` give them.
+    /// The options of Raft, set in a scenario's `params`.
     pub struct Params {
-        /// A follower that hears from no leader for a time drawn uniformly from this range becomes
-        /// a candidate; so does a candidate that neither wins nor loses. The paper suggests 150 to
-        /// 300 ms (section 9.3). The lower bound must be well above `heartbeat` plus the time that
-        /// a message takes, or healthy leaders are deposed; a narrow range makes elections split
-        /// again and again.
+        /// The range of the random election timeout. A host starts an election if it hears from no
+        /// leader for this long. The paper suggests 150 to 300 ms (section 9.3). The lower bound
+        /// must be well above `heartbeat` plus the message latency, or healthy leaders are deposed.
+        /// A narrow range causes repeated split votes.
         #[range("1ns..1000h", usual = "10ms..10s")]
         #[serde(deserialize_with = "ordered_range")]
         pub election_timeout: [Nanos; 2] = [Nanos::from_millis(150), Nanos::from_millis(300)],
-        /// How often a leader tells its followers that it is alive. It also sends lost entries
-        /// again and spreads the commit index, so followers lag by up to this. A third of the lower
-        /// election timeout, or less, survives the loss of single messages. Much less is only
+        /// The interval between a leader's heartbeats. Heartbeats also trigger retransmission and
+        /// carry the commit index, so followers lag by up to this time. A third of the shortest
+        /// election timeout tolerates single lost messages. Much shorter intervals only add
         /// traffic.
         #[range("1ns..1000h", usual = "1ms..10s")]
         pub heartbeat: Nanos = Nanos::from_millis(50),
-        /// How many entries an append-entries message carries at most. 64 keeps messages short
-        /// beside what an election timeout allows; 1 makes a follower that was away take a round
-        /// trip for each entry that it missed.
+        /// The maximum number of entries in an append-entries message. With 1, a lagging follower
+        /// needs one message for each missed entry.
         #[range("1..1000000", usual = "1..10000")]
         pub batch_max: u32 = 64,
-        /// How many messages with entries may be on their way to a follower before it has answered
-        /// the first (thesis, section 10.2.2). With 1, what clients ask meanwhile gathers into one
-        /// batch: fewer messages, and a round trip more until a busy leader's newest entry is sent.
-        /// On a network that reorders, more of them in flight are more that come out of order and
-        /// are sent again.
+        /// The maximum number of unacknowledged messages with entries per follower (thesis, section
+        /// 10.2.2). With 1, requests accumulate into batches, which saves messages but adds up to a
+        /// round trip of latency. A larger window causes more retransmissions on a network that
+        /// reorders.
         #[range("1..1000000", usual = "1..256")]
         pub window: u32 = 4,
-        /// Whether a leader sends entries to its followers while its own disk still writes them
-        /// (thesis, section 10.2.1). `false` adds its disk's latency to every commit.
+        /// Whether a leader sends entries to its followers while it writes them to its own disk
+        /// (thesis, section 10.2.1). `false` adds the leader's disk latency to every commit.
         pub parallel_write: bool = true,
-        /// Whether a new leader appends an entry without a command (section 8). Until a leader has
-        /// committed an entry of its own term it cannot commit earlier ones, nor answer a read, nor
-        /// change the membership: with `false`, all of them wait for the next append of a client,
-        /// and reads after the last append are refused for ever if a leader was elected since.
-        /// `false` is for experiments in which the index of a client's command matters, as in
-        /// course labs.
+        /// Whether a new leader appends a no-op entry (section 8). A leader must commit an entry of
+        /// its own term before it can commit earlier entries, serve reads or change the membership.
+        /// With `false`, these wait for the next client append, possibly forever. Use `false` when
+        /// the index of a client's command matters, as in course labs.
         pub noop: bool = true,
-        /// Whether a host asks around before it begins an election, and begins none unless a
-        /// majority would vote for it (thesis, section 9.6). Without it, a host that was cut off
-        /// comes back with a high term and deposes a healthy leader. Costs a round trip an
-        /// election.
+        /// Whether a host starts an election only after confirming that a majority would vote for
+        /// it (thesis, section 9.6). Without pre-vote, a partitioned host rejoins with a high term
+        /// and deposes a healthy leader. It costs one round trip per election.
         pub pre_vote: bool = true,
-        /// Whether a leader that no majority answers for an election timeout steps down (thesis,
-        /// section 6.2), and hosts that hear from a leader ignore candidates (section 6, at its
-        /// end). Without it, a leader that can send but not receive stays in office, and hosts that
-        /// were removed disturb those that were not. This option also makes a leader step down when
-        /// its disk stalls for four of the longest election timeouts.
+        /// Whether a leader steps down after an election timeout without replies from a majority
+        /// (thesis, section 6.2). The leader also steps down when its disk stalls for four of the
+        /// longest election timeouts. In addition, hosts with an active leader ignore candidates
+        /// (end of section 6). Without this option, a leader that can send but not receive remains
+        /// leader, and removed hosts disrupt the cluster.
         pub check_quorum: bool = true,
-        /// How a leader makes sure that it still leads before it answers a read.
+        /// How a leader confirms its leadership before it answers a read.
         pub reads: Reads = Reads::Index,
-        /// With leases: by how many millionths the clock of any host may run too fast or too slow.
-        /// A lease ends that much earlier. A clock that is worse makes stale reads.
+        /// The maximum clock drift that leases assume, in parts per million. Leases are shortened
+        /// accordingly. A larger actual drift can cause stale reads.
         #[range("0..100000", usual = "0..20000")]
         pub clock_drift_ppm: u32 = 500,
-        /// How the cluster passes from one configuration to another.
+        /// The algorithm for membership changes.
         pub membership: Membership = Membership::Joint,
-        /// A host takes a snapshot after this number of applied entries (section 7).
-        /// The log keeps what was appended since the snapshot before, so that followers that lag a
-        /// little need none. Never, if absent.
+        /// A host takes a snapshot after this number of applied entries (section 7). The log keeps
+        /// the entries since the previous snapshot, so slightly lagging followers need no snapshot.
+        /// Omit it to disable this threshold.
         #[range("1..1000000000", usual = "1..100000")]
         pub snapshot_entries: Option<NonZeroU32> = None,
-        /// A host takes a snapshot when its log takes so much of its disk, and did not while it
-        /// took the last one. Never, if absent. A snapshot holds all that a client can read, so its
-        /// size grows with the log's history: a size well above that of a few hundred entries saves
-        /// work.
+        /// A host takes a snapshot when its log has grown by this size since the last one. Omit it
+        /// to disable this threshold. A snapshot of the `log` service contains the whole history,
+        /// so choose a size well above a few hundred entries.
         #[range("0B..1024GiB", usual = "100B..1GiB")]
         pub snapshot_size: Option<Size> = None,
-        /// A snapshot is sent in pieces of at most this size. One piece is on its way at a time, so
-        /// a snapshot takes a round trip for each.
+        /// The maximum size of a snapshot chunk. One chunk is in flight at a time, so each takes a
+        /// round trip.
         #[range("1B..1GiB", usual = "16B..16MiB")]
         pub snapshot_chunk: Size = Size(16 << 10),
         /// Plants a published bug.
         pub bug: Option<Bug> = None,
-        /// Whether another protocol keeps its state in this log, and so gives it its snapshots. It
-        /// says so itself.
+        /// Whether another protocol embeds Raft and supplies the snapshots. That protocol sets this
+        /// field.
         #[serde(skip)]
         pub hosted: bool = false,
     }
 }
 
-/// How a leader makes sure that it still leads before it answers a read.
+/// How a leader confirms its leadership before it answers a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reads {
-    /// It hears from a majority after the read has come (section 8; thesis, section 6.4): a round
-    /// trip each, and safe whatever clocks do.
+    /// A majority acknowledges a heartbeat sent after the read arrived (section 8; thesis, section
+    /// 6.4). This costs a round trip and does not depend on clocks.
     Index,
-    /// It has heard from a majority so lately that none of them can have voted for another (thesis,
-    /// section 6.4.1): no messages, and only as safe as the clocks. Needs `check_quorum`.
+    /// A majority acknowledged a heartbeat so recently that no other leader can exist yet (thesis,
+    /// section 6.4.1). This needs no messages, but is safe only with bounded clock drift. Hosts
+    /// with an active leader ignore candidates, as with `check_quorum`.
     Lease,
 }
 
-/// How the cluster passes from one configuration to another.
+/// The algorithm for membership changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Membership {
-    /// Through one that is both (section 6): any change in two steps.
+    /// Joint consensus (section 6): any change takes two steps.
     Joint,
-    /// One host at a time (thesis, section 4.1): majorities that differ by one host overlap.
+    /// One voter at a time (thesis, section 4.1), so old and new majorities overlap.
     Single,
 }
 
 impl Params {
-    /// The bounds between which election timeouts are drawn.
+    /// The shortest and the longest election timeout.
     pub fn election_timeout(&self) -> (Duration, Duration) {
         let [low, high] = self.election_timeout;
         (Duration::from_nanos(low.0), Duration::from_nanos(high.0.max(low.0)))
     }
 
     /// Whether a host that hears from a leader ignores candidates.
-    pub fn is_loyal(&self) -> bool {
+    pub fn has_leader_stickiness(&self) -> bool {
         self.check_quorum || self.reads == Reads::Lease
     }
 
@@ -134,9 +127,9 @@ impl Params {
         Duration::from_nanos(self.heartbeat.0)
     }
 
-    /// How long after it has asked a majority, on its own clock, a leader may rely on their answer.
-    /// They grant no other vote within the shortest election timeout; their clocks may run fast
-    /// meanwhile, and the leader's slow.
+    /// The lease duration on the leader's clock, from the start of a confirmed round. Followers
+    /// withhold votes for the shortest election timeout. The lease is shorter, because their clocks
+    /// may run fast and the leader's slow.
     pub fn lease(&self) -> Duration {
         let millionths = 1_000_000 - 2 * self.clock_drift_ppm.min(DRIFT_PPM_MAX);
         self.election_timeout().0 * millionths / 1_000_000
@@ -146,7 +139,9 @@ impl Params {
 fn ordered_range<'de, D: Deserializer<'de>>(deserializer: D) -> Result<[Nanos; 2], D::Error> {
     let [low, high] = <[Nanos; 2]>::deserialize(deserializer)?;
     if low > high {
-        return Err(D::Error::custom("the lower bound comes first: [\"150ms\", \"300ms\"]"));
+        return Err(D::Error::custom(
+            "the lower bound must come first, as in [\"150ms\", \"300ms\"]",
+        ));
     }
     Ok([low, high])
 }
@@ -176,8 +171,8 @@ mod tests {
         assert!(wrong(r#"{ "bug": "no-such-bug" }"#).contains("unknown variant"));
     }
 
-    /// While the slowest clock allowed shows a whole lease, the fastest shows no more than the
-    /// shortest election timeout.
+    /// A lease on the slowest allowed clock ends before the shortest election timeout on the
+    /// fastest.
     #[test]
     fn a_lease_ends_before_any_follower_may_vote() {
         for ppm in [0, 500, 20_000, DRIFT_PPM_MAX] {

@@ -1,120 +1,66 @@
-//! Replication, as the leader does it (section 5.3), and what it commits (section 5.4.2).
+//! Log replication (section 5.3) and the commit rule (section 5.4.2).
 
-use seedbed_sim::{NodeId, OpId};
+use seedbed_services::Committed;
+use seedbed_sim::NodeId;
 
-use super::bugs::Bug;
-use super::log::{Index, Payload, Term};
+use super::basics::{Ctx, Raft, Role};
+use super::bugs::{self, Bug};
+use super::log::{Entry, Index, Term};
 use super::message::{Append, AppendOutcome, Message};
-use super::node::{Ctx, Raft};
-use super::progress::Flow;
-use seedbed_services::{Command, LogRet};
+use super::metrics;
+use super::pipelining::Flow;
+use crate::planted;
 
-/// Taking entries, and sending them.
+/// The leader: sending entries.
 impl Raft {
-    /// A client asks for an append.
-    pub(super) fn on_append_request(&mut self, ctx: &mut Ctx<'_>, id: OpId, command: Command) {
-        // Thesis, section 3.10: a leader that hands over takes no more requests.
-        if let Some(handover) = &self.leader_mut().handover {
-            return ctx.refuse(id, Some(handover.to));
-        }
-        let index = self.append_entry(ctx, Payload::Command(command));
-        ctx.accepted(id, index);
-        // planted bug answers-on-append: it is in the leader's log, what can go wrong?
-        if self.has(Bug::AnswersOnAppend) {
-            ctx.reply(id, LogRet::Index(index));
-        } else {
-            self.leader_mut().waiting.push_back((index, id));
-        }
-        self.spread(ctx);
-        // planted bug failed-write-taken-back: as if nothing had been sent.
-        if self.has(Bug::FailedWriteTakenBack) && std::mem::take(&mut self.failed) {
-            self.truncate_log(ctx, index);
-        }
-    }
-
-    /// Sends what is new to the followers, and to the own disk.
-    pub(super) fn spread(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn replicate_and_persist(&mut self, ctx: &mut Ctx<'_>) {
         self.replicate_to_all(ctx);
         self.persist(ctx);
     }
 
-    /// Asks the disk for all that is in the log; one request at a time covers many appends.
-    pub(super) fn persist(&mut self, ctx: &mut Ctx<'_>) {
-        let (term, index) = (self.term, self.log.last_index());
-        let leader = self.leader_mut();
-        if leader.sync_age.is_some() || leader.persisted >= index {
-            return;
-        }
-        leader.sync_age = Some(0);
-        let message = Message::Persisted { term, index };
-        // planted bug leader-counts-itself-early: without waiting for the disk.
-        if self.has(Bug::LeaderCountsItselfEarly) {
-            let me = ctx.me();
-            return ctx.send(me, message);
-        }
-        let me = ctx.me();
-        self.promise(ctx, me, message);
-    }
-
-    /// The leader's own log is durable up to `index`.
-    pub(super) fn on_persisted(&mut self, ctx: &mut Ctx<'_>, index: Index) {
-        let leader = self.leader_mut();
-        leader.sync_age = None;
-        leader.persisted = leader.persisted.max(index);
-        self.commit_what_a_majority_has(ctx);
-        if self.is_leader() && !self.params.parallel_write {
-            self.replicate_to_all(ctx);
-        }
-        // Last, so that what clients are told now does not wait for it.
-        if self.is_leader() {
-            self.persist(ctx);
-        }
-    }
-
     pub(super) fn replicate_to_all(&mut self, ctx: &mut Ctx<'_>) {
-        for place in 0..self.leader_mut().progress.len() {
-            self.replicate(ctx, place);
+        for slot in 0..self.leader_mut().progress.len() {
+            self.replicate(ctx, slot);
         }
     }
 
-    /// Sends a host the entries that it needs, as many as may be on their way.
-    fn replicate(&mut self, ctx: &mut Ctx<'_>, place: usize) {
+    /// Sends a follower its missing entries, up to the window.
+    fn replicate(&mut self, ctx: &mut Ctx<'_>, slot: usize) {
         let (base, window) = (self.log.base(), self.params.window);
-        // The followers write to their disks while the leader writes to its own, or afterwards.
         let parallel = self.params.parallel_write;
         let last = if parallel { self.log.last_index() } else { self.leader_mut().persisted };
         loop {
-            let progress = &self.leader_mut().progress[place];
-            // Whatever was on its way, if it has not arrived, it cannot be sent again.
+            let progress = &self.leader_mut().progress[slot];
+            // The next entry has been compacted.
             if progress.next <= base && !matches!(progress.flow, Flow::Install(_)) {
-                return self.begin_install(ctx, place);
+                return self.begin_install(ctx, slot);
             }
             if progress.next > last || !progress.is_ready(window) {
                 return;
             }
             let count = (last + 1 - progress.next).min(u64::from(self.params.batch_max));
-            self.send_append(ctx, place, count as usize);
+            self.send_append(ctx, slot, count as usize);
         }
     }
 
-    /// Sends the next entries, at most `count`; none, and it is a heartbeat.
-    pub(super) fn send_append(&mut self, ctx: &mut Ctx<'_>, place: usize, mut count: usize) {
-        // A batch is as short as the leader likes.
+    /// Sends at most `count` entries. A count of 0 sends a heartbeat.
+    pub(super) fn send_append(&mut self, ctx: &mut Ctx<'_>, slot: usize, mut count: usize) {
+        // Any batch size is legal.
         if count > 0 && ctx.buggify("append-one") {
             count = 1;
         }
         let (term, commit) = (self.term, self.commit);
-        let progress = &self.leader_mut().progress[place];
+        let progress = &self.leader_mut().progress[slot];
         let (host, prev_index) = (progress.host, progress.next - 1);
         let waits_for_snapshot = matches!(progress.flow, Flow::Install(_));
         let prev_term = self.log.term_at(prev_index).filter(|_| !waits_for_snapshot);
-        // Everybody has what comes before the first entry.
+        // Index 0 matches every log.
         let (prev_index, prev_term) = prev_term.map_or((0, 0), |term| (prev_index, term));
         let entries =
             if count == 0 { Vec::new() } else { self.log.from(prev_index + 1, count).to_vec() };
         let leader = self.leader_mut();
         if !entries.is_empty() {
-            leader.progress[place].sent(prev_index + entries.len() as u64);
+            leader.progress[slot].sent(prev_index + entries.len() as u64);
         }
         let round = leader.rounds.current();
         let append = Append { term, prev_index, prev_term, commit, round, entries };
@@ -122,9 +68,112 @@ impl Raft {
     }
 }
 
-/// Hearing what became of them.
+/// The follower: accepting entries (section 5.3).
 impl Raft {
-    /// A follower has answered.
+    pub(super) fn on_append(&mut self, ctx: &mut Ctx<'_>, from: NodeId, append: Append) {
+        self.follow(ctx, from);
+        self.retry_read_index(ctx, from);
+        let Append { prev_index, prev_term, commit, round, entries, .. } = append;
+        // Compacted entries are committed, so they match the leader's.
+        let is_compacted = prev_index < self.log.base();
+        planted!(self, CompactedIsConflict if is_compacted => bugs::discard_log(self, ctx));
+        if !is_compacted && self.log.term_at(prev_index) != Some(prev_term) {
+            let outcome = self.conflict_at(prev_index);
+            let term = self.term;
+            return ctx.send(from, Message::AppendReply { term, round, outcome });
+        }
+        let index = prev_index + entries.len() as u64;
+        self.accept_entries(ctx, prev_index, entries);
+        planted!(self, AckOwnLastIndex => let index = self.log.last_index());
+        self.follow_commit(ctx, commit, index);
+        self.acknowledge(ctx, from, round, index);
+    }
+
+    /// Tells the leader that the logs match up to `index`, once the entries are durable.
+    pub(super) fn acknowledge(&self, ctx: &mut Ctx<'_>, leader: NodeId, round: u64, index: Index) {
+        let outcome = AppendOutcome::Matched { index };
+        let reply = Message::AppendReply { term: self.term, round, outcome };
+        planted!(self, AckBeforeSync => return ctx.send(leader, reply));
+        planted!(self, NamesNotSynced => return bugs::sync_data_only(self, ctx, leader, reply));
+        self.send_after_sync(ctx, leader, reply);
+    }
+
+    /// Accepts `leader` as the leader of the current term.
+    pub(super) fn follow(&mut self, ctx: &mut Ctx<'_>, leader: NodeId) {
+        self.heard_at = Some(ctx.elapsed());
+        match &mut self.role {
+            Role::Follower(follower) => {
+                follower.leader = Some(leader);
+                follower.canvass = None;
+                follower.told.clear();
+            }
+            // Section 5.2: a candidate recognizes the leader of its own term.
+            Role::Candidate(_) => {
+                planted!(self, SameTermStepDownClearsVote => bugs::clear_vote(self, ctx));
+                self.become_follower(ctx, Some(leader));
+            }
+            Role::Leader(_) => unreachable!("a leader never accepts entries"),
+        }
+        self.reset_election_timer(ctx);
+    }
+
+    /// The conflict hint for a request whose previous entry is not in this log.
+    fn conflict_at(&self, rejected: Index) -> AppendOutcome {
+        match self.log.term_at(rejected) {
+            None => {
+                let index = self.log.last_index() + 1;
+                AppendOutcome::Conflict { rejected, term: None, index }
+            }
+            Some(term) => {
+                let index = self.log.first_of_term_at(rejected);
+                AppendOutcome::Conflict { rejected, term: Some(term), index }
+            }
+        }
+    }
+
+    /// Appends the missing entries. Truncates only on a conflict, because a late message must not
+    /// shorten the log.
+    pub(super) fn accept_entries(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        prev_index: Index,
+        mut entries: Vec<Entry>,
+    ) {
+        let base = self.log.base();
+        let known = |(offset, entry): &(usize, &Entry)| {
+            let index = prev_index + 1 + *offset as u64;
+            index <= base || self.log.term_at(index) == Some(entry.term)
+        };
+        let skip = entries.iter().enumerate().take_while(known).count();
+        planted!(self, MatchingSuffixErased => let skip = bugs::skip(base, prev_index, &entries));
+        let first = prev_index + 1 + skip as u64;
+        let new = entries.split_off(skip);
+        if new.is_empty() {
+            return;
+        }
+        if first <= self.log.last_index() {
+            planted!(self, ConflictKeepsTail => return bugs::overwrite(self, ctx, first, &new));
+            ctx.reached(metrics::UNCOMMITTED_ENTRY_TRUNCATED);
+            ctx.note(|| format!("truncates conflicting entries from index {first}"));
+            self.truncate_log(ctx, first);
+        }
+        self.append_entries(ctx, new);
+        planted!(self, AppliesUncommitted => self.deliver_up_to(ctx, self.log.last_index()));
+    }
+
+    /// Figure 2: commits up to the leader's commit index, but not past the last entry known to
+    /// match.
+    fn follow_commit(&mut self, ctx: &mut Ctx<'_>, commit: Index, matched: Index) {
+        planted!(self, CommitBeyondLastNewEntry => let matched = self.log.last_index());
+        let commit = commit.min(matched);
+        planted!(self, CommitRegresses if commit < self.commit => self.commit = commit);
+        self.advance_commit(ctx, commit);
+        self.answer_reads(ctx);
+    }
+}
+
+/// The leader: handling replies and committing.
+impl Raft {
     pub(super) fn on_append_reply(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -132,73 +181,60 @@ impl Raft {
         round: u64,
         outcome: AppendOutcome,
     ) {
-        let Some(place) = self.leader_mut().place_of(from) else { return };
-        let progress = &mut self.leader_mut().progress[place];
+        let Some(slot) = self.leader_mut().slot_of(from) else { return };
+        let progress = &mut self.leader_mut().progress[slot];
         let confirms = round > progress.round;
         progress.round = progress.round.max(round);
         progress.silent = 0;
-        let is_news = match outcome {
-            AppendOutcome::Matched { index } => self.matched(place, index),
+        let advanced = match outcome {
+            AppendOutcome::Matched { index } => self.on_match(slot, index),
             AppendOutcome::Conflict { rejected, term, index } => {
-                self.back_up(place, rejected, term, index);
+                self.back_up(slot, rejected, term, index);
                 false
             }
         };
-        self.replicate(ctx, place);
-        // Of a round that a majority has answered, further answers say nothing.
+        self.replicate(ctx, slot);
+        // Further replies to a confirmed round change nothing.
         if confirms && round > self.leader_mut().rounds.confirmed() {
             self.confirm_rounds(ctx);
         }
-        if is_news {
+        if advanced {
             self.hand_over_if_ready(ctx);
-            self.commit_what_a_majority_has(ctx);
+            self.maybe_commit(ctx);
         }
         // A new host may have caught up.
-        if is_news && self.is_leader() {
+        if advanced && self.is_leader() {
             self.advance_change(ctx);
         }
     }
 
-    /// The follower's log agrees up to `index`. Returns whether that is news.
-    fn matched(&mut self, place: usize, mut index: Index) -> bool {
-        // planted bug match-from-own-last-index: whatever was asked, it has everything.
-        if self.has(Bug::MatchFromOwnLastIndex) {
-            index = self.log.last_index();
-        }
-        let regresses = self.has(Bug::MatchRegresses);
-        let progress = &mut self.leader_mut().progress[place];
-        // planted bug match-regresses: the latest answer counts.
-        if regresses && index < progress.matched {
-            progress.matched = index;
-            return false;
-        }
-        progress.agree(index)
+    /// Returns whether the follower's match index advanced.
+    fn on_match(&mut self, slot: usize, index: Index) -> bool {
+        planted!(self, MatchFromOwnLastIndex => let index = self.log.last_index());
+        planted!(self, MatchRegresses => return bugs::overwrite_match(self, slot, index));
+        self.leader_mut().progress[slot].record_match(index)
     }
 
-    /// Section 5.3, at its end: skip all of the follower's entries of the conflicting term, or go
-    /// to the last of the leader's own entries of it.
-    fn back_up(&mut self, place: usize, rejected: Index, term: Option<Term>, index: Index) {
+    /// End of section 5.3: resumes after the leader's last entry of the conflicting term. If the
+    /// leader has none, it skips that whole term.
+    fn back_up(&mut self, slot: usize, rejected: Index, term: Option<Term>, index: Index) {
         let own = term.and_then(|term| self.log.last_of_term(term)).map(|last| last + 1);
-        // planted bug back-up-ignores-hint: one entry earlier, then.
-        let own = own.filter(|_| !self.has(Bug::BackUpIgnoresHint));
-        let index = if self.has(Bug::BackUpIgnoresHint) { rejected } else { index };
-        self.leader_mut().progress[place].disagree(rejected, own.unwrap_or(index));
+        let hint = own.unwrap_or(index);
+        planted!(self, BackUpIgnoresHint => let hint = rejected);
+        self.leader_mut().progress[slot].record_conflict(rejected, hint);
     }
 
-    /// Section 5.4.2: an entry of the current term is committed when a majority has it, and with
-    /// it all before it. Entries of earlier terms are not committed by counting.
-    pub(super) fn commit_what_a_majority_has(&mut self, ctx: &mut Ctx<'_>) {
-        let index = self.held_by_majority(ctx.me());
+    /// Section 5.4.2: an entry of the current term commits, with all earlier entries, when a quorum
+    /// has it. Entries of earlier terms are never committed by counting replicas.
+    pub(super) fn maybe_commit(&mut self, ctx: &mut Ctx<'_>) {
+        let index = self.quorum_index(ctx.me());
         if index <= self.commit {
             return;
         }
-        // planted bug commit-stops-at-older-term: that one can never be committed.
-        let next_term = self.log.term_at(self.commit + 1);
-        if self.has(Bug::CommitStopsAtOlderTerm) && next_term != Some(self.term) {
-            return;
-        }
-        // planted bug prior-term-commit: of whatever term.
-        if self.log.term_at(index) != Some(self.term) && !self.has(Bug::PriorTermCommit) {
+        planted!(self, CommitStopsAtOlderTerm if bugs::next_entry_is_old(self) => return);
+        let is_current_term = self.log.term_at(index) == Some(self.term);
+        planted!(self, PriorTermCommit => let is_current_term = true);
+        if !is_current_term {
             return;
         }
         self.advance_commit(ctx, index);
@@ -207,9 +243,7 @@ impl Raft {
     }
 
     /// The highest index up to which a majority has the leader's log on disk.
-    fn held_by_majority(&mut self, me: NodeId) -> Index {
-        let by_half = self.has(Bug::CommitByHalf);
-        let by_union = self.has(Bug::JointDecidedByUnion);
+    fn quorum_index(&mut self, me: NodeId) -> Index {
         let members = self.roster.latest();
         let Some(leader) = self.as_leader() else { return 0 };
         let held = |host: NodeId| match leader.progress_of(host) {
@@ -217,27 +251,43 @@ impl Raft {
             None if host == me => leader.persisted,
             None => 0,
         };
-        // planted bug commit-by-half: a half is enough.
-        if by_half {
-            let mut all: Vec<Index> = members.voters.iter().map(|host| held(*host)).collect();
-            all.sort_unstable_by(|a, b| b.cmp(a));
-            return all.get((all.len() / 2).saturating_sub(1)).copied().unwrap_or(0);
+        planted!(self, CommitByHalf => return bugs::reached_by_half(members, held));
+        planted!(self, JointDecidedByUnion => return bugs::union(members).quorum_value(held));
+        members.quorum_value(held)
+    }
+}
+/// All roles: applying committed entries.
+impl Raft {
+    /// Raises the commit index and applies the newly committed entries in order (section 5.3).
+    pub(super) fn advance_commit(&mut self, ctx: &mut Ctx<'_>, commit: Index) {
+        if commit > self.commit {
+            self.commit = commit;
+            if std::mem::take(&mut self.restarted) {
+                ctx.reached(metrics::COMMIT_AFTER_RESTART);
+            }
+            self.deliver_up_to(ctx, commit);
         }
-        // planted bug joint-decided-by-union: one majority of all.
-        if by_union { members.union().reached(held) } else { members.reached(held) }
     }
 
-    /// Answers the clients whose entries are committed. What waits was appended in this term by
-    /// this leader, which removes nothing: so the entry at the index is theirs.
-    fn answer_waiting(&mut self, ctx: &mut Ctx<'_>) {
-        let commit = self.commit;
-        // planted bug index-from-zero: counted as programmers do.
-        let shift = u64::from(self.has(Bug::IndexFromZero));
-        let waiting = &mut self.leader_mut().waiting;
-        while let Some((index, id)) = waiting.front().copied().filter(|(index, _)| *index <= commit)
-        {
-            waiting.pop_front();
-            ctx.reply(id, LogRet::Index(index - shift));
+    /// Delivers the entries that this incarnation has not delivered yet. A hosting protocol loads
+    /// the snapshot itself, so it receives only the entries after the snapshot.
+    pub(super) fn deliver_up_to(&mut self, ctx: &mut Ctx<'_>, index: Index) {
+        if self.params.hosted {
+            self.delivered = self.delivered.max(self.snapshot.index);
+        }
+        while self.delivered < index {
+            let Some(entry) = self.applied(self.delivered + 1) else { return };
+            let (term, command) = (entry.term, entry.as_command().cloned());
+            self.delivered += 1;
+            ctx.deliver(Committed { index: self.delivered, term, command });
+        }
+    }
+
+    /// The entry at an index, from the snapshot or from the log.
+    fn applied(&self, index: Index) -> Option<&Entry> {
+        match self.snapshot.applied().get(index as usize - 1) {
+            Some(entry) => Some(entry),
+            None => self.log.get(index),
         }
     }
 }

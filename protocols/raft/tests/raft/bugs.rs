@@ -10,11 +10,10 @@ use seedbed_sim::CrashModel;
 
 use crate::driver::{Plan, run};
 
-/// Within so many seeds each bug must show.
+/// Each bug must be caught within this number of seeds.
 const SEEDS: u64 = 300;
 
-/// These need a situation that somebody sets up, or a disk that fails. A scenario of the library
-/// expects each of them.
+/// These bugs need a scripted situation or a disk fault. A library scenario covers each of them.
 const BY_SCENARIO: &[Bug] = &[
     Bug::BothLogEndsCompared,
     Bug::PreVoteHidesTerm,
@@ -38,7 +37,7 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::DamagedLogStartsEmpty,
 ];
 
-/// The conditions under which a bug shows soonest.
+/// The conditions that expose a bug fastest.
 fn plan_for(bug: Bug) -> Plan {
     let mut plan = Plan::new(5);
     match bug {
@@ -63,12 +62,12 @@ fn plan_for(bug: Bug) -> Plan {
             plan.crash_models = vec![CrashModel::Torn, CrashModel::Reorder];
         }
         Bug::CompactedIsConflict | Bug::SnapshotOfUncommitted => plan = plan.compacting(),
-        // A snapshot in one piece comes late as a whole.
+        // With a single chunk, one delayed message delivers a whole stale snapshot.
         Bug::InstallErasesSuffix | Bug::InstallRollsBack => {
             plan = plan.compacting();
             plan.params.snapshot_chunk = Size(1 << 20);
         }
-        // What is renamed or removed is lost or kept by itself.
+        // A crash must lose renames and deletions independently.
         Bug::LogCutBeforeSnapshot | Bug::SnapshotRenamedBeforeSync => {
             plan = plan.compacting();
             plan.crash_models = vec![CrashModel::Reorder];
@@ -112,33 +111,31 @@ fn each_bug_breaks_the_property_that_its_row_names() {
     assert!(missed.is_empty(), "not caught within {SEEDS} seeds: {missed:?}");
 }
 
-/// No invariant is there for show: each has a bug that breaks it.
 #[test]
 fn every_invariant_has_a_bug_that_breaks_it() {
     for invariant in Raft::invariants(&Params::default()) {
         let name = invariant.name();
-        assert!(BUGS.iter().any(|row| row.property == name), "{name} is broken by no bug");
+        assert!(BUGS.iter().any(|row| row.property == name), "no bug violates {name}");
     }
 }
 
-/// The same conditions without the bug break nothing: it is the bug that is caught.
+/// The same conditions cause no violation without the bug.
 #[test]
-fn the_conditions_of_the_bugs_are_no_bugs() {
+fn the_same_conditions_are_safe_without_the_bug() {
     let conditions =
         [(Bug::StaleVoteCounted, 40), (Bug::PriorTermCommit, 40), (Bug::TornTailNotCut, 4)];
     for (bug, seeds) in conditions {
         let plan = plan_for(bug);
         for seed in 0..seeds {
             let broken = run(&plan, seed).broken;
-            // Nobody is promised an end of elections that hectic, or of reads without a no-op.
+            // Liveness is not guaranteed with such short timeouts, or for reads without a no-op.
             let safe = broken.as_ref().is_none_or(|(property, _)| property == CLIENTS_FINISHED);
             assert!(safe, "{} at seed {seed}: {broken:?}", bug.name());
         }
     }
 }
 
-/// Each clause of the log checker is broken by some bug. Which clause is named first is the
-/// checker's business; here all that broke count.
+/// Counts all violated clauses, not only the first one reported.
 #[test]
 fn every_clause_of_the_log_checker_can_be_broken() {
     let mut missing: Vec<&str> =
@@ -152,12 +149,13 @@ fn every_clause_of_the_log_checker_can_be_broken() {
     ];
     for bug in bugs {
         let mut plan = plan_for(bug).planting(bug);
-        // Without a no-op the first command is at index 1, and counted from 0 that is none.
+        // Without a no-op the first command is at index 1, which the bug reports as the invalid
+        // index 0.
         plan.params.noop = bug != Bug::IndexFromZero;
         for seed in 0..60 {
             let clauses = run(&plan, seed).clauses;
             missing.retain(|clause| !clauses.iter().any(|broken| broken == clause));
         }
     }
-    assert!(missing.is_empty(), "clauses that nothing broke: {missing:?}");
+    assert!(missing.is_empty(), "clauses that no bug violated: {missing:?}");
 }

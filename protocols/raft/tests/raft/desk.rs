@@ -1,8 +1,8 @@
-//! One node on a desk, for tests of single sentences: how it gets into a state, and what it did.
+//! Helpers for single-node tests: they set up a state and inspect the effects.
 
 use seedbed_raft::raft::{Append, AppendOutcome, Entry, Index, Message, Params, Raft, Term, Timer};
 use seedbed_services::{Command, Committed, LogOp, LogRet};
-use seedbed_sim::testing::{Desk, Effect, EffectOf};
+use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 use seedbed_sim::{Answer, NodeId, OpId};
 
 pub(super) const ME: NodeId = NodeId::host(0);
@@ -12,8 +12,8 @@ pub(super) const OTHERS: [NodeId; 4] =
 pub(super) type Effects = Vec<EffectOf<Raft>>;
 
 /// One of five hosts.
-pub(super) fn host(params: Params) -> Desk<Raft> {
-    let mut desk = Desk::new(ME, 5, params, 1);
+pub(super) fn host(params: Params) -> NodeHarness<Raft> {
+    let mut desk = NodeHarness::new(ME, 5, params, 1);
     desk.boot();
     desk
 }
@@ -38,15 +38,15 @@ pub(super) fn append(
 }
 
 /// A follower of term `term` whose log has entries of these terms, all durable.
-pub(super) fn follower(params: Params, term: Term, terms: &[Term]) -> Desk<Raft> {
+pub(super) fn follower(params: Params, term: Term, terms: &[Term]) -> NodeHarness<Raft> {
     let mut desk = host(params);
     desk.message(OTHERS[0], append(term, (0, 0), entries(1, terms), 0));
     desk.complete_syncs();
     desk
 }
 
-/// A candidate, with its own vote. If it had to ask first, two others would vote for it.
-pub(super) fn candidate(params: Params, term_before: Term, terms: &[Term]) -> Desk<Raft> {
+/// A candidate that has passed any pre-vote and holds only its own vote.
+pub(super) fn candidate(params: Params, term_before: Term, terms: &[Term]) -> NodeHarness<Raft> {
     let mut desk = follower(params, term_before, terms);
     desk.timer(Timer::Election);
     for voter in &OTHERS[..2] {
@@ -61,7 +61,7 @@ pub(super) fn candidate(params: Params, term_before: Term, terms: &[Term]) -> De
 }
 
 /// A leader of the term after `term_before`, elected by the first two others.
-pub(super) fn leader(params: Params, term_before: Term, terms: &[Term]) -> Desk<Raft> {
+pub(super) fn leader(params: Params, term_before: Term, terms: &[Term]) -> NodeHarness<Raft> {
     let mut desk = candidate(params, term_before, terms);
     for voter in &OTHERS[..2] {
         desk.message(*voter, Message::VoteReply { term: term_before + 1, granted: true });
@@ -74,16 +74,16 @@ pub(super) fn client(number: u64) -> OpId {
     OpId { client: NodeId::client(0), number }
 }
 
-pub(super) fn submit(desk: &mut Desk<Raft>, number: u64) -> Effects {
+pub(super) fn submit(desk: &mut NodeHarness<Raft>, number: u64) -> Effects {
     desk.request(client(number), LogOp::Append(Command::Number(number)))
 }
 
-pub(super) fn matched(desk: &mut Desk<Raft>, from: NodeId, index: Index) -> Effects {
+pub(super) fn matched(desk: &mut NodeHarness<Raft>, from: NodeId, index: Index) -> Effects {
     matched_in_round(desk, from, index, 0)
 }
 
 pub(super) fn matched_in_round(
-    desk: &mut Desk<Raft>,
+    desk: &mut NodeHarness<Raft>,
     from: NodeId,
     index: Index,
     round: u64,
@@ -92,7 +92,7 @@ pub(super) fn matched_in_round(
     desk.message(from, Message::AppendReply { term: desk.node().term(), round, outcome })
 }
 
-pub(super) fn persisted(desk: &mut Desk<Raft>, index: Index) -> Effects {
+pub(super) fn persisted(desk: &mut NodeHarness<Raft>, index: Index) -> Effects {
     desk.complete_syncs();
     desk.message(ME, Message::Persisted { term: desk.node().term(), index })
 }
@@ -139,7 +139,7 @@ pub(super) fn answers(effects: &Effects) -> Vec<(OpId, &Answer<LogRet>)> {
 pub(super) fn refusal(effects: &Effects) -> AppendOutcome {
     match sent(effects)[..] {
         [(_, Message::AppendReply { outcome, .. })] => *outcome,
-        _ => panic!("no single answer in {effects:?}"),
+        _ => panic!("expected exactly one append reply in {effects:?}"),
     }
 }
 
@@ -150,17 +150,17 @@ pub(super) fn vote(term: Term, last: (Index, Term)) -> Message {
 pub(super) fn grants(effects: &Effects) -> bool {
     match sent(effects)[..] {
         [(_, Message::VoteReply { granted, .. })] => *granted,
-        _ => panic!("no single vote in {effects:?}"),
+        _ => panic!("expected exactly one vote reply in {effects:?}"),
     }
 }
 
-/// Whether nothing leaves before a sync that is behind all writes of the step.
+/// Whether all messages of the step wait for a sync.
 pub(super) fn gated(effects: &Effects) -> bool {
     let first_sent = effects.iter().position(|effect| matches!(effect, Effect::Send { .. }));
     let sync = effects.iter().position(|effect| matches!(effect, Effect::Sync { waits: true }));
     sync.is_some_and(|sync| first_sent.is_none_or(|sent| sync < sent))
 }
 
-pub(super) fn terms(desk: &Desk<Raft>) -> Vec<Term> {
+pub(super) fn terms(desk: &NodeHarness<Raft>) -> Vec<Term> {
     desk.node().log().entries().iter().map(|entry| entry.term).collect()
 }

@@ -1,36 +1,35 @@
-//! A small driver: one simulation of Raft under load, with faults drawn from its seed, then healed
-//! and held to what it promises.
+//! Runs Raft under load with random faults, heals the faults, and checks all properties.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 use seedbed_raft::raft::{Bug, Params, Raft};
 use seedbed_services::units::{Chance, Nanos, Size};
-use seedbed_services::{Amends, CLIENTS_FINISHED, Protocol, Tested};
+use seedbed_services::{CLIENTS_FINISHED, CleanupOps, Protocol, Tested};
 use seedbed_services::{Log, LogOptions, log_violations};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Config, CrashModel, Fault, HoldId, Invariant, NodeId, Rng, Sim, SimTime, Stop};
 use serde_json::json;
 
-/// What a run is like, but for its seed.
+/// The settings of a run, except for the seed.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub hosts: u32,
     pub params: Params,
     pub clients: u32,
     pub client_timeout: Nanos,
-    /// Which share of what clients do is to read.
+    /// The share of operations that are reads.
     pub reads: Chance,
-    /// Whether an operator changes the members, and moves the leadership.
+    /// Whether an operator changes the members and transfers leadership.
     pub operator: bool,
     /// The size of commands, where it matters.
     pub payload: Option<Size>,
-    /// How long faults come, and load with them.
+    /// The duration of the faults and the load.
     pub chaos: Duration,
     /// The mean time between two faults.
     pub pace: Duration,
     pub crash_models: Vec<CrashModel>,
-    /// Whether the network loses, duplicates and holds back messages.
+    /// Whether the network drops, duplicates and reorders messages.
     pub rough: bool,
 }
 
@@ -56,27 +55,27 @@ impl Plan {
         }
     }
 
-    /// Elections follow one another as fast as messages travel, so that many messages are late.
+    /// Sets election timeouts close to the network latency, so that many messages are stale.
     pub fn hectic(mut self) -> Self {
         self.params.election_timeout = [Nanos::from_millis(15), Nanos::from_millis(30)];
         self.params.heartbeat = Nanos::from_millis(8);
         self
     }
 
-    /// The rules of the paper's figure 2, and none of the thesis that keep elections rare.
+    /// Uses figure 2 of the paper, without the extensions that make elections rare.
     pub fn plain(mut self) -> Self {
         (self.params.pre_vote, self.params.check_quorum) = (false, false);
         self
     }
 
-    /// Snapshots so often that most hosts that were away need one, in many pieces.
+    /// Takes frequent snapshots with small chunks, so that most lagging hosts need one.
     pub fn compacting(mut self) -> Self {
         self.params.snapshot_entries = NonZeroU32::new(10);
         self.params.snapshot_chunk = Size(200);
         self
     }
 
-    /// An operator changes the members and moves the leadership, and clients read.
+    /// Adds reads, membership changes and leadership transfers.
     pub fn operated(mut self) -> Self {
         self.operator = true;
         self.reads = Chance::from_ratio(0.3).expect("a chance");
@@ -89,12 +88,11 @@ impl Plan {
     }
 }
 
-/// How a run ended.
 #[derive(Debug)]
-pub struct Ending {
-    /// The property that broke first, and what was seen.
+pub struct RunResult {
+    /// The first violated property and its message.
     pub broken: Option<(String, String)>,
-    /// The clauses of the log checker that broke.
+    /// The violated clauses of the log checker.
     pub clauses: Vec<String>,
     pub ok: u64,
     pub digest: u64,
@@ -102,13 +100,12 @@ pub struct Ending {
     pub milestones: Vec<&'static str>,
 }
 
-/// Runs one seed.
-pub fn run(plan: &Plan, seed: u64) -> Ending {
+pub fn run(plan: &Plan, seed: u64) -> RunResult {
     run_with(plan, seed, Vec::new())
 }
 
 /// Runs one seed with further invariants.
-pub fn run_with(plan: &Plan, seed: u64, further: Vec<Box<dyn Invariant<Raft>>>) -> Ending {
+pub fn run_with(plan: &Plan, seed: u64, further: Vec<Box<dyn Invariant<Raft>>>) -> RunResult {
     let mut run = Run::new(plan, seed, further);
     run.chaos(plan);
     if run.sim.violations().is_empty() {
@@ -120,7 +117,7 @@ pub fn run_with(plan: &Plan, seed: u64, further: Vec<Box<dyn Invariant<Raft>>>) 
 struct Run {
     sim: Sim<Raft>,
     rng: Rng,
-    amends: Vec<Amends<Log>>,
+    cleanup: Vec<CleanupOps<Log>>,
     holds: Vec<(SimTime, HoldId)>,
     unfinished: bool,
 }
@@ -164,8 +161,8 @@ impl Run {
             }
         }
         let rng = Streams::new(seed).open(Purpose::Fault, 0);
-        let amends = groups.iter().map(|group| group.amends).collect();
-        Run { sim, rng, amends, holds: Vec::new(), unfinished: false }
+        let cleanup = groups.iter().map(|group| group.cleanup).collect();
+        Run { sim, rng, cleanup, holds: Vec::new(), unfinished: false }
     }
 
     fn chaos(&mut self, plan: &Plan) {
@@ -216,16 +213,15 @@ impl Run {
         }
     }
 
-    /// Ends all faults, and gives the hosts the time that Raft promises to need.
+    /// Ends all faults and runs up to Raft's liveness bound.
     fn heal(&mut self, plan: &Plan) {
         self.sim.heal();
         let hosts = self.sim.members().to_vec();
-        let mut finals: Vec<_> = self.amends.iter().flat_map(|amends| amends(&hosts)).collect();
+        let mut finals: Vec<_> = self.cleanup.iter().flat_map(|cleanup| cleanup(&hosts)).collect();
         finals.extend(Log::finals(&hosts));
         self.sim.finish_clients(finals);
         let mut bound = Raft::liveness_bound(&plan.params, plan.hosts as usize);
-        // An operation that began before may wait for its own end first; and where requests and
-        // answers of clients get lost, a time-out is all that notices.
+        // Pending operations must finish first, and clients detect lost messages only by timeout.
         bound += plan.client_timeout.duration() * (1 + plan.hosts);
         let end = after(self.sim.now(), bound);
         while self.sim.now() < end && !self.sim.clients_finished() {
@@ -237,7 +233,7 @@ impl Run {
         self.unfinished = !self.sim.clients_finished();
     }
 
-    fn ending(self) -> Ending {
+    fn ending(self) -> RunResult {
         let violations = self.sim.violations();
         let clauses: Vec<_> = log_violations(&self.sim.history()).into_iter().collect();
         let broken = match (violations.first(), clauses.first()) {
@@ -249,7 +245,7 @@ impl Run {
             (None, None) => None,
         };
         let reached = self.sim.milestones().filter(|(_, first, _)| first.is_some());
-        Ending {
+        RunResult {
             broken,
             clauses: clauses.into_iter().map(|found| found.clause).collect(),
             ok: self.sim.operations().ok,

@@ -6,12 +6,12 @@ use seedbed_raft::raft::{Bug, Message, Params, Raft, Timer};
 use seedbed_services::Protocol;
 use seedbed_services::{Command, Log, LogOp, LogRet};
 use seedbed_sim::{
-    Answer, Config, Context, CrashModel, Fault, Hosted, Hosts, Node, NodeId, Op, OpId, Sim, Upward,
-    lift,
+    Answer, Config, Context, CrashModel, Fault, Hosted, HostedOutput, Hosts, Node, NodeId, Op,
+    OpId, Sim, lift,
 };
 use serde::{Deserialize, Serialize};
 
-/// A node that is nothing but a Raft node under another name.
+/// A minimal wrapper around a Raft node.
 #[derive(Debug, Serialize)]
 struct Shell {
     raft: Hosted<Raft>,
@@ -34,12 +34,12 @@ impl Hosts<Raft> for Shell {
     }
 }
 
-fn pass_on(ctx: &mut Context<'_, Shell>, upward: Vec<Upward<Raft>>) {
+fn pass_on(ctx: &mut Context<'_, Shell>, upward: Vec<HostedOutput<Raft>>) {
     for event in upward {
         match event {
-            Upward::Delivered(item) => ctx.deliver(item),
-            Upward::Replied(id, answer) => ctx.answer(id, answer),
-            Upward::Accepted(id, position) => ctx.accepted(id, position),
+            HostedOutput::Delivered(item) => ctx.deliver(item),
+            HostedOutput::Replied(id, answer) => ctx.answer(id, answer),
+            HostedOutput::Accepted(id, position) => ctx.accepted(id, position),
         }
     }
 }

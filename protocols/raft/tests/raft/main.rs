@@ -1,13 +1,13 @@
-//! Raft: the paper's sentences, its disk, sweeps with faults, and the bugs that must be caught.
+//! Tests of Raft: the paper's rules, storage, sweeps with faults, and planted bugs.
 
 mod bugs;
+mod cluster;
 mod desk;
 mod driver;
 mod hosted;
 mod paper;
 mod scripts;
-mod stage;
 mod storage;
 mod sweep;
-mod teller;
 mod thesis;
+mod transcript;

@@ -1,10 +1,10 @@
-//! The paper, a sentence at a time: one node on a desk, handed one thing after another.
+//! Tests each rule of the paper on a single node.
 
 use std::collections::BTreeSet;
 
 use seedbed_raft::raft::{AppendOutcome, Index, Message, Params, Raft, Role, Term, Timer};
 use seedbed_services::{Command, Committed, LogOp, LogRet};
-use seedbed_sim::testing::{Desk, Effect};
+use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Answer, CrashModel, NodeId};
 
 use super::desk::{
@@ -13,32 +13,31 @@ use super::desk::{
 };
 
 const ELECTION: u64 = 150;
-/// The first question of a host in its first life.
+/// The first ReadIndex id of a host's first incarnation.
 const FIRST: u64 = (1 << 32) + 1;
 
-/// The paper's rules and no others. Without a no-op, indices are those of the test's entries.
+/// Only the paper's rules. Without a no-op, log indices match the test's entries.
 fn plain() -> Params {
     Params { noop: false, pre_vote: false, check_quorum: false, ..Params::default() }
 }
 
-fn host() -> Desk<Raft> {
+fn host() -> NodeHarness<Raft> {
     desk::host(plain())
 }
 
-fn follower(term: Term, terms: &[Term]) -> Desk<Raft> {
+fn follower(term: Term, terms: &[Term]) -> NodeHarness<Raft> {
     desk::follower(plain(), term, terms)
 }
 
-fn candidate(term_before: Term, terms: &[Term]) -> Desk<Raft> {
+fn candidate(term_before: Term, terms: &[Term]) -> NodeHarness<Raft> {
     desk::candidate(plain(), term_before, terms)
 }
 
-fn leader(term_before: Term, terms: &[Term]) -> Desk<Raft> {
+fn leader(term_before: Term, terms: &[Term]) -> NodeHarness<Raft> {
     desk::leader(plain(), term_before, terms)
 }
 
-/// §5.1: a server whose current term is smaller than another's takes over the larger value; a
-/// candidate or leader with a stale term is at once a follower again.
+/// §5.1: a server adopts any higher term. A candidate or leader then becomes a follower.
 #[test]
 fn a_higher_term_makes_followers() {
     for message in [
@@ -70,10 +69,10 @@ fn requests_of_a_stale_term_are_rejected() {
     assert_eq!(sent(&effects), [(OTHERS[1], &Message::VoteReply { term: 5, granted: false })]);
 }
 
-/// §5.2: servers start as followers, and stay followers while valid messages of a leader come.
+/// §5.2: servers start as followers, and remain followers while they hear from a leader.
 #[test]
 fn a_server_starts_as_a_follower_and_is_kept_one_by_heartbeats() {
-    let mut desk = Desk::<Raft>::new(ME, 5, Params::default(), 1);
+    let mut desk = NodeHarness::<Raft>::new(ME, 5, Params::default(), 1);
     let set = |effects: &Effects| {
         let timers = effects
             .iter()
@@ -84,12 +83,11 @@ fn a_server_starts_as_a_follower_and_is_kept_one_by_heartbeats() {
     assert!(matches!(desk.node().role(), Role::Follower(_)));
     assert_eq!(set(&desk.message(OTHERS[0], append(1, (0, 0), vec![], 0))), 1);
     assert_eq!(desk.node().leader(), Some(OTHERS[0]));
-    // One of an earlier term is no leader, and keeps nobody waiting.
+    // A stale leader does not reset the timer.
     assert_eq!(set(&desk.message(OTHERS[1], append(0, (0, 0), vec![], 0))), 0);
 }
 
-/// §5.2: a leader sends heartbeats, appends without entries, to all followers: at once, and again
-/// and again.
+/// §5.2: a leader sends heartbeats to all followers on election, and then periodically.
 #[test]
 fn a_leader_sends_heartbeats_to_all() {
     let mut desk = candidate(1, &[1]);
@@ -106,9 +104,8 @@ fn a_leader_sends_heartbeats_to_all() {
     }
 }
 
-/// §5.2: to begin an election, a follower increments its term, becomes a candidate, votes for
-/// itself and asks all others; so does a candidate whose time is up. Figure 2: its vote is on the
-/// disk first.
+/// §5.2: on a timeout, a follower or candidate increments its term, votes for itself and requests
+/// votes. Figure 2: it persists its vote first.
 #[test]
 fn an_election_begins_with_a_new_term_and_an_own_vote() {
     let mut desk = follower(4, &[1, 4]);
@@ -124,8 +121,8 @@ fn an_election_begins_with_a_new_term_and_an_own_vote() {
     }
 }
 
-/// §5.2: a candidate wins with the votes of a majority for the same term. A voter counts once,
-/// votes of an earlier term do not count, and a refusal is no vote.
+/// §5.2: a candidate wins with the votes of a majority in the same term. Duplicates, stale votes
+/// and rejections do not count.
 #[test]
 fn a_majority_of_voters_elects() {
     let mut desk = candidate(3, &[]);
@@ -138,9 +135,8 @@ fn a_majority_of_voters_elects() {
     assert!(desk.node().is_leader());
 }
 
-/// §5.2: a server votes for at most one candidate in a term, first come, first served; the same
-/// candidate may ask again. Figure 2: the vote is on the disk before it is given, so a crash does
-/// not free it.
+/// §5.2: a server votes only for the first candidate in a term, which may ask again. Figure 2: the
+/// vote is persisted before it is sent, so it survives a crash.
 #[test]
 fn one_vote_a_term_even_across_a_crash() {
     let mut desk = follower(1, &[]);
@@ -155,8 +151,7 @@ fn one_vote_a_term_even_across_a_crash() {
     assert!(grants(&desk.message(OTHERS[1], vote(3, (9, 1)))));
 }
 
-/// §5.2: a candidate that hears from a leader of its own term recognizes it; a leader of an earlier
-/// term is rejected, and the candidate goes on.
+/// §5.2: a candidate accepts a leader of its own term and rejects a leader of an earlier term.
 #[test]
 fn a_candidate_yields_to_a_leader_of_its_term() {
     let mut desk = candidate(3, &[]);
@@ -164,12 +159,12 @@ fn a_candidate_yields_to_a_leader_of_its_term() {
     assert!(matches!(desk.node().role(), Role::Candidate(_)));
     desk.message(OTHERS[1], append(4, (0, 0), vec![], 0));
     assert_eq!(desk.node().leader(), Some(OTHERS[1]));
-    // It has voted in this term, and still has.
+    // The node keeps its vote for this term.
     assert_eq!(desk.node().voted_for(), Some(ME));
     assert!(!grants(&desk.message(OTHERS[2], vote(4, (0, 0)))));
 }
 
-/// §5.2: election timeouts are chosen randomly from a fixed interval, anew for each election.
+/// §5.2: each election timeout is chosen randomly from a fixed interval.
 #[test]
 fn election_timeouts_are_random_within_their_bounds() {
     let mut desk = host();
@@ -187,8 +182,8 @@ fn election_timeouts_are_random_within_their_bounds() {
     assert!(drawn.len() > 80, "only {} different ones", drawn.len());
 }
 
-/// §5.3: the leader appends a client's command to its log, and sends it to all others in parallel;
-/// its disk works meanwhile (thesis, §10.2.1).
+/// §5.3: the leader appends a client's command and sends it to all followers, in parallel with its
+/// own write (thesis, §10.2.1).
 #[test]
 fn a_leader_appends_and_replicates() {
     let mut desk = leader(1, &[1]);
@@ -205,16 +200,15 @@ fn a_leader_appends_and_replicates() {
     assert_eq!(answers(&effects), []);
 }
 
-/// §5.3: an entry is committed once the leader that created it has it on a majority, and with it
-/// all before it; then it is applied, and the client is answered. The leader counts itself like any
-/// other: when it has the entry on disk.
+/// §5.3: an entry and its predecessors commit once its leader has replicated it to a majority. The
+/// leader then applies it and replies. The leader counts itself only after its own sync.
 #[test]
 fn a_majority_commits_with_all_that_precedes() {
     let mut desk = leader(1, &[1, 1]);
     submit(&mut desk, 3);
     assert_eq!(delivered(&matched(&mut desk, OTHERS[0], 3)), [] as [&Committed; 0]);
     matched(&mut desk, OTHERS[1], 3);
-    assert_eq!(desk.node().commit(), 0, "two of five, and the leader's own disk is at work");
+    assert_eq!(desk.node().commit(), 0, "two of five, and the leader's sync is pending");
     let effects = persisted(&mut desk, 3);
     assert_eq!(desk.node().commit(), 3);
     let indices: Vec<Index> = delivered(&effects).iter().map(|item| item.index).collect();
@@ -222,21 +216,21 @@ fn a_majority_commits_with_all_that_precedes() {
     assert_eq!(answers(&effects), [(client(3), &Answer::Done(LogRet::Index(3)))]);
 }
 
-/// §5.3: a follower that learns that an entry is committed applies it, in log order; figure 2: but
-/// nothing beyond the last entry that the message has shown to match.
+/// §5.3: a follower applies committed entries in order. Figure 2: it stops at the last entry known
+/// to match.
 #[test]
 fn a_follower_applies_what_is_committed_and_shown_to_match() {
     let mut desk = follower(3, &[1, 1, 2, 2]);
     let effects = desk.message(OTHERS[0], append(3, (2, 1), vec![], 4));
     let indices: Vec<Index> = delivered(&effects).iter().map(|item| item.index).collect();
     assert_eq!((indices, desk.node().commit()), (vec![1, 2], 2));
-    // A late message with a lower commit index takes nothing back.
+    // A late message does not lower the commit index.
     let effects = desk.message(OTHERS[0], append(3, (1, 1), vec![], 1));
     assert_eq!((delivered(&effects).len(), desk.node().commit()), (0, 2));
 }
 
-/// §5.3: a follower without the entry before the new ones refuses them, and says (at the end of the
-/// section) where its conflicting term begins, or where its log ends.
+/// §5.3: a follower rejects entries if it lacks their predecessor. It reports where its conflicting
+/// term starts, or where its log ends.
 #[test]
 fn a_follower_refuses_what_does_not_connect() {
     let mut desk = follower(9, &[1, 1, 4, 4, 4]);
@@ -249,8 +243,8 @@ fn a_follower_refuses_what_does_not_connect() {
     assert_eq!(terms(&desk), [1, 1, 4, 4, 4]);
 }
 
-/// §5.3, figure 7: whatever a follower's log is, the leader finds where they agree, and makes the
-/// follower's log its own.
+/// §5.3, figure 7: the leader finds the last matching index and overwrites the rest of the
+/// follower's log.
 #[test]
 fn a_leader_mends_every_log_of_figure_7() {
     let own: [Term; 10] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
@@ -265,7 +259,7 @@ fn a_leader_mends_every_log_of_figure_7() {
     for log in logs {
         let mut leader = leader(7, &own);
         submit(&mut leader, 11);
-        let mut other = Desk::<Raft>::new(OTHERS[0], 5, Params::default(), 1);
+        let mut other = NodeHarness::<Raft>::new(OTHERS[0], 5, Params::default(), 1);
         other.boot();
         // Entries of a term come from that term's leader: equal terms mean equal entries.
         other.message(OTHERS[3], append(7, (0, 0), entries(1, log), 0));
@@ -297,14 +291,14 @@ fn entries_that_are_there_are_ignored() {
     let effects = desk.message(OTHERS[0], append(2, (1, 1), entries(2, &[2]), 0));
     assert_eq!(terms(&desk), [1, 2, 2, 2]);
     assert_eq!(refusal(&effects), AppendOutcome::Matched { index: 2 });
-    // Only a conflict removes, and then all that follows.
+    // Only a conflict truncates the log.
     desk.message(OTHERS[1], append(3, (1, 1), entries(2, &[2, 3]), 0));
     assert_eq!(terms(&desk), [1, 2, 3]);
 }
 
-/// Figure 2: what is acknowledged is on stable storage first, and so a crash does not lose it.
+/// Figure 2: entries are on stable storage before they are acknowledged.
 #[test]
-fn what_is_acknowledged_survives_a_crash() {
+fn acknowledged_entries_survive_a_crash() {
     for model in [CrashModel::Strict, CrashModel::Ordered, CrashModel::Torn, CrashModel::Reorder] {
         let mut desk = host();
         let effects = desk.message(OTHERS[0], append(2, (0, 0), entries(1, &[1, 2]), 0));
@@ -330,8 +324,8 @@ fn the_less_up_to_date_is_not_elected() {
     }
 }
 
-/// §5.4.2, figure 8: an entry of an earlier term is not committed because a majority has it, but
-/// with the first entry of the leader's own term that one has.
+/// §5.4.2, figure 8: an entry of an earlier term commits only together with an entry of the
+/// leader's own term.
 #[test]
 fn entries_of_earlier_terms_are_not_committed_by_counting() {
     let mut desk = leader(3, &[1, 2]);
@@ -348,8 +342,7 @@ fn entries_of_earlier_terms_are_not_committed_by_counting() {
     assert_eq!(desk.node().commit(), 3);
 }
 
-/// Figure 2, rules for leaders: a new leader begins behind its own last entry with every follower,
-/// and knows nothing to be replicated.
+/// Figure 2: a new leader sets each next index past its last entry, and each match index to 0.
 #[test]
 fn a_new_leader_begins_at_the_end_of_its_log() {
     let desk = leader(3, &[1, 2, 2]);
@@ -359,7 +352,7 @@ fn a_new_leader_begins_at_the_end_of_its_log() {
     }
 }
 
-/// §5.3: late and repeated answers neither raise nor lower what the leader knows.
+/// §5.3: late and duplicate replies do not change a follower's progress.
 #[test]
 fn a_late_answer_changes_nothing() {
     let mut desk = leader(1, &[1, 1, 1]);
@@ -379,20 +372,20 @@ fn a_follower_names_the_leader() {
     assert_eq!(answers(&effects), [(client(1), &Answer::Refused { hint: Some(OTHERS[0]) })]);
 }
 
-/// A deposed leader does not know what becomes of its uncommitted entries, and says so.
+/// A later leader may still commit the entries of a deposed leader.
 #[test]
 fn a_deposed_leader_answers_unknown() {
     let mut desk = leader(1, &[]);
     submit(&mut desk, 1);
     let effects = desk.message(OTHERS[2], append(9, (0, 0), vec![], 0));
     assert_eq!(answers(&effects), [(client(1), &Answer::Unknown)]);
-    // When the new leader commits it after all, nobody is answered twice.
+    // The client gets no second reply when the new leader commits the entry.
     let effects = desk.message(OTHERS[2], append(9, (0, 0), vec![entry(2, 1)], 1));
     assert_eq!((answers(&effects).len(), delivered(&effects).len()), (0, 1));
 }
 
-/// §8: a leader that has committed nothing in its term refuses to read; later it reads when a
-/// majority has answered messages sent after the read came.
+/// §8: a leader refuses reads until it has committed an entry in its term. After that, it replies
+/// once a majority acknowledges a heartbeat sent after the read arrived.
 #[test]
 fn a_leader_reads_when_a_majority_confirms_it() {
     let mut desk = leader(1, &[1]);
@@ -413,10 +406,10 @@ fn a_leader_reads_when_a_majority_confirms_it() {
     assert_eq!(answers(&effects), [(read, &Answer::Done(LogRet::Log(log)))]);
 }
 
-/// A follower reads when its own log is committed as far as the leader said; with the leader it
-/// loses the answer.
+/// A follower replies once its commit index reaches the read index. It refuses pending reads when
+/// the leader changes.
 #[test]
-fn a_follower_reads_what_the_leader_vouches_for() {
+fn a_follower_reads_at_the_read_index() {
     let mut desk = follower(2, &[1, 2]);
     let (first, second) = (client(1), client(2));
     let effects = desk.request(first, LogOp::Read);
@@ -427,7 +420,7 @@ fn a_follower_reads_what_the_leader_vouches_for() {
     let effects = desk.message(OTHERS[0], append(2, (2, 2), vec![], 2));
     let log = vec![Some(Command::Number(1)), Some(Command::Number(2))];
     assert_eq!(answers(&effects), [(first, &Answer::Done(LogRet::Log(log)))]);
-    // The second question may have been lost: it is asked again, but not with every message.
+    // The second request may have been lost. It is retried once per heartbeat interval.
     let again = (OTHERS[0], &Message::ReadIndex { term: 2, serial: FIRST + 1 });
     assert!(!sent(&effects).contains(&again));
     desk.advance(Params::default().heartbeat());
@@ -439,16 +432,15 @@ fn a_follower_reads_what_the_leader_vouches_for() {
     assert_eq!(answers(&effects), [(second, &Answer::Refused { hint: None })]);
 }
 
-/// A leader alone is a majority of one.
 #[test]
 fn a_single_host_commits_by_itself() {
-    let mut desk = Desk::<Raft>::new(ME, 1, Params::default(), 1);
+    let mut desk = NodeHarness::<Raft>::new(ME, 1, Params::default(), 1);
     desk.boot();
     desk.timer(Timer::Election);
     desk.complete_syncs();
     desk.message(ME, Message::VoteReply { term: 1, granted: true });
     submit(&mut desk, 5);
-    // The no-op was on its way to the disk; what came meanwhile goes next.
+    // The first sync covers only the no-op. The second covers the command.
     persisted(&mut desk, 1);
     let effects = persisted(&mut desk, 2);
     assert_eq!(answers(&effects), [(client(5), &Answer::Done(LogRet::Index(2)))]);

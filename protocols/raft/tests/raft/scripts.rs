@@ -1,88 +1,89 @@
-//! Conversations: small situations, each told as the messages that went to and fro, in a file of
-//! `scripts/` that says what they must be. `UPDATE_GOLDEN=1` rewrites the files: read them.
+//! Golden tests. Each file in `scripts/` holds commands and the transcript that they must produce.
+//! `UPDATE_GOLDEN=1` rewrites the transcripts; review the diff.
 //!
-//! A file begins with its point, in lines with `#`. Then come commands, one a line. First the
-//! cluster, and how the story is told:
+//! A file starts with `#` comments that state its purpose. Commands follow, one per line. Setup and
+//! output:
 //!
-//! - `hosts 3`: starts so many hosts, which boot together. Options of the protocol may follow as
-//!   JSON, and before them `spare 1`, for hosts that are there only to join, and `seed 2`.
-//! - `quiet` and `tell`: leaves out what follows, up to the next `tell`. With words behind it
-//!   (`tell vote n3`) only the lines are told that have one of them.
+//! - `hosts 3`: boots three hosts together. It may be followed by `spare 1` (hosts that join
+//!   later), `seed 2`, and finally Raft's options as JSON.
+//! - `quiet` and `tell`: turn the transcript off and on. `tell vote n3` keeps only the lines that
+//!   contain one of the words.
 //! - `status`: each host's role, term, log and commit index.
 //!
 //! Time:
 //!
-//! - `run 100ms`: lets that much time pass.
-//! - `until split-vote`: lets time pass until a milestone is reached for the first time;
-//!   `until n2 leads` or `until n2 applies 5`, until a host does.
-//! - `elect n2`: lets time pass until the host leads; meanwhile nobody hears other candidates.
+//! - `run 100ms`: advances time.
+//! - `until split-vote`: runs until a milestone is first reached. `until n2 leads` and `until n2
+//!   applies 5` wait for a host.
+//! - `elect n2`: runs until the host is leader, dropping the requests of other candidates.
 //!
-//! What clients and operators ask of a host:
+//! Requests:
 //!
 //! - `append n1 7`: appends a number, or several; `a*900` is a text of 900 letters.
 //! - `read n1`: asks for the log.
 //! - `members n1 n1 n2 n3 learners n4`: asks n1 to make these the members.
-//! - `lead n1 n2`: asks n1 to hand over to n2.
+//! - `lead n1 n2`: asks n1 to transfer leadership to n2.
 //!
-//! What goes wrong:
+//! Faults:
 //!
-//! - `cut n1 n2` cuts these hosts off from all others; `cut n1 -> n2` one direction of a link.
-//! - `lose vote n1 -> n2`, `double vote n1 -> n2`, `delay vote n1 -> n2 15ms`: what happens to the
-//!   next message of a kind.
-//! - `slow n1 30ms`: its disk takes that much longer.
-//! - `mend`: ends all that was cut or slow.
-//! - `crash n1` loses all writes that were not synced; `crash n1 torn` the last of them, and
-//!   perhaps half of one. `restart n1`. `pause n1` and `resume n1`. `join n4`: a spare host boots.
+//! - `cut n1 n2` partitions these hosts from all others. `cut n1 -> n2` cuts one direction of a
+//!   link.
+//! - `lose vote n1 -> n2`, `double vote n1 -> n2`, `delay vote n1 -> n2 15ms`: drop, duplicate or
+//!   delay the next message of a kind.
+//! - `slow n1 30ms`: adds disk latency.
+//! - `mend`: ends every `cut` and `slow`.
+//! - `crash n1` loses all unsynced writes. `crash n1 torn` loses the latest ones and may tear one.
+//! - `restart n1`, `pause n1`, `resume n1`.
+//! - `join n4`: boots a spare host.
 //!
-//! What a command leads to stands below it, indented. A host is `n1@3` in term 3. A message is
-//! told when it leaves, which for a promise is when the disk has it; one that will not arrive says
-//! so at its end. Every message takes 10 ms, and every sync of a disk 1 ms. Leaders send heartbeats
-//! every 100 ms, unless the options say otherwise.
+//! A command's output is indented below it. `n1@3` is host n1 in term 3. A message is listed when
+//! it leaves its host, after any sync that it waits for. Dropped messages are marked. Every message
+//! takes 10 ms and every sync 1 ms. The default heartbeat interval is 100 ms.
 
 use std::fmt::Write as _;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
-use super::stage::Stage;
+use super::cluster::Cluster;
 
-/// Which lines are told.
-enum Telling {
+/// Selects the lines of the transcript.
+enum LineFilter {
     All,
     Nothing,
     With(Vec<String>),
 }
 
-impl Telling {
-    fn tells(&self, line: &str) -> bool {
+impl LineFilter {
+    fn keeps(&self, line: &str) -> bool {
         match self {
-            Telling::All => true,
-            Telling::Nothing => false,
-            Telling::With(words) => words.iter().any(|word| line.contains(word)),
+            LineFilter::All => true,
+            LineFilter::Nothing => false,
+            LineFilter::With(words) => words.iter().any(|word| line.contains(word)),
         }
     }
 }
 
-/// Plays the commands of a script, and writes below each what it led to.
+/// Runs a script and writes each command's output below the command.
 fn play(script: &str) -> String {
-    let mut stage: Option<Stage> = None;
-    let mut telling = Telling::All;
+    let mut cluster: Option<Cluster> = None;
+    let mut filter = LineFilter::All;
     let mut text = String::new();
     for line in script.lines().filter(|line| !line.starts_with(' ')) {
-        writeln!(text, "{line}").expect("a string takes all");
+        writeln!(text, "{line}").expect("writing to a string");
         let (command, rest) = line.split_once(' ').unwrap_or((line, ""));
         match command {
             "" | "#" => {}
-            "hosts" => stage = Some(Stage::new(rest)),
-            "quiet" => telling = Telling::Nothing,
-            "tell" if rest.is_empty() => telling = Telling::All,
-            "tell" => telling = Telling::With(rest.split(' ').map(str::to_owned).collect()),
+            "hosts" => cluster = Some(Cluster::new(rest)),
+            "quiet" => filter = LineFilter::Nothing,
+            "tell" if rest.is_empty() => filter = LineFilter::All,
+            "tell" => filter = LineFilter::With(rest.split(' ').map(str::to_owned).collect()),
             _ => {
-                let stage = stage.as_mut().expect("`hosts` comes first");
-                stage.command(line);
+                let cluster = cluster.as_mut().expect("`hosts` comes first");
+                cluster.command(line);
                 let is_asked = command == "status";
-                for told in stage.take_told() {
-                    if is_asked || telling.tells(&told) {
-                        writeln!(text, "    {told}").expect("a string takes all");
+                for told in cluster.take_transcript() {
+                    if is_asked || filter.keeps(&told) {
+                        writeln!(text, "    {told}").expect("writing to a string");
                     }
                 }
             }
@@ -91,11 +92,11 @@ fn play(script: &str) -> String {
     text
 }
 
-/// What is wrong with the script in a file, if anything is.
+/// Runs a script file and describes the first mismatch, if any.
 fn complaint(path: &Path) -> Option<String> {
     let script = std::fs::read_to_string(path).expect("a script");
     let Ok(played) = catch_unwind(|| play(&script)) else {
-        return Some("cannot be played: see above".to_owned());
+        return Some("panicked: see above".to_owned());
     };
     if script == played {
         return None;
@@ -108,12 +109,12 @@ fn complaint(path: &Path) -> Option<String> {
     let difference = lines.find(|(_, (old, new))| old != new);
     Some(match difference {
         Some((number, (old, new))) => format!("line {number} was\n{old}\nand is\n{new}"),
-        None => "has more lines than before, or fewer".to_owned(),
+        None => "the number of lines changed".to_owned(),
     })
 }
 
 #[test]
-fn every_conversation_goes_as_it_is_told() {
+fn every_script_matches_its_transcript() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/raft/scripts");
     let files = std::fs::read_dir(folder).expect("a folder of scripts");
     let mut paths: Vec<PathBuf> = files.map(|file| file.expect("a file").path()).collect();
@@ -123,8 +124,11 @@ fn every_conversation_goes_as_it_is_told() {
     for path in paths {
         if let Some(complaint) = complaint(&path) {
             let name = path.file_name().unwrap_or_default().display();
-            writeln!(complaints, "{name}: {complaint}").expect("a string takes all");
+            writeln!(complaints, "{name}: {complaint}").expect("writing to a string");
         }
     }
-    assert!(complaints.is_empty(), "UPDATE_GOLDEN=1 rewrites what is not current:\n{complaints}");
+    assert!(
+        complaints.is_empty(),
+        "transcripts differ; UPDATE_GOLDEN=1 rewrites them:\n{complaints}"
+    );
 }

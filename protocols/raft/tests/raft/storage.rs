@@ -1,6 +1,6 @@
-//! What a crash leaves: under every crash model, recovery yields a log that the node once had, with
-//! everything that was synced and not removed since; and a term and a vote no older than the last
-//! that were synced.
+//! Crash recovery. Under every crash model, the recovered log is a prefix of an earlier log, and
+//! has every synced entry that was not truncated. Term and vote are at least as recent as the last
+//! sync.
 
 use std::time::Duration;
 
@@ -8,23 +8,22 @@ use seedbed_raft::raft::{Append, Entry, Message, Params, Payload, Raft, Term};
 use seedbed_services::Protocol;
 use seedbed_services::{Command, LogOp};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::testing::{Desk, Effect, EffectOf};
+use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 use seedbed_sim::{Config, CrashModel, NodeId, Rng, Sim, SimTime};
 
 const MODELS: [CrashModel; 4] =
     [CrashModel::Strict, CrashModel::Ordered, CrashModel::Torn, CrashModel::Reorder];
 
-/// What must survive: the states that the node went through since the last completed sync, that
-/// one first.
-struct Possible {
+/// The states that recovery may return: the last synced state, followed by all later ones.
+struct AllowedStates {
     logs: Vec<Vec<Entry>>,
     states: Vec<(Term, Option<NodeId>)>,
 }
 
-impl Possible {
+impl AllowedStates {
     fn only(node: &Raft) -> Self {
         let state = (node.term(), node.voted_for());
-        Possible { logs: vec![node.log().entries().to_vec()], states: vec![state] }
+        AllowedStates { logs: vec![node.log().entries().to_vec()], states: vec![state] }
     }
 
     fn then(&mut self, node: &Raft) {
@@ -32,7 +31,7 @@ impl Possible {
         self.states.push((node.term(), node.voted_for()));
     }
 
-    /// A new term is written before a vote in it is.
+    /// A new term is written before the vote in that term.
     fn allows(&self, (term, voted_for): (Term, Option<NodeId>)) -> bool {
         let new_term = voted_for.is_none()
             && term > self.states[0].0
@@ -40,7 +39,7 @@ impl Possible {
         new_term || self.states.contains(&(term, voted_for))
     }
 
-    /// What all logs begin with: it was synced, and never removed since.
+    /// The common prefix of all logs, which was synced and never truncated.
     fn kept(&self) -> &[Entry] {
         let mut kept = self.logs[0].as_slice();
         for log in &self.logs[1..] {
@@ -51,15 +50,15 @@ impl Possible {
     }
 }
 
-/// One life after another of a follower that several leaders send entries to.
-struct Story {
-    desk: Desk<Raft>,
+/// A follower that receives entries from several leaders and crashes repeatedly.
+struct CrashTest {
+    desk: NodeHarness<Raft>,
     rng: Rng,
     entries: u64,
     crashes: [u64; 2],
 }
 
-impl Story {
+impl CrashTest {
     fn payload(&mut self) -> Payload {
         self.entries += 1;
         match self.rng.below(4) {
@@ -78,7 +77,7 @@ impl Story {
         let log = self.desk.node().log();
         let (last, mut term) = (log.last_index(), self.desk.node().term().max(1));
         let back = if self.rng.below(3) == 0 { self.rng.below(last.min(6) + 1) } else { 0 };
-        // A leader has one log only: what conflicts comes with a new term.
+        // Conflicting entries can only come from a new term.
         if back > 0 || self.rng.below(8) == 0 {
             term += 1;
         }
@@ -100,35 +99,35 @@ impl Story {
             .message(candidate, Message::Vote { term, last_index: 0, last_term, handover: true });
     }
 
-    fn life(&mut self, possible: &mut Possible) {
+    fn life(&mut self, possible: &mut AllowedStates) {
         for _ in 0..self.rng.below(30) {
             match self.rng.below(10) {
                 0..=5 => self.append(),
                 6 | 7 => self.vote(),
                 _ => {
-                    // Whatever was promised so far asked for a sync, which covers all before it.
+                    // The append requests a sync, which covers all earlier writes.
                     self.append();
                     self.desk.complete_syncs();
-                    *possible = Possible::only(self.desk.node());
+                    *possible = AllowedStates::only(self.desk.node());
                 }
             }
             possible.then(self.desk.node());
         }
     }
 
-    fn crash(&mut self, model: CrashModel, possible: &mut Possible) {
+    fn crash(&mut self, model: CrashModel, possible: &mut AllowedStates) {
         let loss = self.desk.crash(model);
         self.crashes[usize::from(loss.operations > 0)] += 1;
         self.desk.boot();
         let node = self.desk.node();
         let found = node.log().entries();
         let known = possible.logs.iter().any(|log| log.starts_with(found));
-        assert!(known, "{model:?}: recovered a log that never was: {found:?}");
+        assert!(known, "{model:?}: recovered a log that never existed: {found:?}");
         let kept = possible.kept();
         assert!(found.starts_with(kept), "{model:?}: lost synced entries: {found:?} {kept:?}");
         let state = (node.term(), node.voted_for());
         assert!(possible.allows(state), "{model:?}: recovered {state:?}");
-        // What is not synced yet may still go, and come back: the cut is not durable either.
+        // Recovery's truncation is not synced yet, so the next crash may undo it.
         possible.then(node);
     }
 }
@@ -140,15 +139,15 @@ fn recovery_yields_what_was_synced_under_every_crash_model() {
         for seed in 0..60 {
             let me = NodeId::host(0);
             let rng = Streams::new(seed).open(Purpose::Script, 0);
-            let desk = Desk::new(me, 5, Params::default(), seed);
-            let mut story = Story { desk, rng, entries: 0, crashes: [0; 2] };
-            story.desk.boot();
-            let mut possible = Possible::only(story.desk.node());
+            let desk = NodeHarness::new(me, 5, Params::default(), seed);
+            let mut test = CrashTest { desk, rng, entries: 0, crashes: [0; 2] };
+            test.desk.boot();
+            let mut possible = AllowedStates::only(test.desk.node());
             for _ in 0..12 {
-                story.life(&mut possible);
-                story.crash(model, &mut possible);
+                test.life(&mut possible);
+                test.crash(model, &mut possible);
             }
-            crashes = [crashes[0] + story.crashes[0], crashes[1] + story.crashes[1]];
+            crashes = [crashes[0] + test.crashes[0], crashes[1] + test.crashes[1]];
         }
         assert!(crashes[1] > 100, "{model:?} lost something in only {crashes:?} crashes");
     }
@@ -157,15 +156,15 @@ fn recovery_yields_what_was_synced_under_every_crash_model() {
 /// A host that has never written anything boots into an empty log of term 0.
 #[test]
 fn an_empty_disk_is_an_empty_log() {
-    let mut desk = Desk::<Raft>::new(NodeId::host(0), 3, Params::default(), 0);
+    let mut desk = NodeHarness::<Raft>::new(NodeId::host(0), 3, Params::default(), 0);
     desk.boot();
     assert_eq!((desk.node().term(), desk.node().voted_for()), (0, None));
     assert!(desk.node().log().entries().is_empty());
 }
 
-/// A desk with six entries on its disk, and a vote in its state.
-fn filled() -> (Desk<Raft>, Vec<Entry>) {
-    let mut desk = Desk::<Raft>::new(NodeId::host(0), 3, Params::default(), 0);
+/// A node with six durable entries and a durable vote.
+fn filled() -> (NodeHarness<Raft>, Vec<Entry>) {
+    let mut desk = NodeHarness::<Raft>::new(NodeId::host(0), 3, Params::default(), 0);
     desk.boot();
     let entries: Vec<Entry> =
         (0..6).map(|number| Entry::command(1, Command::Number(number << (9 * number)))).collect();
@@ -181,8 +180,8 @@ fn filled() -> (Desk<Raft>, Vec<Entry>) {
     (desk, entries)
 }
 
-/// Boots with one byte of a file changed; true if the host finds the damage and stays away.
-fn boots_damaged(desk: &mut Desk<Raft>, file: &str, good: &[u8], byte: usize) -> bool {
+/// Boots with one bit of a file flipped. Returns whether the host detects it and stays down.
+fn boots_damaged(desk: &mut NodeHarness<Raft>, file: &str, good: &[u8], byte: usize) -> bool {
     desk.crash(CrashModel::Strict);
     let mut bad = good.to_vec();
     bad[byte] ^= 1 << (byte % 8);
@@ -194,14 +193,13 @@ fn boots_damaged(desk: &mut Desk<Raft>, file: &str, good: &[u8], byte: usize) ->
         let sent = |effect: &EffectOf<Raft>| {
             matches!(effect, Effect::Send { .. } | Effect::Broadcast(_) | Effect::Reply { .. })
         };
-        assert!(!effects.iter().any(sent), "it says nothing");
-        assert_eq!(desk.disk().view().len(file), Some(good.len() as u64), "and cuts nothing");
+        assert!(!effects.iter().any(sent), "the host must send nothing");
+        assert_eq!(desk.disk().view().len(file), Some(good.len() as u64), "no truncation");
     }
     noticed
 }
 
-/// A record that one bit makes good has rotted, whichever it is: to cut the log there would take
-/// back what was acknowledged.
+/// A flipped bit in any record is corruption. Truncating there would lose acknowledged entries.
 #[test]
 fn a_flipped_bit_of_the_log_is_damage() {
     let (mut desk, entries) = filled();
@@ -210,14 +208,14 @@ fn a_flipped_bit_of_the_log_is_damage() {
     for byte in 0..good.len() {
         assert!(boots_damaged(&mut desk, "log-1", &good, byte), "byte {byte}");
     }
-    // The disk reads well again: the host is there, with all it had.
+    // Once the file is intact again, the host recovers all entries.
     desk.crash(CrashModel::Strict);
     desk.disk_mut().write_at("log-1", 0, &good).expect("room");
     desk.boot();
     assert_eq!(desk.node().log().entries(), entries);
 }
 
-/// What a crash may leave is no damage: a record that is cut anywhere is the end of the log.
+/// A crash can tear a record anywhere, so a torn record is not corruption.
 #[test]
 fn a_cut_record_is_the_end_of_the_log() {
     let (mut desk, entries) = filled();
@@ -236,8 +234,7 @@ fn a_cut_record_is_the_end_of_the_log() {
     assert_eq!(found.into_iter().collect::<Vec<_>>(), [0, 1, 2, 3, 4, 5]);
 }
 
-/// A slot that a failed write has left half old and half new was promised to nobody: the other one
-/// counts.
+/// A half-written slot was never acknowledged, so recovery uses the other slot.
 #[test]
 fn a_half_written_slot_is_as_if_it_were_not_written() {
     let (mut desk, _) = filled();
@@ -249,7 +246,7 @@ fn a_half_written_slot_is_as_if_it_were_not_written() {
     for len in 1..32 {
         desk.crash(CrashModel::Strict);
         let mut bad = good.clone();
-        // Sequence number, a later term, another vote, and a checksum that is another one.
+        // The next sequence number, a later term, a different vote and a different checksum.
         let words =
             [next, 9, 1, !u64::from_le_bytes(good[older * 512 + 24..][..8].try_into().unwrap())];
         let new: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
@@ -261,8 +258,8 @@ fn a_half_written_slot_is_as_if_it_were_not_written() {
     }
 }
 
-/// The newest slot of the state, if one bit makes it valid, has rotted: to fall back on the other
-/// one would take back a vote. In the older one a flipped bit does not matter.
+/// A flipped bit in the newest slot is corruption, because using the older slot could undo a vote.
+/// A flipped bit in the older slot is harmless.
 #[test]
 fn a_flipped_bit_of_term_or_vote_is_damage() {
     let (mut desk, _) = filled();
@@ -278,7 +275,7 @@ fn a_flipped_bit_of_term_or_vote_is_damage() {
     }
 }
 
-/// What Raft says it notices, it notices: every byte of it.
+/// Recovery detects a flipped bit in every byte of `checked_ranges`.
 #[test]
 fn every_checked_byte_is_noticed() {
     let mut config = Config::new(5, 3);
@@ -296,13 +293,13 @@ fn every_checked_byte_is_noticed() {
         let checked = Raft::checked_ranges(&view, host).expect("a list");
         let count = |name: &str| checked.iter().filter(|(file, _)| file == name).count();
         assert!(count("state") > 0 && count("log-1") > 5, "{checked:?}");
-        let mut desk = Desk::<Raft>::new(host, 3, Params::default(), 0);
+        let mut desk = NodeHarness::<Raft>::new(host, 3, Params::default(), 0);
         let files = ["log-1", "state"].map(|file| (file, view.durable(host).read(file).unwrap()));
         for (file, bytes) in &files {
             desk.disk_mut().append(file, bytes).expect("room");
         }
         for (file, range) in checked {
-            let (_, good) = files.iter().find(|(name, _)| *name == file).expect("a file of its");
+            let (_, good) = files.iter().find(|(name, _)| *name == file).expect("a known file");
             for byte in range {
                 let mut bad = good.to_vec();
                 bad[byte as usize] ^= 0x10;

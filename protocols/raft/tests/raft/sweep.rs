@@ -9,7 +9,7 @@ use seedbed_sim::{Check, Invariant, NodeId, Observation, View, Watch, broken};
 
 use crate::driver::{Plan, run, run_with};
 
-/// Log Matching as the paper says it: whole logs are compared, entry by entry, at every change.
+/// A naive Log Matching check that compares whole logs at every change.
 #[derive(Debug, Default)]
 struct WholeLogs {
     seen: BTreeMap<NodeId, LogCursor>,
@@ -49,7 +49,7 @@ impl Invariant<Raft> for WholeLogs {
     }
 }
 
-/// What a host has applied or may apply, with what its snapshot stands for.
+/// A host's full log, including the entries in its snapshot.
 fn whole(node: &Raft) -> Vec<Entry> {
     let applied = node.snapshot().applied();
     let later = node.log().from(applied.len() as u64 + 1, usize::MAX);
@@ -69,7 +69,7 @@ fn sweep(plan: &Plan, seeds: std::ops::Range<u64>) {
             *reached.entry(name).or_insert(0) += 1;
         }
     }
-    // A sweep in which nothing happens proves nothing.
+    // Guard against a vacuous sweep.
     assert!(ok >= 15 * count, "only {ok} operations in {count} runs");
     for name in ["leader-elected", "leader-deposed", "commit-after-restart", "logs-agree"] {
         let share = reached.get(name).copied().unwrap_or(0) * 100 / count;
@@ -83,23 +83,22 @@ fn sweep(plan: &Plan, seeds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn three_hosts_keep_every_promise() {
+fn three_hosts_satisfy_all_properties() {
     sweep(&Plan::new(3), 0..50);
 }
 
 #[test]
-fn five_hosts_keep_every_promise() {
+fn five_hosts_satisfy_all_properties() {
     sweep(&Plan::new(5), 1000..1050);
 }
 
 #[test]
-fn hosts_with_short_logs_keep_every_promise() {
+fn hosts_with_short_logs_satisfy_all_properties() {
     sweep(&Plan::new(5).compacting(), 2000..2040);
 }
 
-/// Members come and go, all at once or one by one, and leaders hand over.
 #[test]
-fn members_that_change_keep_every_promise() {
+fn members_that_change_satisfy_all_properties() {
     for membership in [Membership::Joint, Membership::Single] {
         let mut plan = Plan::new(5).compacting();
         plan = plan.operated();
@@ -108,16 +107,16 @@ fn members_that_change_keep_every_promise() {
     }
 }
 
-/// Reads by lease are as fresh as others, whatever else happens but to clocks.
+/// Lease reads stay linearizable under all faults except clock faults.
 #[test]
-fn leases_keep_every_promise() {
+fn leases_satisfy_all_properties() {
     let mut plan = Plan::new(3).operated();
     plan.params.reads = Reads::Lease;
     sweep(&plan, 4000..4040);
 }
 
-/// Small batches and no no-op: entries of earlier terms stay uncommitted for long. Without a no-op
-/// the last reads may have to wait for ever, so only safety is asked.
+/// With small batches and without a no-op, entries of earlier terms stay uncommitted longer. The
+/// final reads may block forever, so only safety is checked.
 #[test]
 fn entries_of_earlier_terms_are_safe_without_a_noop() {
     let mut plan = Plan::new(5);
@@ -130,7 +129,7 @@ fn entries_of_earlier_terms_are_safe_without_a_noop() {
     }
 }
 
-/// Slow elections: clients wait long enough to outlive their leaders.
+/// The client timeout is long enough to span a leader change.
 #[test]
 fn patient_clients_of_four_hosts_see_one_log() {
     let mut plan = Plan::new(4);

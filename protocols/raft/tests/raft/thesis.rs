@@ -1,15 +1,15 @@
-//! What came after figure 2, a sentence at a time: sections 6 to 8 of the extended paper (§), and
-//! Ongaro's thesis of 2014 (thesis §).
+//! Tests the rules beyond figure 2: sections 6 to 8 of the extended paper (§), and Ongaro's thesis
+//! of 2014 (thesis §).
 
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 use seedbed_raft::raft::{
-    AppendOutcome, Entry, Index, Members, Membership, Message, Params, Payload, Piece, Raft, Reads,
-    Role, Timer,
+    AppendOutcome, Entry, Index, Members, Membership, Message, Params, Payload, Raft, Reads, Role,
+    SnapshotChunk, Timer,
 };
 use seedbed_services::{Command, LogOp, LogRet};
-use seedbed_sim::testing::{Desk, Effect};
+use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Answer, NodeId};
 
 use super::desk::{
@@ -20,7 +20,7 @@ use super::desk::{
 /// The host that [`four`] does not have.
 const NEW: NodeId = OTHERS[3];
 
-/// Without a no-op, indices are those of the test's entries.
+/// Without a no-op, log indices match the test's entries.
 fn params() -> Params {
     Params { noop: false, ..Params::default() }
 }
@@ -34,13 +34,13 @@ fn members(voters: &[u32], outgoing: &[u32], learners: &[u32]) -> Members {
     Members { voters, outgoing, learners }
 }
 
-fn change(desk: &mut Desk<Raft>, voters: &[u32], learners: &[u32]) -> Effects {
+fn change(desk: &mut NodeHarness<Raft>, voters: &[u32], learners: &[u32]) -> Effects {
     let (voters, learners) = (hosts(voters), hosts(learners));
     desk.request(client(99), LogOp::Members { voters, learners })
 }
 
-/// The leader's whole log gets to its own disk and to those of these hosts.
-fn replicated(desk: &mut Desk<Raft>, hosts: &[NodeId]) -> Effects {
+/// Makes the leader's whole log durable on the leader and on `hosts`.
+fn replicated(desk: &mut NodeHarness<Raft>, hosts: &[NodeId]) -> Effects {
     let last = desk.node().log().last_index();
     let mut effects = persisted(desk, last);
     for host in hosts {
@@ -50,7 +50,7 @@ fn replicated(desk: &mut Desk<Raft>, hosts: &[NodeId]) -> Effects {
 }
 
 /// A leader of term 2 that has committed an entry of its own.
-fn settled(params: Params) -> Desk<Raft> {
+fn settled(params: Params) -> NodeHarness<Raft> {
     let mut desk = leader(params, 1, &[1]);
     submit(&mut desk, 2);
     replicated(&mut desk, &OTHERS);
@@ -58,8 +58,8 @@ fn settled(params: Params) -> Desk<Raft> {
     desk
 }
 
-/// The same when it has removed the last host.
-fn four() -> Desk<Raft> {
+/// Like [`settled`], after removing the last host.
+fn four() -> NodeHarness<Raft> {
     let mut desk = settled(Params { membership: Membership::Single, ..params() });
     change(&mut desk, &[0, 1, 2, 3], &[]);
     replicated(&mut desk, &OTHERS[..3]);
@@ -67,14 +67,14 @@ fn four() -> Desk<Raft> {
     desk
 }
 
-fn snapshot_saved(desk: &mut Desk<Raft>, index: Index) -> Effects {
+fn snapshot_saved(desk: &mut NodeHarness<Raft>, index: Index) -> Effects {
     desk.complete_syncs();
     desk.message(ME, Message::SnapshotSaved { term: desk.node().term(), index })
 }
 
-/// A leader whose log begins behind entry 4, with a snapshot up to 8. The first two others have all
-/// of it, the third has four entries, and the fourth has never answered.
-fn compacted(params: Params) -> Desk<Raft> {
+/// A leader with log base 4 and a snapshot up to index 8. Two followers have all entries, the third
+/// has four, and the fourth has never replied.
+fn compacted(params: Params) -> NodeHarness<Raft> {
     let params = Params { snapshot_entries: NonZeroU32::new(4), ..params };
     let mut desk = leader(params, 1, &[1, 1, 1]);
     for (last, followers) in [(4, &OTHERS[..3]), (8, &OTHERS[..2])] {
@@ -89,7 +89,7 @@ fn compacted(params: Params) -> Desk<Raft> {
     desk
 }
 
-fn pieces(effects: &Effects) -> Vec<Piece> {
+fn pieces(effects: &Effects) -> Vec<SnapshotChunk> {
     let all = sent(effects).into_iter();
     all.filter_map(|(_, message)| match message {
         Message::InstallSnapshot(piece) => Some(piece.clone()),
@@ -105,10 +105,10 @@ fn refused(rejected: Index, end: Index) -> Message {
 }
 
 /// The snapshot of [`compacted`], in one piece.
-fn snapshot() -> Piece {
+fn snapshot() -> SnapshotChunk {
     let mut desk = compacted(params());
     let effects = desk.message(OTHERS[3], refused(3, 1));
-    pieces(&effects).pop().expect("the follower needs entries that are gone")
+    pieces(&effects).pop().expect("the follower needs compacted entries")
 }
 
 fn pre_vote(term: u64, last: (Index, u64)) -> Message {
@@ -147,7 +147,7 @@ fn a_joint_configuration_needs_both_majorities() {
     assert_eq!(desk.node().commit(), 2, "three of the old five, and one of the new three");
     let effects = matched(&mut desk, OTHERS[0], 3);
     assert_eq!(desk.node().commit(), 3);
-    // Then the leader creates the entry that leaves the old configuration behind.
+    // The leader then appends the new configuration on its own.
     assert_eq!(desk.node().members(), &members(&[0, 1, 2], &[], &[]));
     assert_eq!(answers(&effects), [], "the change is complete when that is committed");
     let effects = replicated(&mut desk, &[OTHERS[1]]);
@@ -166,11 +166,11 @@ fn a_removed_leader_leaves_when_the_others_can_do_without_it() {
     let effects = matched(&mut desk, OTHERS[2], 3);
     assert_eq!(desk.node().commit(), 3);
     assert!(matches!(desk.node().role(), Role::Follower(_)));
-    assert_eq!(calls(&effects).len(), 1, "somebody is told to take over");
+    assert_eq!(calls(&effects).len(), 1, "the leader sends one TimeoutNow");
 }
 
-/// §6: new servers join as non-voting members; the leader replicates to them, but they count for no
-/// majority. Thesis §4.2.1: only when one has caught up is it added.
+/// §6: new servers join as learners, which receive entries but do not count toward a majority.
+/// Thesis §4.2.1: a learner is promoted only after it catches up.
 #[test]
 fn a_new_server_counts_when_it_has_caught_up() {
     let mut desk = four();
@@ -194,14 +194,14 @@ fn a_learner_commits_nothing() {
     replicated(&mut desk, &OTHERS);
     submit(&mut desk, 5);
     replicated(&mut desk, &[OTHERS[0], NEW]);
-    assert_eq!(desk.node().commit(), 4, "two of four, and one that only listens");
+    assert_eq!(desk.node().commit(), 4, "two of four voters, and a learner");
     matched(&mut desk, OTHERS[1], 5);
     assert_eq!(desk.node().commit(), 5);
 }
 
-/// Thesis §4.1: one server is added or removed at a time, and a leader begins no change before the
-/// last one is committed. (Ongaro, raft-dev, July 2015: nor before it has committed an entry of its
-/// own term.)
+/// Thesis §4.1: servers are added or removed one at a time, and each change waits for the previous
+/// one to commit. The leader must also have committed an entry of its own term (Ongaro, raft-dev,
+/// July 2015).
 #[test]
 fn changes_wait_for_each_other() {
     let single = Params { membership: Membership::Single, ..params() };
@@ -217,8 +217,7 @@ fn changes_wait_for_each_other() {
     assert_eq!(desk.node().members(), &members(&[0, 1, 2], &[], &[]));
 }
 
-/// Thesis §4.2.2: a server that is not part of its latest configuration must still start elections
-/// while the entry is not committed; when it is, it is out.
+/// Thesis §4.2.2: a removed server must still start elections until its removal is committed.
 #[test]
 fn a_server_calls_elections_until_its_removal_is_committed() {
     let without = |commit: Index| {
@@ -235,7 +234,7 @@ fn a_server_calls_elections_until_its_removal_is_committed() {
 /// §6, at its end; thesis §4.2.3: a server that has heard from a leader within the minimum election
 /// timeout neither updates its term for a candidate nor grants its vote.
 #[test]
-fn who_hears_from_a_leader_ignores_candidates() {
+fn an_active_leader_suppresses_candidates() {
     let mut desk = follower(params(), 2, &[1]);
     desk.advance(Duration::from_millis(149));
     assert_eq!(sent(&desk.message(OTHERS[2], vote(9, (9, 9)))), []);
@@ -245,16 +244,16 @@ fn who_hears_from_a_leader_ignores_candidates() {
     assert_eq!(desk.node().term(), 2);
     desk.advance(Duration::from_millis(1));
     assert!(grants(&desk.message(OTHERS[2], vote(9, (9, 9)))));
-    // A leader hears from one all the time.
+    // A leader always ignores candidates.
     let mut desk = settled(params());
     desk.advance(Duration::from_secs(9));
     assert_eq!(sent(&desk.message(OTHERS[2], vote(9, (9, 9)))), []);
     assert!(desk.node().is_leader());
 }
 
-/// §7: a server takes snapshots by itself, of committed entries only, and discards what they cover
-/// when they are written. They hold the index and the term of the last entry, and the latest
-/// configuration up to there.
+/// §7: each server snapshots its committed entries independently, and discards them once the
+/// snapshot is written. A snapshot stores its last index, with the term and configuration at that
+/// index.
 #[test]
 fn a_snapshot_takes_the_place_of_committed_entries() {
     let every_two = Params { snapshot_entries: NonZeroU32::new(2), ..params() };
@@ -269,8 +268,8 @@ fn a_snapshot_takes_the_place_of_committed_entries() {
     assert_eq!(desk.node().log().last_index(), 4);
 }
 
-/// §7: the leader sends its snapshot to a follower when it has discarded the next entry that it
-/// needs, in pieces, and the next piece when the last has been answered.
+/// §7: the leader sends its snapshot when it has discarded the follower's next entry. Each chunk
+/// waits for the reply to the previous one.
 #[test]
 fn a_follower_that_lags_far_behind_gets_a_snapshot() {
     let chunk = serde_json::from_str(r#"{ "snapshot_chunk": "20B", "noop": false }"#);
@@ -343,7 +342,7 @@ fn a_leader_hands_over_when_the_target_has_its_log() {
     assert_eq!(calls(&matched(&mut desk, OTHERS[1], 3)), [OTHERS[1]]);
 }
 
-/// Thesis §3.10: if the transfer does not come about within an election timeout, the leader resumes
+/// Thesis §3.10: if the transfer does not complete within an election timeout, the leader resumes
 /// accepting requests.
 #[test]
 fn a_transfer_that_fails_is_given_up() {
@@ -378,7 +377,7 @@ fn the_target_of_a_transfer_is_heard_at_once() {
 /// Thesis §6.2: a leader steps down if an election timeout elapses without a successful round of
 /// heartbeats to a majority.
 #[test]
-fn a_leader_that_nobody_answers_steps_down() {
+fn a_leader_without_a_quorum_steps_down() {
     let heartbeats = |answering: &[NodeId]| {
         let mut desk = settled(params());
         for _ in 0..7 {
@@ -398,14 +397,14 @@ fn a_leader_that_nobody_answers_steps_down() {
     assert!(!heartbeats(&OTHERS[3..]));
 }
 
-/// Thesis §6.4.1: when a majority has answered a round of heartbeats, the leader's lease lasts for
-/// about an election timeout from when the round began; meanwhile it answers reads by itself.
+/// Thesis §6.4.1: a lease lasts about one election timeout from the start of a confirmed heartbeat
+/// round. During the lease, the leader answers reads locally.
 #[test]
 fn a_lease_counts_from_the_beginning_of_a_round() {
     let lease = Params { reads: Reads::Lease, ..params() };
     let length = lease.lease();
     let mut desk = settled(lease);
-    assert_eq!(desk.node().lease_until(), None, "nobody has answered a heartbeat");
+    assert_eq!(desk.node().lease_until(), None, "no heartbeat has been acknowledged");
     desk.advance(Duration::from_millis(50));
     let effects = desk.timer(Timer::Heartbeat);
     let round = appends(&effects)[0].1.round;
@@ -423,8 +422,8 @@ fn a_lease_counts_from_the_beginning_of_a_round() {
     assert_eq!((answers(&effects).len(), appends(&effects).len()), (0, 4));
 }
 
-/// Thesis §6.4.1: a leader that transfers its leadership must let its lease expire first, or have
-/// none: the target does not wait for a timeout.
+/// Thesis §6.4.1: a leader must give up its lease before a transfer, because the target does not
+/// wait for a timeout.
 #[test]
 fn a_transfer_ends_the_lease() {
     let mut desk = settled(Params { reads: Reads::Lease, ..params() });
@@ -456,10 +455,10 @@ fn no_term_begins_before_a_majority_is_willing() {
     assert!(matches!(desk.node().role(), Role::Candidate(_)));
 }
 
-/// Thesis §9.6: a server is willing if the candidate's log is up-to-date enough, and if it has not
-/// heard from a leader for an election timeout. It changes nothing of its own for that.
+/// Thesis §9.6: a server grants a pre-vote if the candidate's log is up-to-date and no leader has
+/// been heard for an election timeout. Its own state does not change.
 #[test]
-fn a_pre_vote_is_no_vote() {
+fn a_pre_vote_changes_no_state() {
     let mut desk = follower(params(), 4, &[1, 4]);
     desk.advance(Duration::from_millis(150));
     for (last, willing) in [((2, 4), true), ((1, 4), false), ((9, 3), false), ((1, 5), true)] {
@@ -486,8 +485,7 @@ fn a_majority_of_followers_commits_without_the_leader() {
     assert_eq!(desk.node().commit(), 3);
 }
 
-/// Thesis §10.2.2: the leader sends the next entries without waiting for an answer, and goes back
-/// when a follower refuses; it limits how much is on its way.
+/// Thesis §10.2.2: the leader pipelines entries up to a window, and backs up after a rejection.
 #[test]
 fn appends_follow_one_another_without_answers() {
     let mut desk = settled(Params { window: 2, ..params() });

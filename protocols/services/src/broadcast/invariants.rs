@@ -1,12 +1,12 @@
-//! What must hold of every broadcast.
+//! Invariants of all broadcast protocols.
 
-use seedbed_sim::{Invariant, Node, NodeId, Observation, VecMap, VecSet, Watch, ensure, invariant};
+use seedbed_sim::{
+    Broken, Invariant, Node, NodeId, Observation, VecMap, VecSet, Watch, ensure, invariant,
+};
 
 use super::Broadcast;
 
-/// Delivered once: a host delivers a value only once in its life, however often it arrives.
-///
-/// Observes what hosts hand upward.
+/// A host delivers each value at most once per incarnation, however often it receives the value.
 pub fn delivered_once<N: Node<Service = Broadcast>>() -> Box<dyn Invariant<N>> {
     let mut values: VecMap<u64, VecSet<NodeId>> = VecMap::new();
     let watches = Watch::DELIVERED.and(Watch::BOOTED);
@@ -23,7 +23,8 @@ pub fn delivered_once<N: Node<Service = Broadcast>>() -> Box<dyn Invariant<N>> {
             }
             Observation::Delivered { host, item } => {
                 ensure(values.entry(*item).or_default().insert(host), || {
-                    format!("{host} takes {item} for new a second time")
+                    let message = format!("{host} delivered value {item} twice");
+                    Broken::new(message).item(item.to_string())
                 })
             }
             _ => Ok(()),

@@ -1,4 +1,4 @@
-//! How far values come, and how fast.
+//! Reliability and latency of broadcasts.
 
 use seedbed_sim::{Node, Observation, SimTime, VecMap, View, Watch};
 
@@ -6,41 +6,39 @@ use super::Broadcast;
 use crate::measure::{Hosts, Measure, Totals};
 
 pub(super) fn all<N: Node<Service = Broadcast>>() -> Vec<Box<dyn Measure<N>>> {
-    let kinds = [What::Reliability, What::Median, What::Longest];
+    let kinds = [ReachMetric::Reliability, ReachMetric::Median, ReachMetric::Longest];
     kinds
         .into_iter()
-        .map(|what| Box::new(Reach { what, values: VecMap::new() }) as Box<_>)
+        .map(|metric| Box::new(ReachMeasure { metric, values: VecMap::new() }) as Box<_>)
         .collect()
 }
 
-/// What is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum ReachMetric {
     Reliability,
     Median,
     Longest,
 }
 
-/// How each value has spread.
 #[derive(Debug)]
-struct Reach {
-    what: What,
-    values: VecMap<u64, Spread>,
+struct ReachMeasure {
+    metric: ReachMetric,
+    values: VecMap<u64, ValueProgress>,
 }
 
-/// How one has.
+/// The progress of one value.
 #[derive(Debug)]
-struct Spread {
+struct ValueProgress {
     begun: SimTime,
     last: SimTime,
-    /// Who was up when it began.
+    /// The hosts that were up at the first delivery.
     hosts: Hosts,
-    /// Who of them knows it.
+    /// The subset of `hosts` that has delivered the value.
     reached: Hosts,
 }
 
-impl Reach {
-    /// How long it took until the last host knew a value, of those that all came to know.
+impl ReachMeasure {
+    /// The sorted times from first to last delivery, for the values that reached all hosts.
     fn times_ns(&self) -> Vec<u64> {
         let whole =
             self.values.values().filter(|value| value.reached.count() >= value.hosts.count());
@@ -51,20 +49,20 @@ impl Reach {
     }
 }
 
-impl<N: Node<Service = Broadcast>> Measure<N> for Reach {
+impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
     fn name(&self) -> &'static str {
-        match self.what {
-            What::Reliability => "reliability",
-            What::Median => "everywhere_p50_ns",
-            What::Longest => "everywhere_max_ns",
+        match self.metric {
+            ReachMetric::Reliability => "reliability",
+            ReachMetric::Median => "everywhere_p50_ns",
+            ReachMetric::Longest => "everywhere_max_ns",
         }
     }
 
     fn about(&self) -> &'static str {
-        match self.what {
-            What::Reliability => "the share of hosts that a value reaches, on average",
-            What::Median => "how long it took until all knew a value, the median",
-            What::Longest => "how long it took until all knew a value, the longest",
+        match self.metric {
+            ReachMetric::Reliability => "the share of hosts that a value reaches, on average",
+            ReachMetric::Median => "the median time for a value to reach all hosts",
+            ReachMetric::Longest => "the longest time for a value to reach all hosts",
         }
     }
 
@@ -80,7 +78,7 @@ impl<N: Node<Service = Broadcast>> Measure<N> for Reach {
             for (host, _) in world.nodes() {
                 hosts.add(host);
             }
-            Spread { begun: now, last: now, hosts, reached: Hosts::default() }
+            ValueProgress { begun: now, last: now, hosts, reached: Hosts::default() }
         });
         if spread.hosts.has(*host) && spread.reached.add(*host) {
             spread.last = now;
@@ -92,15 +90,15 @@ impl<N: Node<Service = Broadcast>> Measure<N> for Reach {
             return None;
         }
         let times = self.times_ns();
-        match self.what {
-            What::Reliability => {
+        match self.metric {
+            ReachMetric::Reliability => {
                 let shares = self.values.values();
                 let shares =
                     shares.map(|value| value.reached.count() as f64 / value.hosts.count() as f64);
                 Some(shares.sum::<f64>() / self.values.len() as f64)
             }
-            What::Median => times.get(times.len() / 2).map(|time| *time as f64),
-            What::Longest => times.last().map(|time| *time as f64),
+            ReachMetric::Median => times.get(times.len() / 2).map(|time| *time as f64),
+            ReachMetric::Longest => times.last().map(|time| *time as f64),
         }
     }
 }

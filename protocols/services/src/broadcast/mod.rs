@@ -1,11 +1,11 @@
-//! The service **broadcast**: publish a value at one host, and every host comes to know it.
+//! The `broadcast` service: a value published at one host eventually reaches every host.
 //!
-//! The promise: a value whose publication was acknowledged is known everywhere in the end; a value
-//! that nobody published is known nowhere. (The broadcast workload of Maelstrom asks the same.) And
-//! one that was withdrawn is known nowhere in the end; not every protocol can do that.
+//! The guarantees are:
+//! - Every acknowledged value eventually reaches every host, and hosts hold only published values.
+//!   Maelstrom's broadcast workload checks the same.
+//! - A withdrawn value eventually disappears from every host. Not all protocols support this.
 //!
-//! *In the end* is a matter of time. A protocol that promises it says how long hosts may need
-//! ([`crate::Protocol::convergence_bound`]), and only then is each asked for what it knows.
+//! The final reads start after the protocol's [`crate::Protocol::convergence_bound`].
 
 mod invariants;
 mod measures;
@@ -25,32 +25,32 @@ use crate::measure::Measure;
 use crate::mix::{OperationMix, client_config};
 use crate::options::options;
 use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind, WorkloadPlan,
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
     parse_options,
 };
 use crate::units::{Chance, Nanos, Rate};
 
-/// The service: see the module.
+/// The `broadcast` service.
 #[derive(Debug)]
 pub enum Broadcast {}
 
-/// What a client may ask.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BroadcastOp {
-    /// Make this value known everywhere.
+    /// Broadcast this value.
     Publish(u64),
-    /// Make this value, which was published, known nowhere.
+    /// Remove this published value from all hosts.
     Withdraw(u64),
-    /// Which values does the host know?
+    /// Return the values that the host has.
     Read,
 }
 
-/// What comes back.
+/// The result of a completed operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BroadcastRet {
-    /// The value will be known everywhere.
+    /// The value will reach every host.
     Published,
-    /// The value will be known nowhere.
+    /// The value will be removed from every host.
     Withdrawn,
     /// The values that the host knows.
     Values(VecSet<u64>),
@@ -60,12 +60,12 @@ impl Service for Broadcast {
     const NAME: &'static str = "broadcast";
     type Op = BroadcastOp;
     type Ret = BroadcastRet;
-    /// A value that a host came to know.
+    /// A newly delivered value.
     type Item = u64;
 }
 
 impl Tested for Broadcast {
-    const ABOUT: &'static str = "publish a value at one host; every host comes to know it";
+    const ABOUT: &'static str = "a value published at one host eventually reaches every host";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -74,7 +74,7 @@ impl Tested for Broadcast {
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind {
             name: "broadcast",
-            about: "each client publishes values of its own at random hosts",
+            about: "each client publishes unique values at random hosts",
             options: Options::schema,
             build: |options| plan(&parse_options(options)?),
         }]
@@ -88,17 +88,17 @@ impl Tested for Broadcast {
         vec![
             CheckKind {
                 name: "reads-sound",
-                about: "no read shows a value that nobody published",
+                about: "reads return only published values",
                 judge: |records| finals(records).nothing_invented(),
             },
             CheckKind {
                 name: "nothing-lost",
-                about: "in the end every host knows what was published and not withdrawn",
+                about: "every host ends up with all values that were published and not withdrawn",
                 judge: |records| finals(records).nothing_lost(),
             },
             CheckKind {
                 name: "nothing-revived",
-                about: "in the end no host knows a value that was withdrawn",
+                about: "no host ends up with a withdrawn value",
                 judge: |records| finals(records).nothing_revived(),
             },
         ]
@@ -108,7 +108,7 @@ impl Tested for Broadcast {
         measures::all()
     }
 
-    fn readings() -> Vec<Reading<Self>> {
+    fn readings() -> Vec<HistoryMeasure<Self>> {
         readings(finals)
     }
 
@@ -121,7 +121,10 @@ impl Tested for Broadcast {
                 })
             }
             Value::Number(number) => number.as_u64().map(BroadcastOp::Publish).ok_or_else(|| {
-                OptionsError::new("", format!("{number} is no value: expected 0 or more"))
+                OptionsError::new(
+                    "",
+                    format!("invalid value {number}: use an integer of 0 or more"),
+                )
             }),
             other => Err(OptionsError::new(
                 "",
@@ -136,19 +139,19 @@ impl Tested for Broadcast {
 options! {
     /// The options of the workload `broadcast`.
     pub struct Options {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
-        /// How many values are published in a time, over all clients.
+        /// The rate of operations, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// How many of the operations read what a host knows instead.
+        /// The share of operations that read a host's values.
         #[range("0%..100%", usual = "0%..100%")]
         pub reads: Chance = Chance::NEVER,
-        /// How many withdraw a value instead that the same client has published.
+        /// The share of the remaining operations that withdraw one of the client's own values.
         #[range("0%..100%", usual = "0%..100%")]
         pub withdrawals: Chance = Chance::NEVER,
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(1),
     }
@@ -179,12 +182,13 @@ impl fmt::Display for BroadcastRet {
         match self {
             BroadcastRet::Published => f.write_str("published"),
             BroadcastRet::Withdrawn => f.write_str("withdrawn"),
+            BroadcastRet::Values(values) if values.len() == 1 => f.write_str("1 value"),
             BroadcastRet::Values(values) => write!(f, "{} values", values.len()),
         }
     }
 }
 
-/// What was published is added, and what was withdrawn taken out.
+/// Translates the history to set operations: publish is add, and withdraw is remove.
 fn finals(records: &[HistoryRecord<Broadcast>]) -> Finals {
     let ask = |op: &BroadcastOp| match op {
         BroadcastOp::Publish(value) => SetOp::Add(*value),

@@ -1,4 +1,4 @@
-//! What files must hold in the end, and what reads may show.
+//! History checks of the `files` service.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,30 +11,29 @@ use super::{FileOp, FileRet, Files};
 use crate::history::translated;
 use crate::service::HistoryRecord;
 
-/// An operation, and whether it is one of the final ones.
-struct Asked {
+struct TaggedOp {
     op: FileOp,
     is_final: bool,
 }
 
-impl fmt::Display for Asked {
+impl fmt::Display for TaggedOp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.op, f)
     }
 }
 
-type Seen = History<Asked, FileRet>;
+type FileHistory = History<TaggedOp, FileRet>;
 
-fn seen(records: &[HistoryRecord<Files>]) -> Seen {
+fn file_history(records: &[HistoryRecord<Files>]) -> FileHistory {
     let finals: BTreeSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
-    let ask = |id, op: &FileOp| Some(Asked { op: op.clone(), is_final: finals.contains(&id) });
+    let ask = |id, op: &FileOp| Some(TaggedOp { op: op.clone(), is_final: finals.contains(&id) });
     translated(records, ask, FileRet::clone)
 }
 
-/// What is read of a whole file in the end, by whom.
-fn last_reads<'h>(
-    history: &'h Seen,
+/// The successful final reads of `file`, with the bytes that they returned.
+fn final_reads<'h>(
+    history: &'h FileHistory,
     file: &'h str,
 ) -> impl Iterator<Item = (OperationId, &'h [u8])> {
     history.iter().filter_map(move |(id, it)| match (&it.op.op, &it.outcome) {
@@ -47,21 +46,21 @@ fn last_reads<'h>(
     })
 }
 
-/// Whether an operation is known to have taken place before another one began.
-fn is_before(history: &Seen, id: OperationId, later: OperationId) -> bool {
+/// Whether operation `id` succeeded before `later` was invoked.
+fn is_before(history: &FileHistory, id: OperationId, later: OperationId) -> bool {
     let (it, later) = (history.operation(id), history.operation(later));
     let is_ok = matches!(it.outcome, Outcome::Ok(_));
     is_ok && it.ended_ns.is_some_and(|ended_ns| ended_ns <= later.invoked_ns)
 }
 
 fn nothing_to_judge(check: &str, what: &str) -> Verdict {
-    Verdict::Unknown(format!("{check}: nobody has {what} and looked in the end"))
+    Verdict::unknown(format!("{check}: needs {what} followed by a read"))
 }
 
 /// Every record that was acknowledged is at the offset that was returned.
 pub(super) fn appends_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "appends-kept";
-    let history = seen(records);
+    let history = file_history(records);
     let acknowledged = history.iter().filter_map(|(id, it)| match (&it.op.op, &it.outcome) {
         (FileOp::Append(file, record), Outcome::Ok(FileRet::At(offset))) if file == LOG => {
             Some((id, *offset as usize, record.bytes()?))
@@ -69,27 +68,27 @@ pub(super) fn appends_kept(records: &[HistoryRecord<Files>]) -> Verdict {
         _ => None,
     });
     let acknowledged: Vec<_> = acknowledged.collect();
-    let mut looked = false;
-    for (read, content) in last_reads(&history, LOG) {
+    let mut checked = false;
+    for (read, content) in final_reads(&history, LOG) {
         for (append, offset, record) in &acknowledged {
             if !is_before(&history, *append, read) {
                 continue;
             }
-            looked = true;
+            checked = true;
             if content.get(*offset..offset + record.len()) != Some(record) {
-                let summary = format!("a record that was put at {offset} is not there in the end");
+                let summary =
+                    format!("the final read is missing the record appended at offset {offset}");
                 return Verdict::Fail(Explanation::new(CHECK, summary, &history, [*append, read]));
             }
         }
     }
-    if looked { Verdict::Pass } else { nothing_to_judge(CHECK, "appended anything") }
+    if checked { Verdict::Pass } else { nothing_to_judge(CHECK, "an append") }
 }
 
-/// A region holds what its only writer has written last; or what one of its operations wanted to
-/// write of which nobody knows what has become.
+/// Each region holds its last acknowledged write, or a write whose outcome is unknown.
 pub(super) fn writes_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "writes-kept";
-    let history = seen(records);
+    let history = file_history(records);
     let writes = history.iter().filter_map(|(id, it)| match &it.op.op {
         FileOp::Write(file, offset, content) if file == REGIONS => {
             let took_place = !matches!(it.outcome, Outcome::Fail);
@@ -98,14 +97,14 @@ pub(super) fn writes_kept(records: &[HistoryRecord<Files>]) -> Verdict {
         _ => None,
     });
     let writes: Vec<_> = writes.collect();
-    let mut looked = false;
-    for (read, content) in last_reads(&history, REGIONS) {
-        // By offset: the last write that took place, and whatever else may stand there.
+    let mut checked = false;
+    for (read, content) in final_reads(&history, REGIONS) {
+        // For each offset: the last acknowledged write, and all contents that are still possible.
         let mut regions: BTreeMap<u64, (Option<OperationId>, Vec<&[u8]>)> = BTreeMap::new();
         for (id, offset, written) in &writes {
             let region = regions.entry(*offset).or_default();
             if is_before(&history, *id, read) {
-                // What was in doubt before may still come.
+                // Earlier writes with an unknown outcome may still take effect.
                 region
                     .1
                     .retain(|other| region.0.is_none_or(|last| text_of(&history, last) != *other));
@@ -115,25 +114,25 @@ pub(super) fn writes_kept(records: &[HistoryRecord<Files>]) -> Verdict {
         }
         for (offset, (last, possible)) in &regions {
             let Some(last) = last else { continue };
-            looked = true;
+            checked = true;
             let rest = content.get(*offset as usize..).unwrap_or_default();
             if !possible.iter().any(|written| rest.starts_with(written)) {
-                let summary = format!("the region at {offset} does not hold what was written last");
+                let summary = format!("the region at offset {offset} does not hold its last write");
                 return Verdict::Fail(Explanation::new(CHECK, summary, &history, [*last, read]));
             }
         }
     }
-    if looked { Verdict::Pass } else { nothing_to_judge(CHECK, "written anything") }
+    if checked { Verdict::Pass } else { nothing_to_judge(CHECK, "a write") }
 }
 
-fn text_of(history: &Seen, id: OperationId) -> &[u8] {
+fn text_of(history: &FileHistory, id: OperationId) -> &[u8] {
     match &history.operation(id).op.op {
         FileOp::Write(_, _, content) => content.bytes().unwrap_or_default(),
         _ => &[],
     }
 }
 
-/// The names that an operation takes away and gives, if it is about names.
+/// The file name that an operation removes, and the name that it creates.
 fn names_of(op: &FileOp) -> (Option<&str>, Option<&str>) {
     match op {
         FileOp::Create(name) | FileOp::Snapshot(_, name) => (None, Some(name)),
@@ -143,11 +142,12 @@ fn names_of(op: &FileOp) -> (Option<&str>, Option<&str>) {
     }
 }
 
-/// There are the files that were made and not removed; a name is used once, by one client.
+/// The final listing has exactly the files that were created and not removed. Assumes that names
+/// are never reused or shared between clients.
 pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "names-kept";
-    let history = seen(records);
-    let mut looked = false;
+    let history = file_history(records);
+    let mut checked = false;
     for (read, it) in history.iter() {
         let (FileOp::List(prefix), Outcome::Ok(FileRet::Listed(files))) = (&it.op.op, &it.outcome)
         else {
@@ -157,7 +157,7 @@ pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
             continue;
         }
         let listed: BTreeSet<&str> = files.iter().map(|file| &*file.name).collect();
-        // By name: whether it must be there, if that is known, and by which operation.
+        // For each name: whether the file must exist (if known), and the operation responsible.
         let mut names: BTreeMap<&str, (Option<bool>, OperationId)> = BTreeMap::new();
         for (id, it) in history.iter() {
             if matches!(it.outcome, Outcome::Fail | Outcome::Ok(FileRet::NoFile)) {
@@ -169,25 +169,25 @@ pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
             there.map(|name| names.insert(name, (is_sure.then_some(true), id)));
         }
         for (name, (must_be_there, id)) in &names {
-            looked |= must_be_there.is_some();
+            checked |= must_be_there.is_some();
             if must_be_there.is_some_and(|must| must != listed.contains(name)) {
-                let is = if listed.contains(name) { "is still there" } else { "is not there" };
-                let summary = format!("in the end `{name}` {is}");
+                let is = if listed.contains(name) { "still contains" } else { "is missing" };
+                let summary = format!("the final listing {is} `{name}`");
                 return Verdict::Fail(Explanation::new(CHECK, summary, &history, [*id, read]));
             }
         }
         if let Some(name) = listed.iter().find(|name| !names.contains_key(**name)) {
-            let summary = format!("in the end there is `{name}`, which nobody has made");
+            let summary = format!("the final listing contains `{name}`, which no client created");
             return Verdict::Fail(Explanation::new(CHECK, summary, &history, [read]));
         }
     }
-    if looked { Verdict::Pass } else { nothing_to_judge(CHECK, "made any file") }
+    if checked { Verdict::Pass } else { nothing_to_judge(CHECK, "a file creation") }
 }
 
-/// Each line of the log that is as long as a record, and begins like one, is that record.
+/// Every line of the log with the length and first byte of a record equals an appended record.
 pub(super) fn records_sound(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "records-sound";
-    let history = seen(records);
+    let history = file_history(records);
     let mut known: BTreeMap<&[u8], &[u8]> = BTreeMap::new();
     for (_, it) in history.iter() {
         if let FileOp::Append(file, record) = &it.op.op
@@ -197,7 +197,7 @@ pub(super) fn records_sound(records: &[HistoryRecord<Files>]) -> Verdict {
         }
     }
     let len = known.values().next().map_or(0, |record| record.len());
-    let mut looked = false;
+    let mut checked = false;
     for (read, it) in history.iter() {
         let (FileOp::Read(file, ..), Outcome::Ok(FileRet::Content(content))) =
             (&it.op.op, &it.outcome)
@@ -206,33 +206,33 @@ pub(super) fn records_sound(records: &[HistoryRecord<Files>]) -> Verdict {
         };
         let Some(content) = content.bytes().filter(|_| file == LOG) else { continue };
         for line in content.split_inclusive(|byte| *byte == b'\n') {
-            // Before it there may be a gap, or what is left of a record that is no more.
+            // Skip any padding or partial record that precedes this record.
             let line = &line[line.len().saturating_sub(len)..];
             if line.len() < len || line.first() != Some(&b'c') {
                 continue;
             }
-            looked = true;
+            checked = true;
             if known.get(head(line)) != Some(&line) {
                 let text = String::from_utf8_lossy(line);
-                let summary = format!("nobody has appended {text:?}");
+                let summary = format!("a read returned {text:?}, which no client appended");
                 return Verdict::Fail(Explanation::new(CHECK, summary, &history, [read]));
             }
         }
     }
-    if looked { Verdict::Pass } else { nothing_to_judge(CHECK, "appended anything") }
+    if checked { Verdict::Pass } else { nothing_to_judge(CHECK, "an append") }
 }
 
-/// What tells a record from others.
+/// The unique prefix of a record.
 fn head(line: &[u8]) -> &[u8] {
     line.split_inclusive(|byte| *byte == b';').next().unwrap_or_default()
 }
 
-/// Bytes a second, from when the first of them were asked for until the last were there.
+/// The throughput in bytes per second, from the first invocation to the last completion.
 pub(super) fn rate(
     records: &[HistoryRecord<Files>],
     bytes: impl Fn(&FileOp, &FileRet) -> u64,
 ) -> Option<f64> {
-    let history = seen(records);
+    let history = file_history(records);
     let (mut sum, mut first_ns, mut last_ns) = (0, u64::MAX, 0);
     for operation in history.operations().iter().filter(|it| !it.op.is_final) {
         if let Outcome::Ok(ret) = &operation.outcome {

@@ -1,19 +1,17 @@
-//! The `files` service: what programs on many hosts ask of a file system that they share.
+//! The `files` service: a file system shared by many hosts.
 //!
-//! Files have flat names (`out/part-3`) and hold bytes. Two promises are weaker than those of a
-//! disk, so that asking again does no harm where an answer got lost (Ghemawat et al., "The Google
-//! File System", SOSP 2003, section 2.7):
+//! Files have flat names (`out/part-3`) and hold bytes. To make retries safe, two guarantees are
+//! weaker than on a local disk (Ghemawat et al., "The Google File System", SOSP 2003, section 2.7):
 //!
-//! - An appended record is in the file *at least once*, whole, and in one piece. There may be more
-//!   of them, parts of some, and gaps of zeros between.
-//! - To create a file that is there, to remove one that is not, and to rename one that is gone
-//!   where the other name is taken, is done already. So a name that was given up must not be used
-//!   again.
+//! - A record is appended atomically *at least once*. The file may also contain duplicates, partial
+//!   records and zero padding.
+//! - Creating an existing file and removing a missing file both succeed. A rename also succeeds if
+//!   the source is missing and the target exists. Clients must therefore not reuse names.
 //!
-//! What was acknowledged is there for good, and after heal every client finds it.
+//! Acknowledged changes are durable, and every client sees them after heal.
 //!
-//! The protocol is asked by clients from outside, and by whatever it is hosted by
-//! ([`seedbed_sim::Hosted`]): MapReduce lives on anything that offers this service.
+//! Requests come from clients or from an enclosing protocol ([`seedbed_sim::Hosted`]). MapReduce
+//! runs on any protocol that offers this service.
 
 mod checks;
 mod parse;
@@ -28,96 +26,98 @@ use serde_json::Value;
 
 use crate::Content;
 use crate::protocol::Protocol;
-use crate::service::{CheckKind, HistoryRecord, OptionsError, Reading, Tested, WorkloadKind};
+use crate::service::{
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Tested, WorkloadKind,
+};
 
-/// Files that a scenario gives are there from the beginning, under names that begin like this.
+/// The name prefix of the scenario's input files, which exist from the start of the run.
 pub const INPUT: &str = "in/";
 
-/// What a run leaves to its user is under names that begin like this.
+/// The name prefix of a run's output files.
 pub const OUTPUT: &str = "out/";
 
-/// The service.
+/// The `files` service.
 #[derive(Debug)]
 pub enum Files {}
 
-/// A protocol that other protocols can live on, where all that they need is files.
+/// A file system that other protocols can run on.
 pub trait FileSystem: Protocol<Service = Files> {
-    /// What MapReduce is called that lives on it, with a line about that.
+    /// The protocol name and one-line description of MapReduce on this file system.
     const MAPREDUCE: (&'static str, &'static str);
 
-    /// Its options where it is hosted: `first` is the role of the host that is there but once.
+    /// Adapts the options for use inside another protocol. `first` is the role that exactly one
+    /// host has.
     fn hosted(params: &Self::Params, first: &'static str) -> Self::Params {
         let _ = first;
         params.clone()
     }
 
-    /// The files whose names begin like this, as who can see every host knows them; none while
-    /// nobody can tell.
+    /// Collects the files whose names start with `prefix` from the state of all hosts. Returns
+    /// `None` if they cannot be determined now.
     fn see(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>>;
 }
 
-/// What [`Protocol::outputs`] is of a file system: files under [`OUTPUT`], by the rest of their
-/// names. Blank ones are left out.
+/// Implements [`Protocol::outputs`] for a file system. Returns the files under [`OUTPUT`] with that
+/// prefix removed, and skips blank files.
 pub fn outputs<F: FileSystem>(world: &View<'_, F>) -> Vec<(String, Vec<u8>)> {
     let files = F::see(world, OUTPUT).unwrap_or_default().into_iter();
     let plain = |name: &str| name[OUTPUT.len()..].to_owned();
     files.filter_map(|(name, content)| Some((plain(&name), content.bytes()?.to_vec()))).collect()
 }
 
-/// What may be asked.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileOp {
-    /// Make an empty file of this name, if there is none.
+    /// Create an empty file unless it exists.
     Create(String),
-    /// Return so many bytes from this offset on; fewer where the file ends.
+    /// Read a range (offset, length). Returns fewer bytes at the end of the file.
     Read(String, u64, u64),
-    /// Put bytes at this offset. The file is made if there is none.
+    /// Write bytes at this offset. Creates the file if necessary.
     Write(String, u64, Content),
-    /// Put a record somewhere at the end, in one piece, and say where. The file is made if there is
-    /// none.
+    /// Append a record atomically and return its offset. Creates the file if necessary.
     Append(String, Content),
-    /// Give a file another name, in the place of whatever had that.
+    /// Rename a file, replacing the target if it exists.
     Rename(String, String),
     /// Remove a file.
     Remove(String),
-    /// Return the files whose names begin like this.
+    /// List the files whose names start with this prefix.
     List(String),
-    /// Return how many bytes a file has.
+    /// Return the size of a file in bytes.
     Length(String),
-    /// Make the second a copy of the first, as it is at one moment.
+    /// Atomically copy the first file to the second.
     Snapshot(String, String),
 }
 
-/// What a completed operation returns.
+/// The result of a completed operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileRet {
-    /// It took place.
+    /// The operation succeeded.
     Done,
-    /// What was read.
+    /// The bytes read.
     Content(Content),
-    /// Where the record was put.
+    /// The offset of the appended record.
     At(u64),
-    /// The files, in the order of their names.
+    /// The files, sorted by name.
     Listed(Vec<Listed>),
-    /// How many bytes there are.
+    /// The file size in bytes.
     Length(u64),
     /// There is no such file.
     NoFile,
 }
 
-/// A file in a list.
+/// An entry of a file listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listed {
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// Hosts that have its beginning on their disks, if the system knows such a thing.
+    /// The hosts that store the start of the file, if the file system tracks them.
     pub holders: Vec<NodeId>,
 }
 
 impl FileOp {
-    /// What it weighs on the wire beside its encoding.
+    /// The bytes that count towards the message size in addition to the encoding.
     pub fn weight(&self) -> u64 {
         match self {
             FileOp::Write(_, _, content) | FileOp::Append(_, content) => content.weight(),
@@ -133,7 +133,7 @@ impl FileOp {
 }
 
 impl FileRet {
-    /// What it weighs on the wire beside its encoding.
+    /// The bytes that count towards the message size in addition to the encoding.
     pub fn weight(&self) -> u64 {
         match self {
             FileRet::Content(content) => content.weight(),
@@ -170,6 +170,7 @@ impl fmt::Display for FileRet {
             FileRet::Done => f.write_str("done"),
             FileRet::Content(content) => write!(f, "{content:?}"),
             FileRet::At(offset) => write!(f, "at {offset}"),
+            FileRet::Listed(files) if files.len() == 1 => write!(f, "1 file: {}", files[0].name),
             FileRet::Listed(files) => {
                 let names: Vec<&str> = files.iter().map(|file| &*file.name).collect();
                 write!(f, "{} files: {}", files.len(), names.join(" "))
@@ -184,12 +185,12 @@ impl Service for Files {
     const NAME: &'static str = "files";
     type Op = FileOp;
     type Ret = FileRet;
-    /// Nothing: who hosts the protocol gets answers.
+    /// No deliveries: an enclosing protocol only receives replies.
     type Item = ();
 }
 
 impl Tested for Files {
-    const ABOUT: &'static str = "files that programs on many hosts share";
+    const ABOUT: &'static str = "a file system shared by many hosts";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -207,32 +208,32 @@ impl Tested for Files {
         vec![
             CheckKind {
                 name: "appends-kept",
-                about: "in the end every acknowledged record is where it was said to be",
+                about: "final reads find every acknowledged record at its returned offset",
                 judge: checks::appends_kept,
             },
             CheckKind {
                 name: "writes-kept",
-                about: "in the end every region holds what was last written there",
+                about: "final reads find the last write in every region",
                 judge: checks::writes_kept,
             },
             CheckKind {
                 name: "names-kept",
-                about: "in the end those files are there that were made and not removed",
+                about: "the final listing has exactly the files that were created and not removed",
                 judge: checks::names_kept,
             },
             CheckKind {
                 name: "records-sound",
-                about: "no record that is read is one that nobody has appended",
+                about: "reads return only records that were appended",
                 judge: checks::records_sound,
             },
         ]
     }
 
-    fn readings() -> Vec<Reading<Self>> {
+    fn readings() -> Vec<HistoryMeasure<Self>> {
         vec![
-            Reading {
+            HistoryMeasure {
                 name: "bytes_read_per_s",
-                about: "how many bytes all clients together have read, a second",
+                about: "bytes read per second, over all clients",
                 of: Box::new(|records: &[HistoryRecord<Files>]| {
                     checks::rate(records, |_, ret| match ret {
                         FileRet::Content(content) => content.len(),
@@ -240,9 +241,9 @@ impl Tested for Files {
                     })
                 }),
             },
-            Reading {
+            HistoryMeasure {
                 name: "bytes_written_per_s",
-                about: "how many bytes all clients together have written and appended, a second",
+                about: "bytes written or appended per second, over all clients",
                 of: Box::new(|records: &[HistoryRecord<Files>]| {
                     checks::rate(records, |op, _| match op {
                         FileOp::Write(_, _, content) | FileOp::Append(_, content) => content.len(),

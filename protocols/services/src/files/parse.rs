@@ -1,4 +1,4 @@
-//! Operations as scripts write them: `{"append": {"to": "log", "record": "one"}}`.
+//! The script syntax of operations: `{"append": {"to": "log", "record": "one"}}`.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -9,21 +9,21 @@ use crate::service::{OptionsError, parse_options};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Written {
+enum ScriptOp {
     Create(String),
-    Read(Reading),
-    Write(Writing),
-    Append(Appending),
-    Rename(Two),
+    Read(ReadArgs),
+    Write(WriteArgs),
+    Append(AppendArgs),
+    Rename(PathPair),
     Remove(String),
     List(String),
     Length(String),
-    Snapshot(Two),
+    Snapshot(PathPair),
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Reading {
+struct ReadArgs {
     file: String,
     #[serde(default)]
     offset: u64,
@@ -33,7 +33,7 @@ struct Reading {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Writing {
+struct WriteArgs {
     file: String,
     #[serde(default)]
     offset: u64,
@@ -42,14 +42,14 @@ struct Writing {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Appending {
+struct AppendArgs {
     to: String,
     record: Content,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Two {
+struct PathPair {
     from: String,
     to: String,
 }
@@ -60,14 +60,14 @@ fn everything() -> u64 {
 
 pub(super) fn operation(value: &Value) -> Result<FileOp, OptionsError> {
     Ok(match parse_options(value)? {
-        Written::Create(name) => FileOp::Create(name),
-        Written::Read(it) => FileOp::Read(it.file, it.offset, it.bytes),
-        Written::Write(it) => FileOp::Write(it.file, it.offset, it.content),
-        Written::Append(it) => FileOp::Append(it.to, it.record),
-        Written::Rename(it) => FileOp::Rename(it.from, it.to),
-        Written::Remove(name) => FileOp::Remove(name),
-        Written::List(prefix) => FileOp::List(prefix),
-        Written::Length(name) => FileOp::Length(name),
-        Written::Snapshot(it) => FileOp::Snapshot(it.from, it.to),
+        ScriptOp::Create(name) => FileOp::Create(name),
+        ScriptOp::Read(it) => FileOp::Read(it.file, it.offset, it.bytes),
+        ScriptOp::Write(it) => FileOp::Write(it.file, it.offset, it.content),
+        ScriptOp::Append(it) => FileOp::Append(it.to, it.record),
+        ScriptOp::Rename(it) => FileOp::Rename(it.from, it.to),
+        ScriptOp::Remove(name) => FileOp::Remove(name),
+        ScriptOp::List(prefix) => FileOp::List(prefix),
+        ScriptOp::Length(name) => FileOp::Length(name),
+        ScriptOp::Snapshot(it) => FileOp::Snapshot(it.from, it.to),
     })
 }

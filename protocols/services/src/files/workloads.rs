@@ -1,4 +1,4 @@
-//! What clients do with files, and what they look at in the end.
+//! Workloads and final operations of the `files` service.
 
 use seedbed_sim::{ClientView, Next, Outcome, Rng, Target, Workload};
 use serde::{Deserialize, Serialize};
@@ -14,39 +14,39 @@ use crate::units::{Chance, Nanos, Rate, Size};
 pub(super) const LOG: &str = "log";
 /// The file in which each client has a region of its own.
 pub(super) const REGIONS: &str = "regions";
-/// Where clients make, rename and remove files.
+/// The prefix of the files that clients create, rename and remove.
 pub(super) const NAMES: &str = "names/";
 
 pub(super) fn all() -> Vec<WorkloadKind<Files>> {
     vec![
         WorkloadKind {
             name: "appends",
-            about: "clients append records to one file, as to a queue, and read it now and then",
+            about: "clients append records to one shared file and may read it",
             options: Appends::schema,
             build: |options| appends(parse_options(options)?),
         },
         WorkloadKind {
             name: "writes",
-            about: "each client writes its own region of one file again and again",
+            about: "each client repeatedly overwrites its own region of one file",
             options: Writes::schema,
             build: |options| writes(parse_options(options)?),
         },
         WorkloadKind {
             name: "names",
-            about: "clients make files, copy them, rename them and remove them",
+            about: "clients create, copy, rename and remove files",
             options: Names::schema,
             build: |options| names(parse_options(options)?),
         },
         WorkloadKind {
             name: "streams",
-            about: "each client reads, writes or appends as fast as it can, without looking",
+            about: "each client reads, writes or appends at full speed; the data is not checked",
             options: Streams::schema,
             build: |options| streams(parse_options(options)?),
         },
     ]
 }
 
-/// What every client does after heal.
+/// The operations that every client runs after heal.
 pub(super) fn finals() -> Vec<(FileOp, Target)> {
     let read = |name: &str| FileOp::Read(name.to_owned(), 0, u64::MAX);
     let ops = [read(LOG), read(REGIONS), FileOp::List(NAMES.to_owned())];
@@ -56,19 +56,19 @@ pub(super) fn finals() -> Vec<(FileOp, Target)> {
 options! {
     /// The options of the workload `appends`.
     struct Appends {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 3,
-        /// How many operations there are in a time, over all clients.
+        /// The rate of operations, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// How long a record is.
+        /// The size of a record.
         #[range("24B..1MiB", usual = "24B..64KiB")]
         record: Size = Size(100),
-        /// How many operations read the file instead.
+        /// The share of operations that read the file.
         #[range("0%..100%", usual = "0%..100%")]
         reads: Chance = Chance::NEVER,
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(2),
     }
@@ -77,16 +77,16 @@ options! {
 options! {
     /// The options of the workload `writes`.
     struct Writes {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 3,
-        /// How many operations there are in a time, over all clients.
+        /// The rate of operations, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// How long the region of a client is.
+        /// The size of each client's region.
         #[range("24B..1MiB", usual = "24B..64KiB")]
         region: Size = Size(100),
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(2),
     }
@@ -95,13 +95,13 @@ options! {
 options! {
     /// The options of the workload `names`.
     struct Names {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 3,
-        /// How many operations there are in a time, over all clients.
+        /// The rate of operations, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(2),
     }
@@ -110,36 +110,35 @@ options! {
 options! {
     /// The options of the workload `streams`.
     struct Streams {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 1,
-        /// Required. `read` reads random places of random files, `write` fills a file for each
+        /// Required. `read` reads random offsets of random files, `write` fills one file per
         /// client, and `append` appends to one shared file.
-        doing: Option<Doing> = None,
-        /// How many bytes an operation moves. They are blank.
+        doing: Option<StreamMode> = None,
+        /// The bytes per operation. Written data is blank: only its size is simulated.
         #[range("1B..1GiB", usual = "256B..64MiB")]
         piece: Size = Size(1 << 20),
-        /// How many operations each client has; without an end if absent.
+        /// The number of operations per client. Unlimited if omitted.
         #[range("0..1000000000", usual = "1..100000")]
         times: Option<u32> = None,
-        /// The files that are read: their names begin like this.
+        /// The name prefix of the files to read.
         files: String = String::new(),
-        /// The bytes of each of them.
+        /// The size of each file to read.
         #[range("0B..1024GiB", usual = "1KiB..100GiB")]
         size: Size = Size(1 << 20),
-        /// How many of them there are.
+        /// The number of files to read.
         #[range("1..1000000", usual = "1..10000")]
         count: u32 = 1,
-        /// When a client gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(60),
     }
 }
 
-/// What clients of `streams` do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Doing {
+enum StreamMode {
     Read,
     Write,
     Append,
@@ -182,7 +181,7 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
                 _ => FileOp::Remove(client.kept.swap_remove(place)),
             }
         })
-        // A client uses only files that it knows to be there.
+        // A client uses only files that are known to exist.
         .keep(|op, ret| match (op, ret) {
             (
                 FileOp::Create(name) | FileOp::Rename(_, name) | FileOp::Snapshot(_, name),
@@ -195,7 +194,9 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
 
 fn streams(options: Streams) -> Result<WorkloadPlan<Files>, OptionsError> {
     let clients = options.clients;
-    let doing = options.doing.ok_or_else(|| OptionsError::new("", "`doing` is missing"))?;
+    let doing = options.doing.ok_or_else(|| {
+        OptionsError::new("", "`doing` is missing: use `read`, `write` or `append`")
+    })?;
     let config = client_config(clients, None, options.timeout);
     let program = move |_| {
         Box::new(Streamer { options: options.clone(), doing, done: 0 }) as Box<dyn Workload<Files>>
@@ -213,7 +214,7 @@ pub(super) fn line(client: u32, number: u64, size: u64) -> Content {
 
 struct Streamer {
     options: Streams,
-    doing: Doing,
+    doing: StreamMode,
     done: u32,
 }
 
@@ -230,17 +231,17 @@ impl Workload<Files> for Streamer {
         let (place, piece) = (u64::from(self.done), self.options.piece.0);
         self.done += 1;
         let op = match self.doing {
-            Doing::Read => {
+            StreamMode::Read => {
                 let file = rng.below(u64::from(self.options.count.max(1)));
                 let places = (self.options.size.0 / piece.max(1)).max(1);
                 let name = format!("{}{file:05}", self.options.files);
                 FileOp::Read(name, rng.below(places) * piece, piece)
             }
-            Doing::Write => {
+            StreamMode::Write => {
                 let name = format!("stream-{}", client.number + 1);
                 FileOp::Write(name, place * piece, Content::Blank(piece))
             }
-            Doing::Append => FileOp::Append("stream".to_owned(), Content::Blank(piece)),
+            StreamMode::Append => FileOp::Append("stream".to_owned(), Content::Blank(piece)),
         };
         Next::Invoke(op, Target::Leader)
     }

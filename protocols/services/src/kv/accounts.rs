@@ -1,7 +1,7 @@
 //! The workload `bank` and its check: transfers between accounts never change the total.
 //!
-//! All accounts begin empty and may be in debt, so the total is 0 from the first moment on, and
-//! nobody has to pay anything in before the others may begin.
+//! Accounts start empty and may go negative. The total is therefore always 0, and the workload
+//! needs no setup phase.
 
 use seedbed_checkers::Verdict;
 use seedbed_checkers::scans::{BankOp, BankRet, BankRules, bank};
@@ -20,7 +20,7 @@ use crate::units::{Nanos, Rate};
 pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind {
         name: "bank",
-        about: "clients that move money between accounts, and read all of them",
+        about: "clients transfer money between accounts and read all balances",
         options: BankOptions::schema,
         build: |options| parse_options::<BankOptions>(options)?.plan(),
     }
@@ -37,17 +37,17 @@ pub(super) fn check() -> CheckKind<Kv> {
 options! {
     /// The options of the workload `bank`.
     pub struct BankOptions {
-        /// How many clients. Each has at most one operation outstanding.
+        /// The number of clients. Each has at most one operation in flight.
         #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
-        /// How many operations all clients together begin in a time, at random moments; without it
-        /// each client begins its next one when its last has ended.
+        /// The rate of operations, summed over all clients, with random arrivals. If omitted, each
+        /// client starts its next operation when the previous one completes.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
-        /// How many accounts there are.
+        /// The number of accounts.
         #[range("2..10000", usual = "2..100")]
         pub accounts: u32 = 5,
-        /// How long a client waits for an answer before it gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..5s")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
@@ -75,7 +75,7 @@ impl BankOptions {
 fn total_is_kept(records: &[HistoryRecord<Kv>]) -> Verdict {
     let accounts = accounts(records);
     if accounts.is_empty() {
-        return Verdict::Unknown("bank: nobody has transferred anything".to_owned());
+        return Verdict::unknown("bank: the history has no transfers".to_owned());
     }
     let rules = BankRules { total: 0, accounts: accounts.len() as u64, may_be_negative: true };
     let ask = |_, op: &KvOp| match op {

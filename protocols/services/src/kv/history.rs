@@ -1,4 +1,4 @@
-//! The history of a run as checkers take it: each key is an object of its own.
+//! Converts a `kv` history for the checkers, which treat each key as a separate object.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,69 +13,66 @@ use super::{Kv, KvOp, KvRet, Text};
 use crate::history::{checkable, process_of};
 use crate::service::{CheckKind, HistoryRecord};
 
-/// Processes from this number on are gets of one key that a read of all keys stands for.
+/// The first number of the synthetic processes that split a `ReadAll` into one get per key.
 const READERS_FROM: u32 = 1 << 24;
 
-/// The check `linearizable`.
 pub(super) fn linearizable() -> CheckKind<Kv> {
     CheckKind {
         name: seedbed_checkers::linearizable::NAME,
-        about: "every key looks like one copy that takes one operation at a time",
+        about: "each key behaves like a single copy that executes one operation at a time",
         judge: |records| {
-            let keys = Uses::of(records);
+            let keys = KeyUsage::of(records);
             let mut verdict = keys.not_judged();
             if !keys.versioned.is_empty() {
                 let versioned = of_versions(records, &keys);
                 let found = judge::linearizable_versioned_kv(&versioned, Budget::default());
                 verdict = found.merge(verdict);
             }
-            let plain = of_keys(records, &keys, Reads::Apart);
+            let plain = of_keys(records, &keys, ReadAllSplit::Concurrent);
             judge::linearizable_kv(&plain, Budget::default()).merge(verdict)
         },
     }
 }
 
-/// The check `sessions`.
 pub(super) fn sessions() -> CheckKind<Kv> {
     CheckKind {
         name: "sessions",
-        about: "clients that only get, put and delete see what they did and saw before",
+        about: "session guarantees hold for get, put and delete, such as read-your-writes",
         judge: |records| {
-            let keys = Uses::of(records);
-            let history = of_keys(records, &keys, Reads::InTurn);
+            let keys = KeyUsage::of(records);
+            let history = of_keys(records, &keys, ReadAllSplit::Sequential);
             judge::session_guarantees(&history, Budget::default()).merge(keys.not_judged())
         },
     }
 }
 
-/// The history for `run --history`, in the words of a model that `seedbed judge` has: `kv`, or
-/// `versioned-kv` if every key is used with versions. What no single model knows is written in the
-/// words of the service: nothing is left out.
+/// Formats the history for `run --history`, so that `seedbed judge` can read it. Uses the model
+/// `kv`, or `versioned-kv` if all keys are versioned. If neither model covers the whole history,
+/// writes the service's own operations.
 pub(super) fn text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError> {
-    let keys = Uses::of(records);
+    let keys = KeyUsage::of(records);
     match (keys.accounts.is_empty(), keys.plain.is_empty(), keys.versioned.is_empty()) {
-        (true, _, true) => of_keys(records, &keys, Reads::Apart).to_json_lines(),
+        (true, _, true) => of_keys(records, &keys, ReadAllSplit::Concurrent).to_json_lines(),
         (true, true, false) => of_versions(records, &keys).to_json_lines(),
         (_, _, _) => checkable::<Kv>(records).to_json_lines(),
     }
 }
 
-/// What keys are used for, which says what they are judged as.
-struct Uses {
-    /// Keys between which something is transferred: what that does to one of them depends on
-    /// another, so that no key can be judged by itself.
+/// The keys of a history, grouped by the model that checks them.
+struct KeyUsage {
+    /// Keys used in transfers. A transfer spans two keys, so these cannot be checked one by one.
     accounts: BTreeSet<Text>,
-    /// Keys that are put, or read, with versions.
+    /// Keys used in versioned operations.
     versioned: BTreeSet<Text>,
-    /// Keys of which nobody wants to know a version.
+    /// Keys used in unversioned operations.
     plain: BTreeSet<Text>,
 }
 
-impl Uses {
-    fn of(records: &[HistoryRecord<Kv>]) -> Uses {
+impl KeyUsage {
+    fn of(records: &[HistoryRecord<Kv>]) -> KeyUsage {
         let (mut accounts, mut versioned) = (BTreeSet::new(), BTreeSet::new());
         let mut plain = BTreeSet::new();
-        for op in asked(records) {
+        for op in invocations(records) {
             match op {
                 KvOp::Transfer(from, to, _) => accounts.extend([from.clone(), to.clone()]),
                 KvOp::GetVersioned(key) | KvOp::PutVersioned(key, ..) => {
@@ -92,60 +89,59 @@ impl Uses {
             }
         }
         plain.retain(|key| !accounts.contains(key));
-        Uses { accounts, versioned, plain }
+        KeyUsage { accounts, versioned, plain }
     }
 
-    /// What no model of single keys knows: transfers, and both sorts of operations on one key.
+    /// Returns `Unknown` if a key fits no single-key model, and `Pass` otherwise.
     fn not_judged(&self) -> Verdict {
-        let unknown = |why: String| Verdict::Unknown(why);
+        let unknown = |why: String| Verdict::unknown(why);
         if let Some(key) = self.accounts.first() {
-            return unknown(format!("the key `{key}` is an account, which `bank` judges"));
+            return unknown(format!("the key `{key}` is used in transfers; use the check `bank`"));
         }
         let both = self.versioned.iter().find(|key| self.plain.contains(*key));
         both.map_or(Verdict::Pass, |key| {
-            unknown(format!("the key `{key}` is used with versions and without"))
+            unknown(format!("the key `{key}` has both versioned and unversioned operations"))
         })
     }
 }
 
-/// The keys between which something was transferred.
+/// The keys used in transfers.
 pub(super) fn accounts(records: &[HistoryRecord<Kv>]) -> BTreeSet<Text> {
-    Uses::of(records).accounts
+    KeyUsage::of(records).accounts
 }
 
-/// What was asked, in order.
-fn asked(records: &[HistoryRecord<Kv>]) -> impl Iterator<Item = &KvOp> {
+fn invocations(records: &[HistoryRecord<Kv>]) -> impl Iterator<Item = &KvOp> {
     records.iter().filter_map(|record| match &record.event {
         HistoryEvent::Invoke { op, .. } => Some(op),
         HistoryEvent::Ok(_) | HistoryEvent::Fail | HistoryEvent::Info => None,
     })
 }
 
-/// What a read of all keys stands for.
+/// How to split a `ReadAll` into single-key gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reads {
-    /// A get of each key at the same time, by a process of its own: whoever sees all keys at one
-    /// instant sees each of them at some instant.
-    Apart,
-    /// A get of each key by the client itself, one after the other, when it has the answer.
-    InTurn,
+enum ReadAllSplit {
+    /// Concurrent gets, each by a separate process. This is sound because an atomic read of all
+    /// keys is also an atomic read of each key.
+    Concurrent,
+    /// Sequential gets by the client itself, at the time of the reply.
+    Sequential,
 }
 
-/// The operations of the service in the words of a model that knows one key at a time.
-struct Words<O, R> {
-    /// What an operation is; none if it is not about one key of this sort.
+/// Translates the service's operations to a single-key model.
+struct Translation<O, R> {
+    /// Returns the key and the translated operation, or `None` if the model does not cover it.
     ask: fn(&KvOp) -> Option<(&Text, O)>,
-    /// A read of a key.
+    /// Builds a read of a key.
     get: fn(&Text) -> O,
-    /// The answer to an operation on a key.
+    /// Translates the result of an operation on a key.
     answer: fn(&Text, &O, &KvRet) -> R,
 }
 
-/// The plain keys. One that is missing reads as nil.
-fn of_keys(records: &[HistoryRecord<Kv>], keys: &Uses, reads: Reads) -> KvHistory {
-    let words = Words {
+/// The history of the unversioned keys. A missing key reads as nil.
+fn of_keys(records: &[HistoryRecord<Kv>], keys: &KeyUsage, reads: ReadAllSplit) -> KvHistory {
+    let translation = Translation {
         ask: |op| match op {
-            // It leaves the key as it is, and missing if it was.
+            // An empty append is a no-op: it does not even create the key.
             KvOp::Append(_, more) if more.is_empty() => None,
             KvOp::Get(key) => Some((key, MapOp::Get(text_of(key)))),
             KvOp::Put(key, new) => Some((key, MapOp::Put(text_of(key), value_of(new)))),
@@ -166,12 +162,12 @@ fn of_keys(records: &[HistoryRecord<Kv>], keys: &Uses, reads: Reads) -> KvHistor
             (_, _) => MapRet::Done,
         },
     };
-    by_key(records, &keys.plain, reads, &words)
+    by_key(records, &keys.plain, reads, &translation)
 }
 
-/// The keys with versions.
-fn of_versions(records: &[HistoryRecord<Kv>], keys: &Uses) -> VersionedKvHistory {
-    let words = Words {
+/// The history of the versioned keys.
+fn of_versions(records: &[HistoryRecord<Kv>], keys: &KeyUsage) -> VersionedKvHistory {
+    let translation = Translation {
         ask: |op| match op {
             KvOp::GetVersioned(key) => Some((key, VersionedOp::Get(text_of(key)))),
             KvOp::PutVersioned(key, new, version) => {
@@ -191,24 +187,24 @@ fn of_versions(records: &[HistoryRecord<Kv>], keys: &Uses) -> VersionedKvHistory
             KvRet::Done | KvRet::Value(_) => VersionedRet::Done,
         },
     };
-    by_key(records, &keys.versioned, Reads::Apart, &words)
+    by_key(records, &keys.versioned, ReadAllSplit::Concurrent, &translation)
 }
 
 fn text_of(text: &str) -> Value {
     Value::Text(text.to_owned())
 }
 
-/// What a key holds: nothing, if it was set to the empty text.
+/// The empty string stands for a missing key.
 fn value_of(text: &str) -> Value {
     if text.is_empty() { Value::Nil } else { text_of(text) }
 }
 
-/// A history in which every operation is about one of `keys`.
+/// Translates the operations on `keys` and drops all others.
 fn by_key<O, R>(
     records: &[HistoryRecord<Kv>],
     keys: &BTreeSet<Text>,
-    reads: Reads,
-    words: &Words<O, R>,
+    reads: ReadAllSplit,
+    translation: &Translation<O, R>,
 ) -> History<O, R> {
     let mut history = History::new();
     let mut open: BTreeMap<OpId, Vec<(OperationId, Text)>> = BTreeMap::new();
@@ -217,13 +213,13 @@ fn by_key<O, R>(
         let (process, time_ns) = (process_of(record), record.time.nanos());
         if let HistoryEvent::Invoke { op, .. } = &record.event {
             let mut begun = Vec::new();
-            if let Some((key, op)) = (words.ask)(op).filter(|(key, _)| keys.contains(*key)) {
+            if let Some((key, op)) = (translation.ask)(op).filter(|(key, _)| keys.contains(*key)) {
                 begun.push((history.invoke(process, time_ns, op), key.clone()));
-            } else if *op == KvOp::ReadAll && reads == Reads::Apart {
+            } else if *op == KvOp::ReadAll && reads == ReadAllSplit::Concurrent {
                 begun.extend(keys.iter().map(|key| {
                     readers += 1;
                     let process = Process { client: readers, generation: 1 };
-                    (history.invoke(process, time_ns, (words.get)(key)), key.clone())
+                    (history.invoke(process, time_ns, (translation.get)(key)), key.clone())
                 }));
             }
             open.insert(record.op, begun);
@@ -232,17 +228,19 @@ fn by_key<O, R>(
         for (id, key) in open.remove(&record.op).unwrap_or_default() {
             match &record.event {
                 HistoryEvent::Ok(ret) => {
-                    let ret = (words.answer)(&key, &history.operation(id).op, ret);
+                    let ret = (translation.answer)(&key, &history.operation(id).op, ret);
                     history.ok(id, time_ns, ret);
                 }
                 HistoryEvent::Fail => history.fail(id, time_ns),
                 HistoryEvent::Info | HistoryEvent::Invoke { .. } => history.info(id, time_ns),
             }
         }
-        if let (Reads::InTurn, HistoryEvent::Ok(ret @ KvRet::All(_))) = (reads, &record.event) {
+        if let (ReadAllSplit::Sequential, HistoryEvent::Ok(ret @ KvRet::All(_))) =
+            (reads, &record.event)
+        {
             for key in keys {
-                let op = (words.get)(key);
-                let answer = (words.answer)(key, &op, ret);
+                let op = (translation.get)(key);
+                let answer = (translation.answer)(key, &op, ret);
                 let id = history.invoke(process, time_ns, op);
                 history.ok(id, time_ns, answer);
             }

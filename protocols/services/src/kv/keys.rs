@@ -1,4 +1,4 @@
-//! What operations do to keys: the meaning of the service, for whoever keeps them.
+//! The state machine of the `kv` service.
 
 use std::collections::BTreeMap;
 
@@ -8,43 +8,43 @@ use super::{KvOp, KvRet, Text};
 
 /// Keys with their values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Keys(BTreeMap<Text, Held>);
+pub struct Keys(BTreeMap<Text, VersionedValue>);
 
-/// What a key holds.
+/// The value and version of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held {
+pub struct VersionedValue {
     /// The value.
     pub value: Text,
-    /// How often it was changed since the key was missing.
+    /// The number of writes since the key was last missing.
     pub version: u64,
 }
 
 impl Keys {
-    /// The value of a key; the empty text if it is missing.
+    /// The value of a key, or the empty string if it is missing.
     pub fn value(&self, key: &str) -> &str {
         self.get(key).map_or("", |held| &held.value)
     }
 
-    /// What a key holds, unless it is missing.
-    pub fn get(&self, key: &str) -> Option<&Held> {
+    /// The value and version of a key, if it exists.
+    pub fn get(&self, key: &str) -> Option<&VersionedValue> {
         self.0.get(key)
     }
 
-    /// All keys that are there, in order.
-    pub fn iter(&self) -> impl Iterator<Item = (&Text, &Held)> {
+    /// All entries, sorted by key.
+    pub fn iter(&self) -> impl Iterator<Item = (&Text, &VersionedValue)> {
         self.0.iter()
     }
 
-    /// Makes a key hold something else, or nothing.
-    pub fn replace(&mut self, key: Text, held: Option<Held>) {
+    /// Sets the entry of a key, or removes it if `held` is `None`.
+    pub fn replace(&mut self, key: Text, held: Option<VersionedValue>) {
         match held {
             Some(held) => self.0.insert(key, held),
             None => self.0.remove(&key),
         };
     }
 
-    /// Carries out an operation.
-    pub fn carry_out(&mut self, op: &KvOp) -> KvRet {
+    /// Applies an operation and returns its result.
+    pub fn apply(&mut self, op: &KvOp) -> KvRet {
         match op {
             KvOp::Get(_) | KvOp::ReadAll | KvOp::GetVersioned(_) => return self.read(op),
             KvOp::Put(key, value) => self.set(key, value.clone()),
@@ -60,7 +60,7 @@ impl Keys {
                 match present {
                     None if *version > 0 => return KvRet::NoKey,
                     Some(present) if present != *version => return KvRet::Refused,
-                    // An empty value is one, here: its version must not be lost.
+                    // Store even an empty value, so that its version survives.
                     None | Some(_) => self.insert(key, value.clone()),
                 }
             }
@@ -69,10 +69,10 @@ impl Keys {
         KvRet::Done
     }
 
-    /// The answer to an operation that only reads.
+    /// Returns the result of a read-only operation.
     ///
     /// # Panics
-    /// If it may change something.
+    /// If `op` is not read-only.
     pub fn read(&self, op: &KvOp) -> KvRet {
         match op {
             KvOp::Get(key) => KvRet::Value(self.value(key).into()),
@@ -81,11 +81,11 @@ impl Keys {
                 Some(held) => KvRet::Versioned(held.value.clone(), held.version),
                 None => KvRet::NoKey,
             },
-            _ => panic!("{op} is no read"),
+            _ => panic!("`{op}` is not a read"),
         }
     }
 
-    /// A key that is not there and one that was set to the empty text are the same.
+    /// Setting the empty string removes the key.
     fn set(&mut self, key: &Text, value: Text) {
         if value.is_empty() {
             self.0.remove(key);
@@ -96,7 +96,7 @@ impl Keys {
 
     fn insert(&mut self, key: &Text, value: Text) {
         let version = self.get(key).map_or(1, |held| held.version + 1);
-        self.0.insert(key.clone(), Held { value, version });
+        self.0.insert(key.clone(), VersionedValue { value, version });
     }
 
     fn transfer(&mut self, from: &Text, to: &Text, amount: u64) {

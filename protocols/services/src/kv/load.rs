@@ -12,7 +12,7 @@ use crate::units::{Nanos, Rate};
 pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind {
         name: "kv",
-        about: "clients that read and write keys; every value is another",
+        about: "clients read and write keys; every written value is unique",
         options: LoadOptions::schema,
         build: |options| parse_options::<LoadOptions>(options)?.plan(),
     }
@@ -21,23 +21,23 @@ pub(super) fn workload() -> WorkloadKind<Kv> {
 options! {
     /// The options of the workload `kv`.
     pub struct LoadOptions {
-        /// How many clients. Each has at most one operation outstanding.
+        /// The number of clients. Each has at most one operation in flight.
         #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
-        /// How many operations all clients together begin in a time, at random moments; without it
-        /// each client begins its next one when its last has ended.
+        /// The rate of operations, summed over all clients, with random arrivals. If omitted, each
+        /// client starts its next operation when the previous one completes.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
-        /// How many keys there are: `k1`, `k2`, and so on.
+        /// The number of keys: `k1`, `k2`, and so on.
         #[range("1..1000000", usual = "1..10000")]
         pub keys: u32 = 3,
         /// How often each key is chosen.
         pub popular: Popularity = Popularity::Uniform,
-        /// How often each sort of operation is chosen.
+        /// The relative frequency of each kind of operation.
         #[nested(Mix::schema)]
         pub mix: Mix = Mix::default(),
-        /// When a client gives up an unanswered operation, which then ends `info`. Until then
-        /// it asks again, eight times at most.
+        /// The client timeout for one operation, which covers up to eight attempts. An operation
+        /// that times out ends as `info`.
         #[range("1ns..1000h", usual = "50ms..5s")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
@@ -47,19 +47,19 @@ options! {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Popularity {
-    /// All alike.
+    /// All keys are equally likely.
     #[default]
     Uniform,
-    /// The second key half as often as the first, the third a third as often (Zipf's law).
+    /// The probability of key n is proportional to 1/n (Zipf's law).
     Zipf,
-    /// The first key in four of five operations.
+    /// The first key gets 80% of the operations.
     Hot,
-    /// Each client has one of its own; with more clients than keys, some share one.
+    /// Each client uses one key. Clients share keys only if there are more clients than keys.
     Own,
 }
 
 options! {
-    /// How often each sort of operation is chosen: weights, of which only the proportions count.
+    /// The relative weight of each kind of operation.
     #[derive(Copy)]
     pub struct Mix {
         /// Reads of a key.
@@ -68,17 +68,17 @@ options! {
         /// Writes of a new value.
         #[range("0..1000000", usual = "0..100")]
         pub put: u32 = 2,
-        /// Additions to the value that is there.
+        /// Appends to the current value.
         #[range("0..1000000", usual = "0..100")]
         pub append: u32 = 2,
         /// Deletions.
         #[range("0..1000000", usual = "0..100")]
         pub delete: u32 = 0,
-        /// A read of a key, and then an attempt to replace what was read.
+        /// A read followed by a compare-and-set on the value read.
         #[range("0..1000000", usual = "0..100")]
         pub compare_and_set: u32 = 2,
-        /// A read of a key with its version, and then a put that names that version. These keys are
-        /// others: `versioned-k1`, and so on.
+        /// A versioned read followed by a put conditional on that version. These operations use
+        /// separate keys: `versioned-k1`, and so on.
         #[range("0..1000000", usual = "0..100")]
         pub versioned: u32 = 0,
     }
@@ -127,7 +127,7 @@ impl LoadOptions {
 }
 
 impl Mix {
-    /// The next operation of a client; `key` draws a key.
+    /// Chooses a client's next operation. `key` picks a random key.
     fn draw(
         self,
         client: &mut ClientState<'_, Kv>,
@@ -139,8 +139,8 @@ impl Mix {
         let value = |client: &mut ClientState<'_, Kv>| -> Text {
             format!("c{}-{} ", client.number + 1, client.count()).into()
         };
-        // A client that has read a value may try to replace it, and a client that has read a
-        // version does.
+        // A get is sometimes followed by a compare-and-set. A versioned get is always followed by a
+        // put.
         match client.last {
             Some((KvOp::Get(key), Outcome::Ok(KvRet::Value(old))))
                 if swaps > 0 && client.rng.below(gets + swaps) < swaps =>

@@ -1,10 +1,10 @@
 //! The workload `lock` and its check: a lock that clients build from compare-and-set, or from
 //! versions.
 //!
-//! The lock is a key. Whoever replaces the empty text by a token of its own holds it, and gives it
-//! back by replacing that. A client that was not answered, or was refused, looks whether the lock
-//! has one of its tokens after all. No token is used twice: a release that takes effect late would
-//! otherwise end a later hold.
+//! The lock is a key. A client acquires it by replacing the empty string with a token, and releases
+//! it by clearing that token. After a timeout or a rejection, the client reads the key to learn
+//! whether it holds the lock after all. Tokens are unique, so a delayed release cannot undo a later
+//! acquisition.
 
 use seedbed_checkers::Verdict;
 use seedbed_checkers::models::{LockOp, LockRet};
@@ -21,13 +21,12 @@ use crate::service::{
 };
 use crate::units::Nanos;
 
-/// The key that is the lock.
 const LOCK: &str = "lock";
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind {
         name: "lock",
-        about: "clients that take a lock, hold it for a while, and give it back",
+        about: "clients acquire a lock, hold it for a while and release it",
         options: LockOptions::schema,
         build: |options| parse_options::<LockOptions>(options)?.plan(),
     }
@@ -44,28 +43,28 @@ pub(super) fn check() -> CheckKind<Kv> {
 options! {
     /// The options of the workload `lock`.
     pub struct LockOptions {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
-        /// What a client takes it with.
-        pub by: Means = Means::default(),
-        /// How long a client keeps the lock, and waits before it tries again.
+        /// The primitive that implements the lock.
+        pub by: LockPrimitive = LockPrimitive::default(),
+        /// How long a client holds the lock, and also how long it waits between attempts.
         #[range("0s..1000h", usual = "0s..10s")]
         pub hold: Nanos = Nanos::from_millis(10),
-        /// How long a client waits for an answer before it gives an operation up.
+        /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..5s")]
         pub timeout: Nanos = Nanos::from_secs(2),
     }
 }
 
-/// What the lock is built from.
+/// The primitive that implements the lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Means {
-    /// The empty text is replaced by a token if it is there.
+pub enum LockPrimitive {
+    /// A compare-and-set from the empty string to a token.
     #[default]
     CompareAndSet,
-    /// The lock is read, and then put with the version that was found.
+    /// A versioned read followed by a put conditional on that version.
     Versions,
 }
 
@@ -74,60 +73,60 @@ impl LockOptions {
         let config = eight_attempts(client_config(self.clients, None, self.timeout));
         let (by, hold) = (self.by, self.hold);
         let program = move |number: u32| -> Box<dyn Workload<Kv>> {
-            let mark = format!("c{}-", number + 1);
-            Box::new(Locker { mark, by, hold, taken: 0, version: 0, next: Turn::Take })
+            let prefix = format!("c{}-", number + 1);
+            Box::new(Locker { prefix, by, hold, taken: 0, version: 0, next: LockStep::Acquire })
         };
         Ok(WorkloadPlan::new(self.clients, config, program))
     }
 }
 
-/// What a client does next.
+/// The next step of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Turn {
-    /// Try to take the lock.
-    Take,
-    /// See what came of that.
-    Taken,
-    /// See who has it.
-    Looked,
-    /// Give this token back.
+enum LockStep {
+    /// Try to acquire the lock.
+    Acquire,
+    /// Handle the result of the attempt.
+    AfterAcquire,
+    /// Handle the result of reading the lock.
+    AfterRead,
+    /// Release the lock held with this token.
     Release(Text),
-    /// Rest, and begin again.
+    /// Wait, then start again.
     Rest,
 }
 
 struct Locker {
-    /// What its tokens begin with.
-    mark: String,
-    by: Means,
+    /// The prefix of this client's tokens.
+    prefix: String,
+    by: LockPrimitive,
     hold: Nanos,
     taken: u64,
-    /// The version of the lock that it has seen last.
+    /// The last known version of the lock.
     version: u64,
-    next: Turn,
+    next: LockStep,
 }
 
 impl Locker {
-    fn ask(&mut self, op: KvOp, then: Turn) -> Next<KvOp> {
+    fn ask(&mut self, op: KvOp, then: LockStep) -> Next<KvOp> {
         self.next = then;
         Next::Invoke(op, Target::Leader)
     }
 
-    fn wait(&mut self, then: Turn) -> Next<KvOp> {
+    fn wait(&mut self, then: LockStep) -> Next<KvOp> {
         self.next = then;
         Next::Wait(self.hold.duration())
     }
 
-    fn look(&mut self) -> Next<KvOp> {
+    fn read(&mut self) -> Next<KvOp> {
         let op = match self.by {
-            Means::CompareAndSet => KvOp::Get(LOCK.into()),
-            Means::Versions => KvOp::GetVersioned(LOCK.into()),
+            LockPrimitive::CompareAndSet => KvOp::Get(LOCK.into()),
+            LockPrimitive::Versions => KvOp::GetVersioned(LOCK.into()),
         };
-        self.ask(op, Turn::Looked)
+        self.ask(op, LockStep::AfterRead)
     }
 
-    /// Who has the lock, by what a look has found; the empty text if nobody does.
-    fn seen(&mut self, found: &KvRet) -> Text {
+    /// Records the version read. Returns the holder's token, which is empty if the lock is free.
+    fn record_read(&mut self, found: &KvRet) -> Text {
         match found {
             KvRet::Value(holder) => holder.clone(),
             KvRet::Versioned(holder, version) => {
@@ -143,15 +142,15 @@ impl Locker {
 
     fn replace(&self, old: Text, new: Text) -> KvOp {
         match self.by {
-            Means::CompareAndSet => KvOp::CompareAndSet(LOCK.into(), old, new),
-            Means::Versions => KvOp::PutVersioned(LOCK.into(), new, self.version),
+            LockPrimitive::CompareAndSet => KvOp::CompareAndSet(LOCK.into(), old, new),
+            LockPrimitive::Versions => KvOp::PutVersioned(LOCK.into(), new, self.version),
         }
     }
 
-    fn take(&mut self) -> Next<KvOp> {
+    fn acquire(&mut self) -> Next<KvOp> {
         self.taken += 1;
-        let token = format!("{}{}", self.mark, self.taken).into();
-        self.ask(self.replace("".into(), token), Turn::Taken)
+        let token = format!("{}{}", self.prefix, self.taken).into();
+        self.ask(self.replace("".into(), token), LockStep::AfterAcquire)
     }
 }
 
@@ -163,26 +162,28 @@ impl Workload<Kv> for Locker {
         _rng: &mut Rng,
     ) -> Next<KvOp> {
         match (self.next.clone(), last) {
-            // A version must be known before it can be named.
-            (Turn::Take, _) if self.by == Means::Versions => self.look(),
-            (Turn::Take, _) => self.take(),
-            (Turn::Taken, Some((op, Outcome::Ok(KvRet::Done)))) => {
+            // A conditional put needs the current version.
+            (LockStep::Acquire, _) if self.by == LockPrimitive::Versions => self.read(),
+            (LockStep::Acquire, _) => self.acquire(),
+            (LockStep::AfterAcquire, Some((op, Outcome::Ok(KvRet::Done)))) => {
                 let (KvOp::CompareAndSet(_, _, token) | KvOp::PutVersioned(_, token, _)) = op
                 else {
-                    unreachable!("the lock is taken by these");
+                    unreachable!("only conditional writes acquire the lock");
                 };
                 self.version += 1;
-                self.wait(Turn::Release(token.clone()))
+                self.wait(LockStep::Release(token.clone()))
             }
-            (Turn::Taken, _) => self.look(),
-            (Turn::Looked, Some((_, Outcome::Ok(found)))) => match self.seen(found) {
-                holder if holder.starts_with(&self.mark) => self.wait(Turn::Release(holder)),
-                holder if holder.is_empty() && self.by == Means::Versions => self.take(),
-                _ => self.wait(Turn::Take),
+            (LockStep::AfterAcquire, _) => self.read(),
+            (LockStep::AfterRead, Some((_, Outcome::Ok(found)))) => match self.record_read(found) {
+                holder if holder.starts_with(&self.prefix) => self.wait(LockStep::Release(holder)),
+                holder if holder.is_empty() && self.by == LockPrimitive::Versions => self.acquire(),
+                _ => self.wait(LockStep::Acquire),
             },
-            (Turn::Looked, _) => self.wait(Turn::Take),
-            (Turn::Release(token), _) => self.ask(self.replace(token, "".into()), Turn::Rest),
-            (Turn::Rest, _) => self.wait(Turn::Take),
+            (LockStep::AfterRead, _) => self.wait(LockStep::Acquire),
+            (LockStep::Release(token), _) => {
+                self.ask(self.replace(token, "".into()), LockStep::Rest)
+            }
+            (LockStep::Rest, _) => self.wait(LockStep::Acquire),
         }
     }
 }
@@ -208,7 +209,7 @@ fn one_holder(records: &[HistoryRecord<Kv>]) -> Verdict {
     };
     let history = translated(records, ask, answer);
     if history.operations().is_empty() {
-        return Verdict::Unknown("mutual-exclusion: nobody has asked for the lock".to_owned());
+        return Verdict::unknown("mutual-exclusion: no client requested the lock".to_owned());
     }
     mutual_exclusion(&history, CrashedHolders::KeepIt).verdict
 }

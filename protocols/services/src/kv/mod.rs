@@ -1,21 +1,17 @@
-//! The `kv` service: a map from keys to texts that all clients see as one.
+//! The `kv` service: a linearizable map from strings to strings.
 //!
-//! Every operation takes effect once, at one instant between its beginning and its end, whatever
-//! happens to hosts and messages: the history is *linearizable*, and a client may ask again with
-//! the same [`seedbed_sim::OpId`] until it is answered. How a protocol sees to that is its own
-//! affair.
+//! Every operation takes effect once, at one instant between its invocation and its completion,
+//! even under faults. A client may retry with the same [`seedbed_sim::OpId`] until it gets a reply.
 //!
-//! A key that is not there reads as the empty text, so that there is no difference between a key
-//! that was deleted and one that never was.
+//! A missing key reads as the empty string, whether it was deleted or never written.
 //!
-//! Every change of a key gives it the next *version*, and a put may name the one that it is to
-//! replace: of several clients that have read the same version, one gets through. That needs no
-//! server that remembers what it has done for whom. But a client whose put is refused when it asks
-//! again cannot know whether its own first attempt was the one that changed the version, and such
-//! an operation ends `info` (MIT 6.5840, lab 2 of 2025, calls this answer `ErrMaybe`).
+//! Every write increments the key's *version*, and a put can be conditional on it. If several
+//! clients put with the same version, only one succeeds, so the server needs no sessions. But if a
+//! retried put is rejected, the client cannot know whether its first attempt succeeded. Such an
+//! operation ends as `info` (`ErrMaybe` in MIT 6.5840, lab 2 of 2025).
 //!
-//! The final operation of every client at every host reads all keys: a host that answers has
-//! everything that was acknowledged before.
+//! After heal, every client reads all keys at every host. Each reply must reflect all previously
+//! acknowledged writes.
 
 mod accounts;
 mod history;
@@ -34,19 +30,19 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use smol_str::SmolStr;
 
-pub use keys::{Held, Keys};
+pub use keys::{Keys, VersionedValue};
 pub use sessions::Sessions;
 
 use crate::service::{CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind};
 
-/// The service.
+/// The `kv` service.
 #[derive(Debug)]
 pub enum Kv {}
 
-/// A key or a value. A short one needs no memory of its own; copies of a long one share it.
+/// A key or a value. Short strings are stored inline, and long ones are reference-counted.
 pub type Text = SmolStr;
 
-/// What clients may ask.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum KvOp {
@@ -56,32 +52,32 @@ pub enum KvOp {
     Put(Text, Text),
     /// Append to the key's value.
     Append(Text, Text),
-    /// Make the key missing.
+    /// Delete the key.
     Delete(Text),
-    /// Replace the key's value by the second text if it is the first.
+    /// Set the key to a new value if it has the expected one: (key, expected, new).
     CompareAndSet(Text, Text, Text),
-    /// Move so much from one account to another. An account is a key whose value is a whole number,
-    /// which may be negative; one that is missing holds 0.
+    /// Move an amount from the first account to the second. An account is a key with an integer
+    /// value, which may be negative. A missing account holds 0.
     Transfer(Text, Text, u64),
     /// Return all keys with their values.
     ReadAll,
     /// Return the key's value and its version.
     GetVersioned(Text),
-    /// Replace the key's value if this is its version; 0 if it must be missing.
+    /// Replace the key's value if it has this version. Version 0 requires a missing key.
     PutVersioned(Text, Text, u64),
 }
 
-/// What a completed operation returns.
+/// The result of a completed operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum KvRet {
-    /// What a get has found.
+    /// The value read.
     Value(Text),
-    /// The operation took place.
+    /// The operation succeeded.
     Done,
-    /// Nothing was changed: the value, or the version, was another one.
+    /// The expected value or version did not match, so nothing changed.
     Refused,
-    /// What a read of all keys has found.
+    /// All keys with their values.
     All(Keys),
     /// A value, and its version.
     Versioned(Text, u64),
@@ -89,25 +85,25 @@ pub enum KvRet {
     NoKey,
 }
 
-/// What a store delivers upward when it has carried something out.
+/// The item that a store delivers after it applies an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Applied {
-    /// The place of the operation among all of them, from 1; there may be gaps.
+    /// The position of the operation in the total order, from 1. There may be gaps.
     pub index: u64,
-    /// What was asked for; none for everything up to that place at once, from a snapshot.
+    /// The operation, or `None` if the store installed a snapshot up to `index`.
     pub op: Option<KvOp>,
 }
 
 impl KvOp {
-    /// The key that it only looks at.
-    pub fn looks_at(&self) -> Option<&Text> {
+    /// The key of a single-key read.
+    pub fn read_key(&self) -> Option<&Text> {
         match self {
             KvOp::Get(key) | KvOp::GetVersioned(key) => Some(key),
             _ => None,
         }
     }
 
-    /// The keys that it may change.
+    /// The keys that the operation may change.
     pub fn changes(&self) -> Vec<&Text> {
         match self {
             KvOp::Get(_) | KvOp::GetVersioned(_) | KvOp::ReadAll => Vec::new(),
@@ -120,7 +116,7 @@ impl KvOp {
         }
     }
 
-    /// Whether it changes nothing, ever.
+    /// Whether the operation is read-only.
     pub fn is_read(&self) -> bool {
         matches!(self, KvOp::Get(_) | KvOp::ReadAll | KvOp::GetVersioned(_))
     }
@@ -153,7 +149,7 @@ impl Service for Kv {
 }
 
 impl Tested for Kv {
-    const ABOUT: &'static str = "a key/value store that looks like one copy";
+    const ABOUT: &'static str = "a linearizable key/value store";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -180,7 +176,7 @@ impl Tested for Kv {
     }
 
     fn committed(item: &Applied) -> Option<(u64, Value)> {
-        Some((item.index, parse::written(item.op.as_ref()?)))
+        Some((item.index, parse::to_script(item.op.as_ref()?)))
     }
 
     fn caught_up(item: &Applied) -> Option<u64> {

@@ -1,11 +1,10 @@
-//! Operations as scripts write them: `{"put": ["x", "1"]}`.
+//! The script syntax of operations: `{"put": ["x", "1"]}`.
 
 use serde_json::{Value, json};
 
 use super::{KvOp, Text};
 use crate::service::OptionsError;
 
-/// How operations are written.
 const FORMS: &str = "`{\"get\": \"x\"}`, `{\"put\": [\"x\", \"1\"]}`, \
                      `{\"append\": [\"x\", \"2\"]}`, `{\"delete\": \"x\"}`, \
                      `{\"compare_and_set\": [\"x\", \"1\", \"2\"]}`, \
@@ -13,7 +12,7 @@ const FORMS: &str = "`{\"get\": \"x\"}`, `{\"put\": [\"x\", \"1\"]}`, \
                      `{\"put_versioned\": [\"x\", \"1\", 0]}` or `\"read-all\"`";
 
 pub(super) fn parse(value: &Value) -> Result<KvOp, OptionsError> {
-    let wrong = || OptionsError::new("", format!("`{value}` is no operation: write {FORMS}"));
+    let wrong = || OptionsError::new("", format!("invalid operation `{value}`: write {FORMS}"));
     if value.as_str() == Some("read-all") {
         return Ok(KvOp::ReadAll);
     }
@@ -24,7 +23,7 @@ pub(super) fn parse(value: &Value) -> Result<KvOp, OptionsError> {
         .ok_or_else(wrong)?;
     let one = std::slice::from_ref(given);
     let given = given.as_array().map_or(one, Vec::as_slice);
-    // Texts, and a number behind them where there is one.
+    // The arguments are strings, optionally followed by one number.
     let number = given.last().and_then(Value::as_u64);
     let texts = &given[..given.len() - usize::from(number.is_some())];
     let texts: Option<Vec<Text>> = texts.iter().map(|it| it.as_str().map(Text::from)).collect();
@@ -47,8 +46,8 @@ pub(super) fn parse(value: &Value) -> Result<KvOp, OptionsError> {
     })
 }
 
-/// An operation as [`parse`] reads it.
-pub(super) fn written(op: &KvOp) -> Value {
+/// The inverse of [`parse`].
+pub(super) fn to_script(op: &KvOp) -> Value {
     match op {
         KvOp::Get(key) => json!({ "get": &**key }),
         KvOp::Put(key, value) => json!({ "put": [&**key, &**value] }),

@@ -1,47 +1,46 @@
-//! Sessions: what makes a repeated request harmless (thesis, section 6.3).
+//! Client sessions, which deduplicate retried requests (Ongaro's thesis, section 6.3).
 //!
-//! A client has one operation outstanding and numbers them. So the number of its latest operation
-//! tells all repeated ones, and the answer to that is the only one that it can still want.
+//! A client numbers its operations and has only one in flight. The latest number is therefore
+//! enough to detect duplicates, and only the latest reply needs to be cached.
 
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
 use super::KvRet;
 
-/// What was done for each client.
+/// The session of each client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sessions(VecMap<NodeId, Session>);
 
-/// What was done for one client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Session {
-    /// Its latest operation that was carried out. Never forgotten: a request that was on its way
-    /// for a very long time must not be taken for a new one.
+    /// The number of the latest applied operation. It never expires, because a long-delayed
+    /// duplicate would then look new.
     number: u64,
-    /// When that was, in the time of the log.
+    /// The log timestamp of that operation.
     at_ns: u64,
-    /// The answer, until it is too old.
+    /// The cached reply, until it expires.
     answer: Option<KvRet>,
 }
 
 impl Sessions {
-    /// The latest operation that was carried out for a client.
+    /// The number of the client's latest applied operation.
     pub fn latest(&self, client: NodeId) -> Option<u64> {
         Some(self.0.get(&client)?.number)
     }
 
-    /// The answer to an operation, if it is the client's latest and not too old.
+    /// The cached reply, if `id` is the client's latest operation and the reply has not expired.
     pub fn answer_to(&self, id: OpId) -> Option<&KvRet> {
         self.0.get(&id.client).filter(|session| session.number == id.number)?.answer.as_ref()
     }
 
-    /// An operation was carried out.
+    /// Records an applied operation and caches its reply.
     pub fn enter(&mut self, id: OpId, at_ns: u64, answer: KvRet) {
         let session = Session { number: id.number, at_ns, answer: Some(answer) };
         self.0.insert(id.client, session);
     }
 
-    /// Forgets answers that were given before a time.
+    /// Drops the replies cached before `before_ns`.
     pub fn expire(&mut self, before_ns: u64) {
         for session in self.0.values_mut().filter(|session| session.at_ns < before_ns) {
             session.answer = None;

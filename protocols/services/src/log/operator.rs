@@ -1,5 +1,4 @@
-//! The workload `operator`: somebody who changes the members of a cluster and moves its leadership
-//! while it works.
+//! The workload `operator`: membership changes and leadership transfers in a running cluster.
 
 use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, Target, Workload};
 use serde::Deserialize;
@@ -11,30 +10,29 @@ use crate::options::{chance, options};
 use crate::service::{OptionsError, WorkloadKind, WorkloadPlan, parse_options};
 use crate::units::{Chance, Nanos, Rate};
 
-/// The workload as scenario files name it.
 pub(super) fn workload() -> WorkloadKind<Log> {
     WorkloadKind {
         name: "operator",
-        about: "an operator who changes the members, and moves the leadership",
+        about: "an operator changes the membership and transfers leadership",
         options: Options::schema,
         build: |options| parse_options::<Options>(options)?.plan(),
     }
 }
 
 options! {
-    /// The options of the workload `operator`. After the heal every host takes part again.
+    /// The options of the workload `operator`. After heal, every host becomes a voter again.
     struct Options {
-        /// How often it does something, at random moments.
+        /// The rate of operator requests, with random arrivals.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 1, per: Nanos::from_secs(1) },
-        /// Which share of what it does is to let another host lead. The rest are changes of the
-        /// members, each drawn again: some hosts decide, some only get the log, some do neither.
+        /// The share of requests that transfer leadership. The others change the membership to a
+        /// random set of voters and learners.
         #[range("0%..100%", usual = "0%..100%")]
         lead: Chance = Chance { parts: 1 << 30 },
-        /// No fewer hosts than this decide.
+        /// The minimum number of voters.
         #[range("1..1000000", usual = "1..7")]
         least: u32 = 3,
-        /// How long it waits for an answer. It does not cancel a change that takes longer.
+        /// How long the operator waits for a reply. A timeout does not cancel the change.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(1),
     }
@@ -45,10 +43,10 @@ impl Options {
         let config = eight_attempts(client_config(1, Some(self.rate), self.timeout));
         let (lead, least) = (chance(self.lead), self.least as usize);
         let program = move |_| -> Box<dyn Workload<Log>> { Box::new(Operator { lead, least }) };
-        let amends = |hosts: &[NodeId]| {
+        let cleanup = |hosts: &[NodeId]| {
             vec![(LogOp::Members { voters: hosts.to_vec(), learners: Vec::new() }, Target::Leader)]
         };
-        Ok(WorkloadPlan { amends, ..WorkloadPlan::new(1, config, program) })
+        Ok(WorkloadPlan { cleanup, ..WorkloadPlan::new(1, config, program) })
     }
 }
 
@@ -79,10 +77,10 @@ impl Workload<Log> for Operator {
     }
 }
 
-/// What a script writes of an operator's operations.
+/// The script syntax of an operator request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct OperatorRequest {
     members: Option<Vec<String>>,
     #[serde(default)]
     learners: Vec<String>,
@@ -91,20 +89,19 @@ struct Written {
 
 /// Reads `{"members": ["n1", "n2"], "learners": ["n3"]}` or `{"lead": "n2"}`.
 pub(super) fn parse(value: &Value) -> Result<LogOp, OptionsError> {
-    let expected = "an operator says {\"members\": [\"n1\", ..], \"learners\": [..]} or \
-                    {\"lead\": \"n1\"}";
+    let expected = "use {\"members\": [\"n1\", ..], \"learners\": [..]} or {\"lead\": \"n1\"}";
     let wrong =
-        |why: &str| OptionsError::new("", format!("`{value}` is no command{why}: {expected}"));
-    let written: Written =
+        |why: &str| OptionsError::new("", format!("invalid command `{value}`{why}: {expected}"));
+    let request: OperatorRequest =
         parse_options(value).map_err(|error| wrong(&format!(" ({})", error.message)))?;
-    match written {
-        Written { members: Some(voters), learners, lead: None } => {
+    match request {
+        OperatorRequest { members: Some(voters), learners, lead: None } => {
             Ok(LogOp::Members { voters: hosts(&voters)?, learners: hosts(&learners)? })
         }
-        Written { members: None, learners, lead: Some(host) } if learners.is_empty() => {
+        OperatorRequest { members: None, learners, lead: Some(host) } if learners.is_empty() => {
             Ok(LogOp::Lead(host_of(&host)?))
         }
-        Written { .. } => Err(wrong("")),
+        OperatorRequest { .. } => Err(wrong("")),
     }
 }
 
@@ -116,6 +113,6 @@ fn host_of(name: &str) -> Result<NodeId, OptionsError> {
     let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
     let index = number.and_then(|number| number.checked_sub(1)).filter(|index| *index < 1 << 31);
     index.map(NodeId::host).ok_or_else(|| {
-        OptionsError::new("", format!("`{name}` is no host: write n1, n2 and so on"))
+        OptionsError::new("", format!("invalid host `{name}`: use n1, n2 and so on"))
     })
 }

@@ -1,26 +1,25 @@
-//! How soon the dead are noticed, and how often somebody is taken for dead who is not.
+//! Detection times and false positives of failure detectors.
 
 use seedbed_sim::{Node, NodeId, Observation, SimTime, VecMap, VecSet, View, Watch};
 
-use super::{Membership, Opinion, Standing};
+use super::{MemberStatus, MemberUpdate, Membership};
 use crate::measure::{Measure, Totals};
 
 pub(super) fn all<N: Node<Service = Membership>>() -> Vec<Box<dyn Measure<N>>> {
     let kinds = [
-        What::FirstSuspicion,
-        What::FirstDetection,
-        What::FullDetection,
-        What::Dissemination,
-        What::FalseSuspicions,
-        What::FalseDeaths,
-        What::FalseDeathsAtHealthy,
+        DetectionMetric::FirstSuspicion,
+        DetectionMetric::FirstDetection,
+        DetectionMetric::FullDetection,
+        DetectionMetric::Dissemination,
+        DetectionMetric::FalseSuspicions,
+        DetectionMetric::FalseDeaths,
+        DetectionMetric::FalseDeathsAtHealthy,
     ];
-    kinds.into_iter().map(|what| Box::new(Watchman::new(what)) as Box<_>).collect()
+    kinds.into_iter().map(|metric| Box::new(DetectionMeasure::new(metric)) as Box<_>).collect()
 }
 
-/// What is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum DetectionMetric {
     FirstSuspicion,
     FirstDetection,
     FullDetection,
@@ -30,86 +29,93 @@ enum What {
     FalseDeathsAtHealthy,
 }
 
-/// Compares what hosts take each other for with what they are.
+/// Compares the hosts' views of each other with their true state.
 #[derive(Debug)]
-struct Watchman {
-    what: What,
-    /// Those that are down and have not said goodbye.
-    down: VecMap<NodeId, Fall>,
-    /// Who has said goodbye.
+struct DetectionMeasure {
+    metric: DetectionMetric,
+    /// The hosts that crashed without leaving first.
+    down: VecMap<NodeId, Crash>,
+    /// The hosts that left gracefully.
     left: VecSet<NodeId>,
-    /// How long it took with each host that crashed.
+    /// The measured time for each crash.
     took_ns: Vec<u64>,
-    false_opinions: u64,
+    false_positives: u64,
 }
 
 /// A host that has crashed.
 #[derive(Debug)]
-struct Fall {
-    /// Since when the time counts.
+struct Crash {
+    /// The start of the measured interval.
     since: SimTime,
-    /// Who takes it for dead.
+    /// The hosts that have marked this host dead.
     known_to: VecSet<NodeId>,
-    /// Whether what is measured has happened.
+    /// Whether the measured interval has ended.
     is_over: bool,
 }
 
-impl Watchman {
-    fn new(what: What) -> Watchman {
+impl DetectionMeasure {
+    fn new(metric: DetectionMetric) -> DetectionMeasure {
         let (down, left) = (VecMap::new(), VecSet::new());
-        Watchman { what, down, left, took_ns: Vec::new(), false_opinions: 0 }
+        DetectionMeasure { metric, down, left, took_ns: Vec::new(), false_positives: 0 }
     }
 
-    fn on_opinion<N: Node>(&mut self, observer: NodeId, opinion: &Opinion, world: &View<'_, N>) {
-        let Opinion { member, standing, .. } = *opinion;
+    fn on_update<N: Node>(&mut self, observer: NodeId, update: &MemberUpdate, world: &View<'_, N>) {
+        let MemberUpdate { member, standing, .. } = *update;
         match standing {
-            Standing::Left => self.left.insert(member),
-            Standing::Alive => self.left.remove(&member),
-            Standing::Suspect | Standing::Dead | Standing::Forgotten => false,
+            MemberStatus::Left => self.left.insert(member),
+            MemberStatus::Alive => self.left.remove(&member),
+            MemberStatus::Suspect | MemberStatus::Dead | MemberStatus::Forgotten => false,
         };
-        if let Some(fall) = self.down.get_mut(&member) {
-            fall.learn(self.what, observer, standing, world, &mut self.took_ns);
+        if let Some(crash) = self.down.get_mut(&member) {
+            crash.learn(self.metric, observer, standing, world, &mut self.took_ns);
         } else if world.node(member).is_some()
             && !self.left.contains(&member)
             && !world.was_disturbed(member)
         {
-            let counts = match self.what {
-                What::FalseSuspicions => standing == Standing::Suspect,
-                What::FalseDeaths => standing == Standing::Dead,
-                What::FalseDeathsAtHealthy => {
-                    standing == Standing::Dead && !world.was_disturbed(observer)
+            let counts = match self.metric {
+                DetectionMetric::FalseSuspicions => standing == MemberStatus::Suspect,
+                DetectionMetric::FalseDeaths => standing == MemberStatus::Dead,
+                DetectionMetric::FalseDeathsAtHealthy => {
+                    standing == MemberStatus::Dead && !world.was_disturbed(observer)
                 }
                 _ => false,
             };
-            self.false_opinions += u64::from(counts);
+            self.false_positives += u64::from(counts);
         }
     }
 }
 
-impl Fall {
+impl Crash {
     fn learn<N: Node>(
         &mut self,
-        what: What,
+        metric: DetectionMetric,
         observer: NodeId,
-        standing: Standing,
+        standing: MemberStatus,
         world: &View<'_, N>,
         took_ns: &mut Vec<u64>,
     ) {
         match standing {
-            Standing::Dead => self.known_to.insert(observer),
-            Standing::Alive => self.known_to.remove(&observer),
-            Standing::Suspect | Standing::Left | Standing::Forgotten => false,
+            MemberStatus::Dead => self.known_to.insert(observer),
+            MemberStatus::Alive => self.known_to.remove(&observer),
+            MemberStatus::Suspect | MemberStatus::Left | MemberStatus::Forgotten => false,
         };
-        if standing == Standing::Dead && what == What::Dissemination && self.known_to.len() == 1 {
+        if standing == MemberStatus::Dead
+            && metric == DetectionMetric::Dissemination
+            && self.known_to.len() == 1
+        {
             self.since = world.now();
         }
-        let happens = match what {
-            What::FirstSuspicion => matches!(standing, Standing::Suspect | Standing::Dead),
-            What::FirstDetection => standing == Standing::Dead,
-            What::FullDetection | What::Dissemination => {
+        let happens = match metric {
+            DetectionMetric::FirstSuspicion => {
+                matches!(standing, MemberStatus::Suspect | MemberStatus::Dead)
+            }
+            DetectionMetric::FirstDetection => standing == MemberStatus::Dead,
+            DetectionMetric::FullDetection | DetectionMetric::Dissemination => {
                 world.nodes().all(|(host, _)| self.known_to.contains(&host))
             }
-            What::FalseSuspicions | What::FalseDeaths | What::FalseDeathsAtHealthy => false,
+            DetectionMetric::FalseSuspicions
+            | DetectionMetric::FalseDeaths
+            | DetectionMetric::FalseDeathsAtHealthy => false,
         };
         if happens && !self.is_over {
             self.is_over = true;
@@ -118,30 +124,34 @@ impl Fall {
     }
 }
 
-impl<N: Node<Service = Membership>> Measure<N> for Watchman {
+impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
     fn name(&self) -> &'static str {
-        match self.what {
-            What::FirstSuspicion => "first_suspicion_ns",
-            What::FirstDetection => "first_detection_ns",
-            What::FullDetection => "full_detection_ns",
-            What::Dissemination => "dissemination_ns",
-            What::FalseSuspicions => "false_suspicions",
-            What::FalseDeaths => "false_deaths",
-            What::FalseDeathsAtHealthy => "false_deaths_at_healthy",
+        match self.metric {
+            DetectionMetric::FirstSuspicion => "first_suspicion_ns",
+            DetectionMetric::FirstDetection => "first_detection_ns",
+            DetectionMetric::FullDetection => "full_detection_ns",
+            DetectionMetric::Dissemination => "dissemination_ns",
+            DetectionMetric::FalseSuspicions => "false_suspicions",
+            DetectionMetric::FalseDeaths => "false_deaths",
+            DetectionMetric::FalseDeathsAtHealthy => "false_deaths_at_healthy",
         }
     }
 
     fn about(&self) -> &'static str {
-        match self.what {
-            What::FirstSuspicion => "from a crash until a host suspects it, on average",
-            What::FirstDetection => "from a crash until a host is sure of it, on average",
-            What::FullDetection => "from a crash until every host that is up is sure, on average",
-            What::Dissemination => {
-                "from when one host is sure of a crash until every one is, on average"
+        match self.metric {
+            DetectionMetric::FirstSuspicion => "the mean time from a crash to the first suspicion",
+            DetectionMetric::FirstDetection => "the mean time from a crash to its first detection",
+            DetectionMetric::FullDetection => {
+                "the mean time until all running hosts have detected a crash"
             }
-            What::FalseSuspicions => "how often a host was suspected that nothing had happened to",
-            What::FalseDeaths => "how often a host was taken for dead that nothing had happened to",
-            What::FalseDeathsAtHealthy => "the same by hosts that nothing had happened to, either",
+            DetectionMetric::Dissemination => {
+                "the mean time from the first detection of a crash to the last"
+            }
+            DetectionMetric::FalseSuspicions => "how often a healthy host was suspected",
+            DetectionMetric::FalseDeaths => "how often a healthy host was declared dead",
+            DetectionMetric::FalseDeathsAtHealthy => {
+                "how often a healthy host declared another healthy host dead"
+            }
         }
     }
 
@@ -151,10 +161,10 @@ impl<N: Node<Service = Membership>> Measure<N> for Watchman {
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
         match *seen {
-            Observation::Delivered { host, item } => self.on_opinion(host, item, world),
+            Observation::Delivered { host, item } => self.on_update(host, item, world),
             Observation::Crashed { host } if !self.left.contains(&host) => {
-                let fall = Fall { since: world.now(), known_to: VecSet::new(), is_over: false };
-                self.down.insert(host, fall);
+                let crash = Crash { since: world.now(), known_to: VecSet::new(), is_over: false };
+                self.down.insert(host, crash);
             }
             Observation::Booted { host, .. } => {
                 self.down.remove(&host);
@@ -165,10 +175,10 @@ impl<N: Node<Service = Membership>> Measure<N> for Watchman {
     }
 
     fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
-        match self.what {
-            What::FalseSuspicions | What::FalseDeaths | What::FalseDeathsAtHealthy => {
-                Some(self.false_opinions as f64)
-            }
+        match self.metric {
+            DetectionMetric::FalseSuspicions
+            | DetectionMetric::FalseDeaths
+            | DetectionMetric::FalseDeathsAtHealthy => Some(self.false_positives as f64),
             _ => {
                 let sum: u64 = self.took_ns.iter().sum();
                 (!self.took_ns.is_empty()).then(|| sum as f64 / self.took_ns.len() as f64)

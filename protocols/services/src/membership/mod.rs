@@ -1,13 +1,12 @@
-//! The service **membership**: who takes part?
+//! The `membership` service: tracks which hosts are in the cluster.
 //!
-//! Hosts come and go, and each that takes part keeps a roll of the others. Clients may ask any of
-//! them for its roll, and may ask a host to leave in good order, or to come back.
+//! Each member keeps a member list. Clients can read a host's list, or ask a host to leave
+//! gracefully or to rejoin.
 //!
-//! What can be promised is weak: a host that is up may be taken for dead for a while, because
-//! nobody can tell a slow host from one that is gone. But a dead one is noticed in the end, nobody
-//! stays dead who is not, and when nothing happens any more all rolls are alike. So hosts get time
-//! to agree ([`crate::Protocol::convergence_bound`]) before every client asks every host for the
-//! last time, and `rolls-agree` holds them to it.
+//! The guarantees are weak. A slow host is indistinguishable from a crashed one, so it may be
+//! marked dead for a while. Eventually, however, crashes are detected, false positives are
+//! corrected and all lists agree. The check `rolls-agree` compares the lists after
+//! [`crate::Protocol::convergence_bound`].
 
 mod invariants;
 mod measures;
@@ -27,127 +26,129 @@ use crate::history::checkable;
 use crate::measure::Measure;
 use crate::service::{CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind};
 
-/// The service: see the module.
+/// The `membership` service.
 #[derive(Debug)]
 pub enum Membership {}
 
-/// What a client may ask.
+/// A client operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MembershipOp {
-    /// Who takes part, as far as you know?
+    /// Return the host's member list.
     Members,
-    /// Say goodbye, and take part no more.
+    /// Leave the cluster gracefully.
     Leave,
-    /// Take part again.
+    /// Rejoin the cluster.
     Join,
 }
 
-/// What comes back.
+/// The result of a completed operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MembershipRet {
-    /// What a host knows.
-    Roll(Roll),
+    /// The host's member list.
+    Roll(MemberList),
     /// The host has left.
     Left,
-    /// The host takes part.
+    /// The host has joined.
     Joined,
 }
 
-/// What a host knows of the others, and of itself.
+/// One host's view of the membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Roll {
-    /// Whose roll it is.
+pub struct MemberList {
+    /// The host that holds this view.
     pub of: Option<NodeId>,
-    /// Who takes part, the host itself included; those that are suspected, too.
+    /// The live members, including suspects and the host itself.
     pub alive: VecSet<NodeId>,
-    /// Who is taken for dead.
+    /// The members marked dead.
     pub dead: VecSet<NodeId>,
-    /// Who has said goodbye.
+    /// The members that left gracefully.
     pub left: VecSet<NodeId>,
 }
 
-impl Roll {
-    /// The roll of a host, from what it takes each member for.
-    pub fn new(of: NodeId, members: impl IntoIterator<Item = (NodeId, Standing)>) -> Roll {
-        let mut roll = Roll { of: Some(of), ..Roll::default() };
+impl MemberList {
+    /// Builds the list of host `of` from the status of each member.
+    pub fn new(
+        of: NodeId,
+        members: impl IntoIterator<Item = (NodeId, MemberStatus)>,
+    ) -> MemberList {
+        let mut roll = MemberList { of: Some(of), ..MemberList::default() };
         for (member, standing) in members {
             match standing {
-                Standing::Alive | Standing::Suspect => roll.alive.insert(member),
-                Standing::Dead => roll.dead.insert(member),
-                Standing::Left => roll.left.insert(member),
-                Standing::Forgotten => false,
+                MemberStatus::Alive | MemberStatus::Suspect => roll.alive.insert(member),
+                MemberStatus::Dead => roll.dead.insert(member),
+                MemberStatus::Left => roll.left.insert(member),
+                MemberStatus::Forgotten => false,
             };
         }
         roll
     }
 
-    /// What a host answers that has said goodbye: that, and nothing of others.
-    pub fn of_one_who_left(host: NodeId) -> Roll {
-        Roll { of: Some(host), left: VecSet::from([host]), ..Roll::default() }
+    /// The list of a host that has left. It contains only that host.
+    pub fn after_leaving(host: NodeId) -> MemberList {
+        MemberList { of: Some(host), left: VecSet::from([host]), ..MemberList::default() }
     }
 
-    /// Whether the host whose roll it is takes part.
+    /// Whether the owner of this list is still a member.
     fn takes_part(&self) -> bool {
         self.of.is_none_or(|host| !self.left.contains(&host))
     }
 }
 
-/// What a host takes another one for, since just now: what such a protocol delivers.
+/// A change in a host's view of one member. Membership protocols deliver these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Opinion {
-    /// Whom.
+pub struct MemberUpdate {
+    /// The member concerned.
     pub member: NodeId,
-    /// For what.
-    pub standing: Standing,
-    /// How recent the member's own word is that this builds on: of two opinions on a member the one
-    /// with the greater number knows more.
+    /// The new status.
+    pub standing: MemberStatus,
+    /// The member's own counter on which this update is based. A higher version is newer.
     pub version: u64,
 }
 
-/// What a member is taken for.
+/// The status of a member, as seen by one host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Standing {
-    /// It takes part.
+pub enum MemberStatus {
+    /// The member is active.
     Alive,
-    /// It has not answered, and has a little time to object.
+    /// The member did not respond, and has a short time to refute the suspicion.
     Suspect,
-    /// It takes part no more, and has not said so.
+    /// The member is considered to have failed.
     Dead,
-    /// It has said goodbye.
+    /// The member left gracefully.
     Left,
-    /// It has been gone for so long that nobody needs to remember it.
+    /// The member has been gone long enough for its entry to be removed.
     Forgotten,
 }
 
-impl Standing {
-    /// Whether others still talk to it.
+impl MemberStatus {
+    /// Whether the member is alive or only suspected.
     pub fn takes_part(self) -> bool {
-        matches!(self, Standing::Alive | Standing::Suspect)
+        matches!(self, MemberStatus::Alive | MemberStatus::Suspect)
     }
 }
 
-/// What a member adds to the digest of a roll, which tells rolls apart that list others as present,
-/// or as having left: the digests of all members are combined by exclusive or.
-pub fn roll_share(member: NodeId, standing: Standing) -> u64 {
+/// One member's contribution to the digest of a member list. The digest is the XOR of all
+/// contributions. It covers the members that are active or have left.
+pub fn member_digest(member: NodeId, standing: MemberStatus) -> u64 {
     let sort: u8 = match standing {
-        Standing::Alive | Standing::Suspect => 1,
-        Standing::Left => 2,
-        Standing::Dead | Standing::Forgotten => return 0,
+        MemberStatus::Alive | MemberStatus::Suspect => 1,
+        MemberStatus::Left => 2,
+        MemberStatus::Dead | MemberStatus::Forgotten => return 0,
     };
     codec::digest_of(&(member, sort))
 }
 
-impl fmt::Display for Standing {
+impl fmt::Display for MemberStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Standing::Alive => "alive",
-            Standing::Suspect => "suspected",
-            Standing::Dead => "dead",
-            Standing::Left => "gone",
-            Standing::Forgotten => "forgotten",
+            MemberStatus::Alive => "alive",
+            MemberStatus::Suspect => "suspected",
+            MemberStatus::Dead => "dead",
+            MemberStatus::Left => "gone",
+            MemberStatus::Forgotten => "forgotten",
         })
     }
 }
@@ -156,11 +157,12 @@ impl Service for Membership {
     const NAME: &'static str = "membership";
     type Op = MembershipOp;
     type Ret = MembershipRet;
-    type Item = Opinion;
+    type Item = MemberUpdate;
 }
 
 impl Tested for Membership {
-    const ABOUT: &'static str = "who takes part: hosts come and go, and every one keeps a roll";
+    const ABOUT: &'static str =
+        "cluster membership: hosts join and leave, and each keeps a member list";
 
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
@@ -177,8 +179,7 @@ impl Tested for Membership {
     fn checks() -> Vec<CheckKind<Self>> {
         vec![CheckKind {
             name: "rolls-agree",
-            about: "in the end every host lists exactly those that take part, and nobody as dead \
-                    who has said goodbye",
+            about: "final member lists match the active members and mark no departed host dead",
             judge: rolls_agree,
         }]
     }
@@ -223,7 +224,7 @@ impl fmt::Display for MembershipRet {
     }
 }
 
-/// Judges the rolls that final operations have shown: see [`Membership::checks`].
+/// Checks the member lists returned by the final reads.
 fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
     let finals: Vec<HistoryRecord<Membership>> =
         records.iter().filter(|record| record.last).cloned().collect();
@@ -241,26 +242,26 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
     };
     let (there, gone) = (of(true), of(false));
     if there.is_empty() {
-        return Verdict::Unknown("rolls-agree: no host was asked for its roll in the end".into());
+        return Verdict::unknown("rolls-agree: no final read of an active member completed".into());
     }
     for (id, roll) in rolls.iter().filter(|(_, roll)| roll.takes_part()) {
         let names = |hosts: Vec<&NodeId>| {
             hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
         };
         let missing: Vec<&NodeId> = there.difference(&roll.alive).collect();
-        // Hosts that have joined are not asked.
+        // Hosts added during the run get no final read, so only hosts that left count as extra.
         let extra: Vec<&NodeId> = roll.alive.intersection(&gone).collect();
-        let slandered: Vec<&NodeId> = roll.dead.intersection(&gone).collect();
-        if missing.is_empty() && extra.is_empty() && slandered.is_empty() {
+        let marked_dead: Vec<&NodeId> = roll.dead.intersection(&gone).collect();
+        if missing.is_empty() && extra.is_empty() && marked_dead.is_empty() {
             continue;
         }
         let of = roll.of.map_or("a host".to_owned(), |host| host.to_string());
         let summary = if !missing.is_empty() {
-            format!("{of} does not list {}, which answered", names(missing))
+            format!("{of} does not list these running members as alive: {}", names(missing))
         } else if !extra.is_empty() {
-            format!("{of} lists {}, which has said goodbye", names(extra))
+            format!("{of} lists {} as alive after a graceful leave", names(extra))
         } else {
-            format!("{of} takes {} for dead, which has said goodbye", names(slandered))
+            format!("{of} lists {} as dead after a graceful leave", names(marked_dead))
         };
         return Verdict::Fail(Explanation::new("rolls-agree", summary, &history, [*id]));
     }

@@ -1,4 +1,4 @@
-//! What clients of a membership do.
+//! Workloads of the `membership` service.
 
 use std::time::Duration;
 
@@ -10,11 +10,10 @@ use crate::options::options;
 use crate::service::{WorkloadKind, WorkloadPlan, parse_options};
 use crate::units::{Nanos, Rate};
 
-/// Clients that want to know who is there.
 pub(super) fn readers() -> WorkloadKind<Membership> {
     WorkloadKind {
         name: "readers",
-        about: "each client asks random hosts who takes part",
+        about: "each client reads the member lists of random hosts",
         options: Readers::schema,
         build: |options| {
             let options: Readers = parse_options(options)?;
@@ -25,24 +24,23 @@ pub(super) fn readers() -> WorkloadKind<Membership> {
     }
 }
 
-/// Clients that send hosts away and call them back.
 pub(super) fn churn() -> WorkloadKind<Membership> {
     WorkloadKind {
         name: "churn",
-        about: "each client asks a random host to leave, and after a while to come back",
+        about: "each client asks a random host to leave, and later to rejoin",
         options: Churn::schema,
         build: |options| {
             let options: Churn = parse_options(options)?;
             let config = client_config(options.clients, None, Nanos::from_secs(1));
             let (away, between) = (options.away.duration(), options.between.duration());
             let plan = WorkloadPlan::new(options.clients, config, move |_| {
-                Box::new(Operator { away, between, sent_away: None, rests: true })
+                Box::new(ChurnClient { away, between, sent_away: None, rests: true })
             });
-            // Hosts that are away at the end come back.
-            let amends = |hosts: &[NodeId]| {
+            // All hosts rejoin after heal.
+            let cleanup = |hosts: &[NodeId]| {
                 hosts.iter().map(|host| (MembershipOp::Join, Target::Host(*host))).collect()
             };
-            Ok(WorkloadPlan { amends, ..plan })
+            Ok(WorkloadPlan { cleanup, ..plan })
         },
     }
 }
@@ -50,10 +48,10 @@ pub(super) fn churn() -> WorkloadKind<Membership> {
 options! {
     /// The options of the workload `readers`.
     struct Readers {
-        /// How many clients.
+        /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 1,
-        /// How many rolls are read in a time, over all clients.
+        /// The rate of reads, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
     }
@@ -62,28 +60,28 @@ options! {
 options! {
     /// The options of the workload `churn`.
     struct Churn {
-        /// The number of clients. Each keeps at most one host away.
+        /// The number of clients. Each removes at most one host at a time.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 1,
-        /// How long a host is away.
+        /// The time between a host's leave and its rejoin.
         #[range("0s..1000h", usual = "100ms..10min")]
         away: Nanos = Nanos::from_secs(5),
-        /// How long a client waits until it sends the next host away.
+        /// The time between a rejoin and the client's next leave request.
         #[range("0s..1000h", usual = "100ms..10min")]
         between: Nanos = Nanos::from_secs(5),
     }
 }
 
-/// Sends one host away at a time.
-struct Operator {
+/// Makes one host at a time leave and rejoin.
+struct ChurnClient {
     away: Duration,
     between: Duration,
     sent_away: Option<NodeId>,
-    /// Whether it is to wait before it does the next thing.
+    /// Whether the next step is a wait.
     rests: bool,
 }
 
-impl Workload<Membership> for Operator {
+impl Workload<Membership> for ChurnClient {
     fn next(
         &mut self,
         client: &ClientView<'_>,

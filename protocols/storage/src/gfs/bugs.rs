@@ -4,8 +4,7 @@ use seedbed_services::planted::bugs;
 
 bugs! {
     VersionKept = "version-kept" breaks "stale-not-named" {
-        about: "A new lease comes without a new version of the chunk: who has missed changes does \
-                not look it.",
+        about: "A new lease does not increase the chunk version, so stale replicas look current.",
         source: "the paper, section 4.5, left out",
     }
     VersionLoggedFirst = "version-logged-first" breaks "last-replica-kept" {
@@ -14,40 +13,38 @@ bugs! {
         source: "lizardfs/lizardfs#338",
     }
     AnyReplicaTaken = "any-replica-taken" breaks "stale-not-named" {
-        about: "The master takes every replica that a chunkserver reports, whatever its version.",
-        source: "the paper, section 4.5: stale replicas are as good as none",
+        about: "The master accepts every reported replica, regardless of its version.",
+        source: "the paper, section 4.5: stale replica detection, left out",
     }
     PrimaryAlone = "primary-alone" breaks "appends-everywhere" {
-        about: "The primary answers when it has carried out a change itself, and does not care who \
-                else has.",
+        about: "The primary acknowledges a mutation without waiting for the secondaries.",
         source: "the paper, section 3.1, step 7, left out",
     }
     LeaseNotWaitedOut = "lease-not-waited-out" breaks "one-primary" {
-        about: "A master that restarts gives out leases at once, although those of its earlier \
-                life may still hold.",
+        about: "A restarted master grants leases immediately, although earlier leases may still \
+             be valid.",
         source: "the paper, section 3.1, with a crash in the middle",
     }
     VersionNotCompared = "version-not-compared" breaks "appends-everywhere" {
-        about: "A replica carries out what a primary of an earlier version tells it, and that one \
-                takes it for done.",
+        about: "A replica applies mutations from the primary of an older version, which then \
+             acknowledges them.",
         source: "apache/hadoop#8334 (HDFS-17850)",
     }
     LateReportDeletes = "late-report-deletes" breaks "last-replica-kept" {
-        about: "The master finds a stale replica in a report that has been long on the way, and \
-                has the chunkserver delete the new one that it has got since.",
+        about: "A delayed report lists a stale replica. The master has it deleted, although a \
+             current replica has replaced it since.",
         source: "apache/hadoop#5583 (HDFS-16987)",
     }
     AnswersBeforeLog = "answers-before-log" breaks "names-durable" {
-        about: "The master answers before the change of its names is on a disk.",
+        about: "The master acknowledges a namespace change before it is durable.",
         source: "the paper, section 2.6.3, left out",
     }
     TrimsByRoom = "trims-by-room" breaks "last-replica-kept" {
-        about: "Of too many replicas the one on the fullest disk goes, and nobody asks which of \
-                them are any good.",
-        source: "the paper, section 4.3, taken by the letter",
+        about: "The master deletes excess replicas without checking that a good one remains.",
+        source: "the paper, section 4.3, taken literally",
     }
     ChecksumsIgnored = "checksums-ignored" breaks "records-sound" {
-        about: "A chunkserver reads without looking at checksums.",
+        about: "A chunkserver does not verify checksums on reads.",
         source: "the paper, section 5.2, left out",
     }
 }

@@ -1,35 +1,35 @@
-//! What must hold of chunks at every moment.
+//! The invariants of GFS.
 //!
-//! What clients are told is held against disks: no word of a host counts, but for the clocks by
-//! which it believes in a lease.
+//! They compare replies to clients with the contents of disks. Lease expiry is checked against each
+//! holder's own clock.
 
 use seedbed_sim::{
-    Check, Cursor, DiskView, Invariant, NodeId, Observation, VecMap, View, Watch, broken, ensure,
-    invariant,
+    Broken, Check, Cursor, DiskView, Invariant, NodeId, Observation, VecMap, View, Watch, broken,
+    ensure, invariant,
 };
 
 use super::chunkserver::path_of;
-use super::master::log::{LOG, names_of};
-use super::message::{CallId, Message, Outcome, Piece, Question, Reply};
-use super::names::{ChunkId, Names};
+use super::master::log::{LOG, recover_namespace};
+use super::message::{CallId, GfsMessage, Outcome, Piece, Reply, Request};
+use super::namespace::{ChunkId, Namespace};
 use super::node::Gfs;
-use crate::extents::{Extents, Health};
+use crate::extents::{Extents, Integrity};
 use seedbed_services::Content;
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_services::journal;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
     vec![
-        appends(About::Everywhere),
-        appends(About::Named),
+        appends(AppendCheck::Everywhere),
+        appends(AppendCheck::Named),
         one_primary(),
         names_durable(),
         last_replica_kept(),
     ]
 }
 
-/// Whether a replica has a record on its disk; none if there is no replica. One that cannot be
-/// judged has: its disk has lied, or it has rotted, which a reader notices.
+/// Whether a replica durably holds a record, or `None` if there is no replica. Also true if the
+/// disk lost acknowledged writes, or if the replica is corrupt, which readers detect.
 fn has(
     world: &View<'_, Gfs>,
     host: NodeId,
@@ -37,34 +37,33 @@ fn has(
     at: u64,
     record: &Content,
 ) -> Option<bool> {
-    if world.disk_has_lied(host) {
+    if world.disk_has_lost_writes(host) {
         return Some(true);
     }
     let disk = world.durable(host);
-    let (extents, health) = Extents::look(&disk, &path_of(chunk))?;
-    let found = || extents.see(&disk, &path_of(chunk), at..at + record.len());
-    Some(health == Health::Rotten || found().is_ok_and(|found| found == *record))
+    let (extents, health) = Extents::inspect(&disk, &path_of(chunk))?;
+    let found = || extents.peek(&disk, &path_of(chunk), at..at + record.len());
+    Some(health == Integrity::Corrupt || found().is_ok_and(|found| found == *record))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum About {
-    /// When a client is told that its record is there, every replica has it (section 3.1, step 7).
+enum AppendCheck {
+    /// Every replica has a record when it is acknowledged (section 3.1, step 7).
     Everywhere,
-    /// Every host that the master names for a chunk has its last acknowledged record (section 4.5).
+    /// Every replica that the master lists has the last acknowledged record (section 4.5).
     Named,
 }
 
-/// Follows records from the client to the replicas. Blank ones are left out.
-fn appends(about: About) -> Box<dyn Invariant<Gfs>> {
+/// Tracks appended records from the client to the replicas. Ignores blank records.
+fn appends(about: AppendCheck) -> Box<dyn Invariant<Gfs>> {
     let mut records = Records { about, sent: VecMap::new(), told: VecMap::new() };
     let (name, about) = match about {
-        About::Everywhere => (
-            "appends-everywhere",
-            "a record that a client is told of is on the disk of every replica",
-        ),
-        About::Named => (
+        AppendCheck::Everywhere => {
+            ("appends-everywhere", "an acknowledged record is durable on every replica")
+        }
+        AppendCheck::Named => (
             "stale-not-named",
-            "each host that the master names for a chunk has its last acknowledged record",
+            "every replica that the master lists has the chunk's last acknowledged record",
         ),
     };
     invariant::<Gfs>(name, about, Watch::LEFT, move |seen, world| match *seen {
@@ -73,17 +72,16 @@ fn appends(about: About) -> Box<dyn Invariant<Gfs>> {
     })
 }
 
-/// The records that clients have sent, and those that they were told of.
 struct Records {
-    about: About,
-    /// What clients have sent, and to which chunk it is to be appended.
+    about: AppendCheck,
+    /// The data that clients have pushed, with the target chunk once it is known.
     sent: VecMap<CallId, (Content, Option<ChunkId>)>,
-    /// The last record of each chunk that a client was told of.
+    /// The last acknowledged record of each chunk, with its offset.
     told: VecMap<ChunkId, (u64, Content)>,
 }
 
 impl Records {
-    /// A client sends data ahead. It begins at the beginning, also when it does so again.
+    /// Reassembles pushed data. A retransmission starts again at offset 0.
     fn on_pushed(&mut self, call: CallId, piece: &Piece) {
         let (content, _) = self.sent.entry(call).or_insert_with(|| (Content::empty(), None));
         *content = match piece.at {
@@ -93,7 +91,7 @@ impl Records {
         };
     }
 
-    /// A client hears that its record is at an offset of a chunk.
+    /// Checks a record that the primary has just acknowledged.
     fn on_told(
         &mut self,
         world: &View<'_, Gfs>,
@@ -102,19 +100,22 @@ impl Records {
         offset: u64,
     ) -> Check {
         let Some((record, Some(chunk))) = self.sent.remove(&call) else { return Ok(()) };
-        if self.about == About::Everywhere {
+        if self.about == AppendCheck::Everywhere {
             let server = world.node(primary).and_then(Gfs::chunkserver);
             let replica = server.and_then(|it| it.replicas.get(&chunk));
             let lease = replica.and_then(|it| it.lease.as_ref());
             let others = lease.map(|it| it.secondaries().to_vec()).unwrap_or_default();
             for host in [vec![primary], others].concat() {
-                // One that has been given up since, because it rotted, was there.
+                // A faulty host may since have deleted the replica as corrupt.
                 let excused = world.was_disturbed(host);
                 if !has(world, host, chunk, offset, &record).unwrap_or(excused) {
-                    return broken(format!(
-                        "a client is told that its record is in chunk {chunk} at {offset}, and \
+                    return broken(
+                        Broken::new(format!(
+                            "the record at offset {offset} of chunk {chunk} was acknowledged, but \
                          {host} does not have it"
-                    ));
+                        ))
+                        .item(format!("chunk {chunk}")),
+                    );
                 }
             }
         }
@@ -122,36 +123,36 @@ impl Records {
         Ok(())
     }
 
-    fn on_left(&mut self, from: NodeId, message: &Message, world: &View<'_, Gfs>) -> Check {
+    fn on_left(&mut self, from: NodeId, message: &GfsMessage, world: &View<'_, Gfs>) -> Check {
         match message {
-            Message::Push(call, piece, _)
+            GfsMessage::Push(call, piece, _)
                 if call.host == from && piece.content.bytes().is_some() =>
             {
                 self.on_pushed(*call, piece);
             }
-            Message::Change(call, chunk, _, None) => {
+            GfsMessage::Change(call, chunk, _, None) => {
                 if let Some((_, place)) = self.sent.get_mut(call) {
                     *place = Some(*chunk);
                 }
             }
-            Message::Change(call, ..) => {
+            GfsMessage::Change(call, ..) => {
                 self.sent.remove(call);
             }
-            Message::Changed(call, Outcome::At(offset)) => {
+            GfsMessage::Changed(call, Outcome::At(offset)) => {
                 return self.on_told(world, from, *call, *offset);
             }
-            Message::Told(_, Reply::Place(place)) if self.about == About::Named => {
+            GfsMessage::Told(_, Reply::Place(place)) if self.about == AppendCheck::Named => {
                 let Some((offset, record)) = self.told.get(&place.chunk) else { return Ok(()) };
-                // A host without a replica says so to the client that asks.
+                // A missing replica is harmless, because the read fails.
                 let lacks = |host: &&NodeId| {
                     has(world, **host, place.chunk, *offset, record) == Some(false)
                 };
                 if let Some(host) = place.holders.iter().find(lacks) {
-                    return broken(format!(
-                        "the master names {host} for chunk {}, which has missed the record at \
-                         {offset}",
+                    return broken(Broken::new(format!(
+                        "the master lists {host} for chunk {}, but that replica lacks the record \
+                         at offset {offset}",
                         place.chunk
-                    ));
+                    )).item(format!("chunk {}", place.chunk)));
                 }
             }
             _ => {}
@@ -160,39 +161,41 @@ impl Records {
     }
 }
 
-/// At any time, by the clocks of the hosts that hold one, there is at most one lease of a chunk.
+/// Checks that each chunk has at most one lease that is valid by its holder's clock.
 fn one_primary() -> Box<dyn Invariant<Gfs>> {
-    let about = "no two chunkservers believe at once that they order the changes of a chunk";
+    let about = "at most one chunkserver holds a chunk's lease at a time";
     invariant::<Gfs>("one-primary", about, Watch::LEFT, |seen, world| {
-        let Observation::Left { from, message: Message::Granted(chunk, _), .. } = *seen else {
+        let Observation::Left { from, message: GfsMessage::Granted(chunk, _), .. } = *seen else {
             return Ok(());
         };
         for (host, node) in world.nodes().filter(|(host, _)| *host != from) {
             let replica = node.chunkserver().and_then(|it| it.replicas.get(chunk));
             let lease = replica.and_then(|it| it.lease.as_ref());
             ensure(lease.is_none_or(|lease| lease.until <= world.elapsed(host)), || {
-                format!("{from} takes a lease of chunk {chunk}, and {host} still has one")
+                let message = format!(
+                    "{from} accepted a lease on chunk {chunk} while {host} still holds one"
+                );
+                Broken::new(message).item(format!("chunk {chunk}"))
             })?;
         }
         Ok(())
     })
 }
 
-/// After a crash the master still knows each change of names that it has acknowledged (section
-/// 2.6.3).
+/// Checks that acknowledged namespace changes would survive a crash of the master (section 2.6.3).
 fn names_durable() -> Box<dyn Invariant<Gfs>> {
     let mut asked: VecMap<CallId, FileOp> = VecMap::new();
     let mut disk = MasterDisk::default();
-    let about = "a change of names that a client is told of is on the master's disk";
+    let about = "an acknowledged namespace change is durable on the master";
     invariant::<Gfs>("names-durable", about, Watch::LEFT.and(Watch::ARRIVED), move |seen, world| {
         let (from, call) = match *seen {
-            Observation::Arrived { message: Message::Ask(call, Question::Names(op)), .. } => {
+            Observation::Arrived { message: GfsMessage::Ask(call, Request::Names(op)), .. } => {
                 asked.insert(*call, op.clone());
                 return Ok(());
             }
             Observation::Left {
                 from,
-                message: Message::Told(call, Reply::Done(FileRet::Done)),
+                message: GfsMessage::Told(call, Reply::Done(FileRet::Done)),
                 ..
             } => (from, call),
             _ => return Ok(()),
@@ -206,28 +209,28 @@ fn names_durable() -> Box<dyn Invariant<Gfs>> {
             FileOp::Remove(name) => (Some(name), None),
             _ => return Ok(()),
         };
-        // It may have changed again since.
+        // A later operation may have changed the same name.
         let is_missing = |name: &String| durable.file(name).is_none() && now.file(name).is_some();
         let is_left = |name: &String| durable.file(name).is_some() && now.file(name).is_none();
         ensure(!there.is_some_and(is_missing) && !gone.is_some_and(is_left), || {
-            format!("a client is told `{op}`, and {from} would forget it")
+            let message = format!("`{op}` was acknowledged, but is not durable on {from}");
+            Broken::new(message).item(op.to_string())
         })
     })
 }
 
-/// The names that a master would have after a crash now. Of a log that has only grown no more is
-/// read than is new.
+/// The namespace that the master would recover if it crashed now. Reads the log incrementally.
 #[derive(Debug, Default)]
 struct MasterDisk {
-    names: Names,
-    /// The newest log, up to where it was read, and how long it was then.
+    names: Namespace,
+    /// The path of the newest log. `cursor` and `len` record how much of it has been read.
     log: String,
     cursor: Cursor,
     len: u64,
 }
 
 impl MasterDisk {
-    fn names(&mut self, disk: &DiskView<'_>) -> &Names {
+    fn names(&mut self, disk: &DiskView<'_>) -> &Namespace {
         let newest = disk.list(LOG).max_by_key(|path| path[LOG.len()..].parse::<u64>().ok());
         let newest = newest.unwrap_or_default();
         if self.log == newest {
@@ -239,10 +242,10 @@ impl MasterDisk {
                 return &self.names;
             }
         }
-        self.names = names_of(
+        self.names = recover_namespace(
             |prefix| disk.list(prefix).map(str::to_owned).collect(),
-            |path| journal::look(disk, path).pop(),
-            |path| journal::look(disk, path),
+            |path| journal::inspect(disk, path).pop(),
+            |path| journal::inspect(disk, path),
         );
         self.log = newest.to_owned();
         self.cursor = Cursor::default();
@@ -251,18 +254,18 @@ impl MasterDisk {
     }
 }
 
-/// The last good replica of a chunk is not deleted while a file has that chunk.
+/// Checks that the last good replica of a chunk is not deleted while a file uses the chunk.
 fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
     // The chunks that each host is about to delete, with their versions.
     let mut told: VecMap<NodeId, Vec<(ChunkId, u64)>> = VecMap::new();
-    let about = "no chunkserver deletes the last good replica of a chunk that some file has";
+    let about = "no chunkserver deletes the last good replica of a chunk that is in use";
     invariant::<Gfs>(
         "last-replica-kept",
         about,
         Watch::ARRIVED.and(Watch::HANDLED),
         move |seen, world| {
             match *seen {
-                Observation::Arrived { to, message: Message::Discard(list), .. } => {
+                Observation::Arrived { to, message: GfsMessage::Discard(list), .. } => {
                     let version_there = |(chunk, _): &(ChunkId, u64)| {
                         let server = world.node(to).and_then(Gfs::chunkserver)?;
                         Some((*chunk, server.replicas.get(chunk)?.extents.mark()))
@@ -278,13 +281,16 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
                         let Some(known) = master.names.chunk(chunk) else { continue };
                         let mut hosts = (0..world.host_count() as u32).map(NodeId::host);
                         let is_good = |host: NodeId| {
-                            let found = Extents::look(&world.disk(host), &path_of(chunk));
+                            let found = Extents::inspect(&world.disk(host), &path_of(chunk));
                             found.is_some_and(|(extents, health)| {
-                                health == Health::Whole && extents.mark() >= version
+                                health == Integrity::Intact && extents.mark() >= version
                             })
                         };
                         ensure(known.version == 0 || hosts.any(is_good), || {
-                            format!("{host} has deleted the last good replica of chunk {chunk}")
+                            let message = format!(
+                                "{host} has deleted the last good replica of chunk {chunk}"
+                            );
+                            Broken::new(message).item(format!("chunk {chunk}"))
                         })?;
                     }
                 }

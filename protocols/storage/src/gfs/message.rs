@@ -1,4 +1,4 @@
-//! What masters, chunkservers and clients say to each other.
+//! Messages between masters, chunkservers and clients.
 
 use std::fmt;
 use std::ops::Range;
@@ -7,11 +7,11 @@ use std::time::Duration;
 use seedbed_sim::{NodeId, OpId, codec};
 use serde::{Deserialize, Serialize};
 
-use super::names::{Change, ChunkId, Names};
+use super::namespace::{Change, ChunkId, Namespace};
 use seedbed_services::Content;
 use seedbed_services::files::{FileOp, FileRet};
 
-/// One thing that a client does: its number on its host, and how many steps it has had.
+/// Identifies one step of a client operation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CallId {
     pub(super) host: NodeId,
@@ -19,26 +19,26 @@ pub struct CallId {
     pub(super) step: u32,
 }
 
-/// As traces show it: `n3#1.20/2`, step 2 of what n3 has done as number 20 of its first life.
+/// The format in traces: `n3#1.20/2` is step 2 of operation 20 in the first incarnation of n3.
 impl fmt::Debug for CallId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", OpId { client: self.host, number: self.number }, self.step)
     }
 }
 
-/// A part of what is pushed: all of it, unless it is pushed in pieces.
+/// A piece of pushed data. Without `push_piece`, one piece holds all the data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Piece {
-    /// Where in the whole it begins, in bytes.
+    /// The piece's offset in bytes.
     pub at: u64,
-    /// How long the whole is.
+    /// The total length of the data.
     pub of: u64,
     /// The bytes.
     pub content: Content,
 }
 
 impl Piece {
-    /// What is sent one after the other, if so many bytes at most are sent at once.
+    /// Splits `content` into pieces of at most `most` bytes.
     pub(super) fn all_of(content: &Content, most: Option<u64>) -> Vec<Piece> {
         let (of, most) = (content.len(), most.unwrap_or(u64::MAX).max(1));
         if of <= most {
@@ -53,173 +53,172 @@ impl Piece {
     }
 }
 
-/// A message.
+/// A GFS message. The `u64` after a chunk id is the chunk's version, unless stated otherwise.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-#[message(size = Message::wire_size)]
-pub enum Message {
-    /// A client asks the master.
-    Ask(CallId, Question),
-    /// The master answers.
+#[message(size = GfsMessage::wire_size)]
+pub enum GfsMessage {
+    /// A client's request to the master.
+    Ask(CallId, Request),
+    /// The master's reply.
     Told(CallId, Reply),
-    /// A client asks a chunkserver for a part of a chunk of at least this version.
+    /// Reads a range from a replica with at least this version.
     Read(CallId, ChunkId, u64, Range<u64>),
-    /// What is there, and how long the chunk is; none if the chunkserver cannot help.
+    /// The reply to `Read`: the data and the chunk's length, or `None` without a usable replica.
     Found(CallId, Option<(Content, u64)>),
-    /// Keep this for a change to come, and pass it on to those.
+    /// Data for an upcoming mutation, and the remaining hosts in the forwarding chain.
     Push(CallId, Piece, Vec<NodeId>),
-    /// A chunkserver has it.
+    /// Tells the client that all pushed data has arrived.
     Pushed(CallId),
-    /// A client asks the primary to put what was pushed at this offset, or at the end.
+    /// Asks the primary to write the pushed data at this offset, or to append it.
     Change(CallId, ChunkId, u64, Option<u64>),
-    /// What has come of it.
+    /// The reply to `Change`.
     Changed(CallId, Outcome),
-    /// The primary tells the other replicas what it has done.
-    Apply(Box<Order>),
-    /// A replica has done the same, or has not.
+    /// Replicates a mutation from the primary to a secondary.
+    Apply(Box<Mutation>),
+    /// The reply to `Apply`: whether it succeeded.
     Applied(CallId, bool),
-    /// To itself: what the primary has done is durable.
+    /// From the primary to itself: its local write is durable.
     Durable(CallId),
-    /// The master: this chunk has a new version. If there is none such yet, make it, empty or as a
-    /// copy of another one.
+    /// Sets a replica's version. With an origin, creates the replica if it is missing.
     Prepare(ChunkId, u64, Option<Origin>),
-    /// It has, or there is no such replica; and the chunkserver's own clock.
+    /// The reply to `Prepare`: whether it succeeded, and the chunkserver's clock.
     Prepared(ChunkId, u64, bool, Duration),
-    /// The master: you order the changes of this chunk, from that moment of your clock on; these
-    /// have it, too.
+    /// Grants a lease that starts at this time on the receiver's clock, and lists the secondaries.
     Grant(ChunkId, u64, Duration, Vec<NodeId>),
-    /// I do.
+    /// Accepts a lease.
     Granted(ChunkId, u64),
-    /// The master: no longer.
+    /// Revokes a lease.
     Revoke(ChunkId, u64),
-    /// I do not.
+    /// Confirms a revocation.
     Revoked(ChunkId, u64),
-    /// A chunkserver is there, and has this.
-    Beat(Box<Beat>),
-    /// The master: your leases go on from that moment of your clock.
+    /// A chunkserver's heartbeat.
+    Beat(Box<ServerHeartbeat>),
+    /// Renews these leases from this time on the receiver's clock.
     Extended(Vec<(ChunkId, u64)>, Duration),
-    /// The master: say all that you have.
+    /// Requests a full report of the chunkserver's replicas.
     TellAll,
-    /// The master: delete your replicas of these versions, and older ones.
+    /// Deletes these replicas, unless they have a newer version.
     Discard(Vec<(ChunkId, u64)>),
-    /// The master: get a copy of this chunk from there.
+    /// Tells a chunkserver to clone a chunk from this host.
     Clone(ChunkId, u64, NodeId),
-    /// A chunkserver asks another one for a part of a chunk.
+    /// Requests the piece at this offset for a clone.
     Copy(ChunkId, u64, u64),
-    /// Here it is, with the length of the whole; none if it is not there.
+    /// The reply to `Copy`: the offset, then the data and the chunk's length if available.
     Copied(ChunkId, u64, Option<(Content, u64)>),
-    /// The copy is whole and durable, or will not be.
+    /// Tells the master that a clone is durable (true) or has failed (false).
     Cloned(ChunkId, u64, bool),
-    /// The master's changes from this number on, for its shadows; or all that there is.
-    Log(u64, Box<Logged>),
-    /// A shadow has written down so many changes.
+    /// Replicates the operation log to a shadow, starting at this position.
+    Log(u64, Box<LogUpdate>),
+    /// The number of changes that the sender has persisted.
     Followed(u64),
 }
 
-impl Message {
-    /// The encoding, and the blank content that it stands for.
+impl GfsMessage {
+    /// The encoded size, plus the size of any blank content.
     fn wire_size(&self) -> u64 {
         let blank = match self {
-            Message::Found(_, Some((content, _)))
-            | Message::Push(_, Piece { content, .. }, _)
-            | Message::Copied(_, _, Some((content, _))) => content.weight(),
+            GfsMessage::Found(_, Some((content, _)))
+            | GfsMessage::Push(_, Piece { content, .. }, _)
+            | GfsMessage::Copied(_, _, Some((content, _))) => content.weight(),
             _ => 0,
         };
         codec::size_of(self) + blank
     }
 }
 
-/// Where the content of a new chunk is from.
+/// The initial content of a new chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
-    /// There is none yet.
+    /// No data.
     Empty,
-    /// This chunk.
+    /// A copy of this local chunk.
     CopyOf(ChunkId),
 }
 
-/// What a client wants to know, or to have done.
+/// A client's request to the master.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Question {
-    /// Where is the chunk of this number of a file? Of the last one without a number.
+pub enum Request {
+    /// Locates a file's chunk by index. `None` means the last chunk.
     Find(String, Option<u32>),
-    /// Who orders its changes? Not the primary of this version, who does not answer.
+    /// Like `Find`, but ensures that there is a primary. The last field is the version of a lease
+    /// under which the client's last attempt failed.
     Lease(String, Option<u32>, Option<u64>),
-    /// About names alone.
+    /// A namespace operation.
     Names(FileOp),
 }
 
-/// What the master answers.
+/// The master's reply.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Reply {
     /// There is no such file.
     NoFile,
-    /// The file has only so many chunks.
+    /// The index is out of range. Carries the file's chunk count.
     Beyond(u32),
-    /// Here is the chunk.
-    Place(Place),
-    /// What has come of an operation on names.
+    /// The chunk's location.
+    Place(ChunkLocation),
+    /// The result of a namespace operation.
     Done(FileRet),
 }
 
-/// A chunk, as clients know it.
+/// A chunk's identity and replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct ChunkLocation {
     pub(super) chunk: ChunkId,
     pub(super) version: u64,
-    /// Its number in the file, and how many there are.
+    /// The chunk's index among the file's `count` chunks.
     pub(super) index: u32,
     pub(super) count: u32,
-    /// Who has it; the primary first, if there is one.
+    /// The chunkservers with a replica. The primary, if any, comes first.
     pub(super) holders: Vec<NodeId>,
 }
 
-/// What has come of a change.
+/// The result of a mutation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Every replica has it, at this offset.
+    /// Every replica has the data at this offset.
     At(u64),
-    /// The record does not fit: the chunk is filled up, and the next one is to be tried.
+    /// The record does not fit. The chunk was padded, and the client must try the next one.
     Full,
-    /// Some replicas may have it and some not.
+    /// The mutation may have reached only some replicas.
     Failed,
     /// The chunkserver has no lease.
     NotPrimary,
 }
 
-/// What a primary has done, for the others to do.
+/// A mutation with the offset and serial number that the primary assigned.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Order {
+pub struct Mutation {
     pub(super) call: CallId,
     pub(super) chunk: ChunkId,
     pub(super) version: u64,
     pub(super) offset: u64,
-    /// Where changes overlap, the higher one counts.
+    /// Where mutations overlap, the higher serial number wins.
     pub(super) serial: u64,
-    /// Whether the chunk is filled up instead.
+    /// Whether to pad the chunk instead of writing the data.
     pub(super) fills: bool,
 }
 
-/// How a chunkserver stands.
+/// A chunkserver's heartbeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Beat {
+pub struct ServerHeartbeat {
     pub(super) incarnation: u32,
-    /// Its clock now.
+    /// The sender's monotonic clock.
     pub(super) at: Duration,
-    /// Chunks with their versions, and whether the end of one may be missing.
+    /// Each reported chunk, its version, and whether it may be truncated.
     pub(super) holds: Vec<(ChunkId, u64, bool)>,
-    /// Whether these are all that it has.
+    /// Whether `holds` is a full report.
     pub(super) all: bool,
-    /// How many it has in all.
+    /// The sender's total number of replicas.
     pub(super) count: u64,
-    /// Chunks that it needs its lease for.
+    /// The leases to extend.
     pub(super) extend: Vec<(ChunkId, u64)>,
 }
 
-/// What shadows get.
+/// An update for a shadow.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Logged {
-    /// These changes.
+pub enum LogUpdate {
+    /// Entries of the operation log.
     Changes(Vec<Change>),
-    /// Everything, as it is after so many.
-    Everything(Names),
+    /// A checkpoint of the whole namespace.
+    Everything(Namespace),
 }

@@ -1,66 +1,63 @@
-//! The Google File System: large files on many machines, some of which are always broken (Ghemawat,
-//! Gobioff & Leung, "The Google File System", SOSP 2003).
+//! The Google File System: large files on many unreliable machines (Ghemawat, Gobioff & Leung, "The
+//! Google File System", SOSP 2003).
 //!
-//! # The idea
+//! # Overview
 //!
-//! A file is a row of *chunks*, and each chunk is on several *chunkservers*, as a plain file there.
-//! One *master* knows which chunks a file has and who has them. It is asked where something is, and
-//! never carries data: so one is enough for thousands of machines.
+//! A file is a sequence of *chunks*, each replicated on several *chunkservers*. One *master* tracks
+//! each file's chunks and their locations. File data never passes through the master, so it can
+//! serve thousands of machines.
 //!
 //! # Reading
 //!
-//! A client turns an offset into the number of a chunk, asks the master who has it, and reads from
-//! the nearest of them. It remembers the answer for a while.
+//! A client converts the offset to a chunk index, asks the master for the chunk's replicas, and
+//! reads from the nearest one. It caches the locations.
 //!
 //! # Writing (section 3)
 //!
-//! 1. The client asks the master who orders the changes of the chunk. If nobody does, the master
-//!    gives one of the replicas a *lease*: that one is the *primary* for a while.
-//! 2. It sends the data to all replicas, along a chain, each one passing it to the next.
-//! 3. It asks the primary to put the data in its place. The primary chooses the order of changes,
-//!    does its part, and tells the others. When all have done it, the client is told.
+//! 1. The client asks the master for the chunk's *primary*. If there is none, the master appoints
+//!    one by granting a *lease* to a replica.
+//! 2. The client pushes the data to all replicas along a chain.
+//! 3. The client sends the write request to the primary. The primary orders the mutation, applies
+//!    it and forwards it to the secondaries. It replies once all have applied it.
 //!
-//! If one of them has not, some replicas have the data and some do not: the client tries again.
+//! If a replica fails, the replicas may be left inconsistent, and the client retries.
 //!
 //! # Appending (section 3.3)
 //!
-//! Many programs add records to one file at once. They leave it to the primary where a record goes,
-//! and are told. A record that has been tried twice may be there twice, and there may be gaps where
-//! one did not fit any more: readers must live with that. What is promised is that a record that
-//! was acknowledged is there, in one piece.
+//! Many clients can append records to one file concurrently. The primary chooses and returns each
+//! record's offset. An acknowledged record is stored intact at least once. Readers must tolerate
+//! duplicates from retries, and padding at the end of chunks.
 //!
 //! # Versions (section 4.5)
 //!
-//! Each lease gives the chunk a new version, which the master writes down, and those replicas take
-//! that can be reached. Whoever was away has an older one, and is not named to clients any more.
-//! Its replica is garbage.
+//! Each lease gives the chunk a new version, which the master and all reachable replicas persist.
+//! An unreachable replica keeps the old version. The master hides such stale replicas from clients
+//! and deletes them.
 //!
-//! # What the master does when nobody asks (section 4)
+//! # Background work (section 4)
 //!
-//! It notices which chunkservers are silent, and has chunks copied that are on too few, those that
-//! are in danger first. It moves replicas from full disks to empty ones, and spreads them over
-//! racks. Chunks that no file has any more are deleted when their chunkserver mentions them.
+//! The master detects failed chunkservers and re-replicates their chunks, starting with those that
+//! have the fewest replicas. It also balances replicas across chunkservers and racks. Orphaned
+//! chunks are deleted when a heartbeat reports them.
 //!
 //! # When the master crashes
 //!
-//! Names and versions are in its log, which is on its disk and on those of its *shadows* before any
-//! client hears of a change. Where chunks are it does not write down: chunkservers tell it again.
-//! It waits until leases of its earlier life have ended. Meanwhile shadows answer who only wants to
-//! read.
+//! The namespace and versions are in the operation log. A change is durable on the master and its
+//! *shadows* before it is acknowledged. Chunk locations are not logged, because chunkservers report
+//! them again. A restarted master waits for earlier leases to expire before it grants new ones.
+//! While the master is down, the shadows serve reads.
 //!
 //! # How this differs from the paper
 //!
-//! - A chunk is stored as a log of what was written to it, so that a crash takes nothing back
-//!   that was promised (`extents.rs` says how).
-//! - A chunk is not changed while it is copied to another chunkserver. Who wants to write waits.
-//! - Where changes overlap, the one with the higher number counts on every replica, in whatever
-//!   order they arrive.
-//! - Names are flat: a folder is what names have in common.
+//! - A chunk is stored as a log of writes, so a crash cannot damage acknowledged data (see
+//!   `extents.rs`).
+//! - Writes to a chunk wait while it is being cloned.
+//! - Where mutations overlap, the higher serial number wins, regardless of arrival order.
+//! - The namespace is flat: a directory is just a name prefix.
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! Another machine that takes over for a master which is gone for good; rights; getting back what
-//! was removed; and files that are more popular than others.
+//! Master failover, permissions, undeleting files, and extra replicas for popular files.
 
 mod bugs;
 mod chunkserver;
@@ -68,7 +65,7 @@ mod client;
 mod invariants;
 mod master;
 mod message;
-mod names;
+mod namespace;
 mod node;
 mod params;
 #[cfg(test)]
@@ -79,26 +76,25 @@ use std::time::Duration;
 use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
 
 pub use bugs::{BUGS, Bug};
-pub use message::Message;
-pub use node::{Gfs, Timer};
+pub use message::GfsMessage;
+pub use node::{Gfs, GfsTimer};
 pub use params::Params;
 
 use crate::extents::{self, Extents};
 use chunkserver::{CHUNKS, Chunkserver, path_of};
 use master::log::IMAGE;
 use master::placement::{self, Candidate};
-use names::{Change, ChunkId, Names};
-use params::Part;
+use namespace::{Change, ChunkId, Namespace};
+use params::RoleKind;
 use seedbed_services::files::{self, FileSystem, INPUT};
 use seedbed_services::protocol::{
-    self, Delivered, FileRange, HostPlace, Protocol, Schema, Selector,
+    self, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };
-use seedbed_services::{Content, InputFile, Strain, Tolerance, journal};
+use seedbed_services::{Content, FaultClass, InputFile, Tolerance, journal};
 
 impl Protocol for Gfs {
     const NAME: &'static str = "gfs";
-    const ABOUT: &'static str =
-        "the Google File System: chunks on many hosts, and one that knows where";
+    const ABOUT: &'static str = "the Google File System: replicated chunks with a single master";
     const OPTIONS: fn() -> Schema = Params::schema;
     const TAKES_INPUTS: bool = true;
 
@@ -113,31 +109,27 @@ impl Protocol for Gfs {
     fn milestones() -> Vec<Milestone<Self>> {
         vec![Milestone::anywhere(
             "fully-replicated",
-            "every chunk that some file has is on as many chunkservers as it should be",
+            "every chunk in use has the configured number of replicas",
             |_, _, node: &Gfs| node.master().is_some_and(|master| master.is_complete()),
         )]
     }
 
     fn selectors() -> Vec<Selector<Self>> {
-        vec![Selector::new(
-            "primary",
-            "a chunkserver that orders the changes of some chunk",
-            |world| {
-                let leads = |(host, node): &(NodeId, &Gfs)| {
-                    let now = world.elapsed(*host);
-                    node.chunkserver().is_some_and(|it| it.leads_at(now))
-                };
-                world.nodes().filter(leads).map(|(host, _)| host).collect()
-            },
-        )]
+        vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
+            let leads = |(host, node): &(NodeId, &Gfs)| {
+                let now = world.elapsed(*host);
+                node.chunkserver().is_some_and(|it| it.leads_at(now))
+            };
+            world.nodes().filter(leads).map(|(host, _)| host).collect()
+        })]
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {
         &[
-            (params::MASTER, "knows where everything is; there is one"),
-            (params::SHADOW, "follows the master, and answers who only reads while it is away"),
-            (params::CHUNKSERVER, "keeps chunks"),
-            (params::CLIENT, "does what clients from outside ask; all hosts do if there is none"),
+            (params::MASTER, "manages files and chunk locations; exactly one host"),
+            (params::SHADOW, "follows the master and serves reads while it is down"),
+            (params::CHUNKSERVER, "stores chunks"),
+            (params::CLIENT, "accepts client requests; without this role, all hosts do"),
         ]
     }
 
@@ -149,13 +141,13 @@ impl Protocol for Gfs {
         params.bug.map(Bug::name)
     }
 
-    /// Files lie in chunks, spread over the chunkservers as the master would have done it.
-    fn deliver(params: &Params, inputs: &[InputFile], hosts: &[HostPlace<'_>]) -> Vec<Delivered> {
-        let part = |it: &&HostPlace<'_>| params.part_of(it.role);
-        let servers = hosts.iter().filter(|it| part(it) == Part::Chunkserver);
+    /// Splits the input files into chunks and places them as the master would.
+    fn deliver(params: &Params, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
+        let part = |it: &&HostInfo<'_>| params.role_kind(it.role);
+        let servers = hosts.iter().filter(|it| part(it) == RoleKind::Chunkserver);
         let mut candidates: Vec<Candidate> =
             servers.map(|it| Candidate { host: it.host, rack: it.zone, load: 0 }).collect();
-        let (mut names, mut delivered) = (Names::default(), Vec::new());
+        let (mut names, mut delivered) = (Namespace::default(), Vec::new());
         for file in inputs {
             let name = [INPUT, &file.name].concat();
             names.apply(&Change::Create(name.clone()));
@@ -176,7 +168,8 @@ impl Protocol for Gfs {
         }
         let image: std::sync::Arc<[u8]> = journal::encoded(&names).into();
         let path = format!("{IMAGE}{}", names.changes());
-        let masters = hosts.iter().filter(|it| matches!(part(it), Part::Master | Part::Shadow));
+        let masters =
+            hosts.iter().filter(|it| matches!(part(it), RoleKind::Master | RoleKind::Shadow));
         delivered.extend(masters.map(|it| (it.host, path.clone(), image.clone())));
         delivered
     }
@@ -185,36 +178,36 @@ impl Protocol for Gfs {
         files::outputs(world)
     }
 
-    /// Hosts may be down, all at once if need be: they come back with their disks. Replicas may
-    /// rot, as long as two are left: a chunk may lack one that is being made again.
+    /// All hosts may crash if their disks survive. Corruption must spare two replicas, because one
+    /// of them may be missing during re-replication.
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         let damaged_copies = params.replicas.saturating_sub(2) as usize;
         Tolerance { crashes: hosts, damaged_copies, ..Tolerance::default() }
     }
 
-    /// Only chunks have other copies.
+    /// Only chunks can be repaired from other replicas.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let disk = world.disk(host);
         let range = |path: &str| Some((path.to_owned(), 0..disk.len(path)?));
         Some(disk.list(CHUNKS).filter_map(range).collect())
     }
 
-    fn promises_beyond(_: &Params, strain: Strain, _: &str) -> bool {
-        strain == Strain::Crashes
+    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+        fault_class == FaultClass::Crashes
     }
 
-    /// What clients believe of chunks goes out of date, and replicas are made again.
+    /// The time for client caches to expire and for lost replicas to be replaced.
     fn convergence_bound(params: &Params, _: usize) -> Duration {
         params.cache.duration() + 2 * params.dead_after.duration()
     }
 
-    /// The longest that a chunk may be without a primary, and some tries.
+    /// The longest time without a primary, plus some retries.
     fn liveness_bound(params: &Params, _: usize) -> Duration {
         2 * params.lease.duration() + 20 * params.retry.duration()
     }
 }
 
-/// On whose disks chunks are, whatever the master believes.
+/// The actual locations of all chunks, read from the disks.
 fn replicas(world: &View<'_, Gfs>) -> VecMap<ChunkId, Vec<NodeId>> {
     let mut found: VecMap<ChunkId, Vec<NodeId>> = VecMap::new();
     for host in (0..world.host_count() as u32).map(NodeId::host) {
@@ -240,9 +233,9 @@ impl FileSystem for Gfs {
             let version = master.names.chunk(*chunk)?.version;
             replicas.get(chunk)?.iter().find_map(|host| {
                 let disk = world.disk(*host);
-                let (extents, _) = Extents::look(&disk, &path_of(*chunk))?;
+                let (extents, _) = Extents::inspect(&disk, &path_of(*chunk))?;
                 let is_current = extents.mark() >= version;
-                is_current.then(|| extents.see(&disk, &path_of(*chunk), 0..u64::MAX).ok())?
+                is_current.then(|| extents.peek(&disk, &path_of(*chunk), 0..u64::MAX).ok())?
             })
         };
         let files = master.names.starting_with(prefix);

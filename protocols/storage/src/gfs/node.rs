@@ -1,4 +1,4 @@
-//! A host: a client library, and beside it a master, a chunkserver, or nothing.
+//! The node: the client library, plus a master or chunkserver if the host has that role.
 
 use seedbed_sim::{Context, DiskError, Node, NodeId, OpId};
 use serde::Serialize;
@@ -6,23 +6,24 @@ use serde::Serialize;
 use super::chunkserver::Chunkserver;
 use super::client::Client;
 use super::master::Master;
-use super::message::Message;
-use super::names::ChunkId;
-use super::params::{Params, Part};
+use super::message::GfsMessage;
+use super::namespace::ChunkId;
+use super::params::{Params, RoleKind};
 use seedbed_services::files::{FileOp, Files};
 
-/// A host of the file system.
+pub(super) type Ctx<'a> = Context<'a, Gfs>;
+
+/// A GFS node.
 #[derive(Debug, Serialize)]
 pub struct Gfs {
     master: NodeId,
     client: Client,
-    /// Where clients from outside are sent: to hosts that are there for them, if there are any.
+    /// The hosts with the `client` role. If there are any, client requests are redirected to them.
     #[serde(skip)]
-    doors: Vec<NodeId>,
+    gateways: Vec<NodeId>,
     role: Role,
 }
 
-/// What a host is there for.
 #[derive(Debug, Serialize)]
 pub(super) enum Role {
     Master(Box<Master>),
@@ -30,44 +31,44 @@ pub(super) enum Role {
     Client,
 }
 
-/// A timer.
+/// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Timer {
-    /// Say that you are there, or look after everything.
+pub enum GfsTimer {
+    /// Send a heartbeat (chunkserver) or run maintenance (master).
     Beat,
-    /// A client has waited long enough for a step of this errand.
+    /// The current step of this client operation timed out.
     Errand(u64),
-    /// See which replicas have not answered.
+    /// Resend or fail pending mutations.
     Changes,
-    /// Ask for the next piece of a copy.
+    /// Request the next piece of a clone.
     Copy(ChunkId),
-    /// See whether the next replica has rotted.
+    /// Check the next replica for corruption.
     Scan,
 }
 
 impl Node for Gfs {
     type Service = Files;
-    type Message = Message;
-    type Timer = Timer;
+    type Message = GfsMessage;
+    type Timer = GfsTimer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        let of = |part: Part| -> Vec<NodeId> {
-            let is_it = |host: &&NodeId| params.part_of(ctx.role_of(**host)) == part;
+        let of = |part: RoleKind| -> Vec<NodeId> {
+            let is_it = |host: &&NodeId| params.role_kind(ctx.role_of(**host)) == part;
             ctx.members().iter().filter(is_it).copied().collect()
         };
-        let mut masters = of(Part::Master);
-        masters.extend(of(Part::Shadow));
-        let doors = of(Part::Client);
+        let mut masters = of(RoleKind::Master);
+        masters.extend(of(RoleKind::Shadow));
+        let gateways = of(RoleKind::Client);
         let master = masters.first().copied().unwrap_or(ctx.members()[0]);
         let client = Client::new(params, masters.clone(), ctx.incarnation());
-        let role = match params.part_of(ctx.role()) {
-            Part::Client => Ok(Role::Client),
-            Part::Chunkserver => {
+        let role = match params.role_kind(ctx.role()) {
+            RoleKind::Client => Ok(Role::Client),
+            RoleKind::Chunkserver => {
                 Chunkserver::boot(ctx, params, masters).map(|it| Role::Chunkserver(Box::new(it)))
             }
-            part @ (Part::Master | Part::Shadow) => {
-                let booted = Master::boot(ctx, params, part == Part::Shadow);
+            part @ (RoleKind::Master | RoleKind::Shadow) => {
+                let booted = Master::boot(ctx, params, part == RoleKind::Shadow);
                 booted.map(|it| Role::Master(Box::new(it)))
             }
         };
@@ -75,27 +76,27 @@ impl Node for Gfs {
             fail(ctx, &error);
             Role::Client
         });
-        let mut host = Gfs { master, client, doors, role };
-        host.on_timer(ctx, Timer::Beat);
-        host.on_timer(ctx, Timer::Scan);
+        let mut host = Gfs { master, client, gateways, role };
+        host.on_timer(ctx, GfsTimer::Beat);
+        host.on_timer(ctx, GfsTimer::Scan);
         host
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: GfsMessage) {
         let done = match (message, &mut self.role) {
-            (Message::Told(call, reply), _) => {
+            (GfsMessage::Told(call, reply), _) => {
                 self.client.on_told(ctx, call, reply);
                 Ok(())
             }
-            (Message::Found(call, found), _) => {
+            (GfsMessage::Found(call, found), _) => {
                 self.client.on_found(ctx, call, found);
                 Ok(())
             }
-            (Message::Pushed(call), _) => {
+            (GfsMessage::Pushed(call), _) => {
                 self.client.on_pushed(ctx, from, call);
                 Ok(())
             }
-            (Message::Changed(call, outcome), _) => {
+            (GfsMessage::Changed(call, outcome), _) => {
                 self.client.on_changed(ctx, call, outcome);
                 Ok(())
             }
@@ -108,32 +109,32 @@ impl Node for Gfs {
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: GfsTimer) {
         match (timer, &mut self.role) {
-            (Timer::Errand(number), _) => self.client.on_timer(ctx, number),
-            (Timer::Beat, Role::Master(it)) => {
-                if let Err(error) = it.look_around(ctx, self.master) {
+            (GfsTimer::Errand(number), _) => self.client.on_timer(ctx, number),
+            (GfsTimer::Beat, Role::Master(it)) => {
+                if let Err(error) = it.run_maintenance(ctx, self.master) {
                     fail(ctx, &error);
                 }
             }
-            (Timer::Beat, Role::Chunkserver(it)) => it.beat(ctx),
-            (Timer::Changes, Role::Chunkserver(it)) => it.look_at_changes(ctx),
-            (Timer::Copy(chunk), Role::Chunkserver(it)) => it.ask_for_piece(ctx, chunk),
-            (Timer::Scan, Role::Chunkserver(it)) => {
+            (GfsTimer::Beat, Role::Chunkserver(it)) => it.beat(ctx),
+            (GfsTimer::Changes, Role::Chunkserver(it)) => it.check_mutations(ctx),
+            (GfsTimer::Copy(chunk), Role::Chunkserver(it)) => it.ask_for_piece(ctx, chunk),
+            (GfsTimer::Scan, Role::Chunkserver(it)) => {
                 if let Err(error) = it.scan(ctx) {
                     fail(ctx, &error);
                 }
             }
-            (Timer::Beat | Timer::Changes | Timer::Copy(_) | Timer::Scan, _) => {}
+            (GfsTimer::Beat | GfsTimer::Changes | GfsTimer::Copy(_) | GfsTimer::Scan, _) => {}
         }
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: FileOp) {
-        // Whoever hosts this protocol asks from inside.
+        // Requests from an enclosing protocol, such as MapReduce, are always handled locally.
         let is_outside = id.client.is_client();
-        if is_outside && !self.doors.is_empty() && !self.doors.contains(&ctx.me()) {
-            let door = self.doors[id.client.index() % self.doors.len()];
-            return ctx.refuse(id, Some(door));
+        if is_outside && !self.gateways.is_empty() && !self.gateways.contains(&ctx.me()) {
+            let gateway = self.gateways[id.client.index() % self.gateways.len()];
+            return ctx.refuse(id, Some(gateway));
         }
         self.client.begin(ctx, id, op);
     }
@@ -155,7 +156,7 @@ impl Gfs {
     }
 }
 
-/// A disk that does not do what it should is no disk to go on with: a restart shows what it has.
+/// Crashes after a disk error. The disk's state is unknown until a restart reads it again.
 fn fail(ctx: &mut Context<'_, Gfs>, error: &DiskError) {
     ctx.note(|| error.to_string());
     ctx.crash();

@@ -5,66 +5,65 @@ use seedbed_services::options::options;
 use seedbed_services::units::{Nanos, Size, Throughput};
 
 options! {
-    /// How files are kept.
+    /// The options of GFS.
     pub struct Params {
-        /// How many bytes a chunk has at most. A record may have a quarter of that.
+        /// The chunk size. An appended record may be at most a quarter of it.
         #[range("64B..1GiB", usual = "256B..256MiB")]
         pub chunk: Size = Size(64 << 20),
-        /// On how many chunkservers each chunk is.
+        /// The number of replicas of each chunk.
         #[range("1..100", usual = "1..5")]
         pub replicas: u32 = 3,
-        /// For how long a chunkserver may order the changes of a chunk: a minute in the paper. When
-        /// it dies, the chunk cannot be written until the lease expires.
+        /// The duration of a lease: one minute in the paper. If the primary fails, the chunk cannot
+        /// be written until the lease expires.
         #[range("1ns..1000h", usual = "500ms..5min")]
         pub lease: Nanos = Nanos::from_secs(10),
-        /// How often chunkservers say what they have.
+        /// The interval between a chunkserver's heartbeats.
         #[range("1ns..1000h", usual = "50ms..1min")]
         pub heartbeat: Nanos = Nanos::from_millis(500),
-        /// After how long a silent chunkserver is taken for dead.
+        /// How long a chunkserver may be silent before it is presumed dead.
         #[range("1ns..1000h", usual = "500ms..15min")]
         pub dead_after: Nanos = Nanos::from_secs(2),
-        /// For how long the master and primaries wait for the answers of chunkservers.
+        /// How long the master and primaries wait for replies from chunkservers.
         #[range("1ns..1000h", usual = "50ms..1min")]
         pub answer_timeout: Nanos = Nanos::from_millis(300),
-        /// After how long a client tries again. Longer than `answer_timeout`, and than its data
-        /// takes.
+        /// How long a client waits before it retries. Should exceed both `answer_timeout` and the
+        /// time to transfer the data.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub retry: Nanos = Nanos::from_millis(500),
-        /// For how long a client believes what the master has said about a chunk.
+        /// How long a client caches chunk locations.
         #[range("0s..1000h", usual = "0s..1h")]
         pub cache: Nanos = Nanos::from_secs(5),
-        /// For how long the chunks of a removed file are kept: three days in the paper.
+        /// How long the chunks of a removed file are kept: three days in the paper.
         #[range("0s..1000h", usual = "1s..72h")]
         pub trash: Nanos = Nanos::from_secs(10),
-        /// In which time a chunkserver reads all that it has, to see what has rotted before
-        /// somebody needs it (section 5.2). Absent, only readers see it.
+        /// How often a chunkserver checks each replica for corruption (section 5.2). By default,
+        /// only reads detect corruption.
         #[range("1ns..1000h", usual = "1s..720h")]
         pub scan: Option<Nanos> = None,
-        /// How many chunks are copied at once, in the whole cluster, when replicas are missing.
+        /// The maximum number of concurrent clones in the cluster during re-replication.
         #[range("0..1000000", usual = "1..1000")]
         pub clones: u32 = 20,
-        /// How many bytes a second one such copy takes; no bound if absent.
+        /// The bandwidth limit of each clone. Unlimited by default.
         #[range("1B/s..1000GB/s", usual = "1kB/s..10GB/s")]
         pub clone_rate: Option<Throughput> = None,
-        /// How much a chunkserver sends another one at a time when it copies a chunk.
+        /// The amount of data per message when a chunk is cloned.
         #[range("1B..1GiB", usual = "256B..64MiB")]
         pub piece: Size = Size(1 << 20),
-        /// How much of what is written a client sends ahead at a time: each replica passes on what
-        /// it has while the rest is on its way (section 3.2). All at once if absent.
+        /// The amount of data per message when a client pushes a write. Replicas forward each piece
+        /// as it arrives (section 3.2). By default, the data is sent in one message.
         #[range("1B..1GiB", usual = "1KiB..64MiB")]
         pub push_piece: Option<Size> = None,
-        /// Plants a published bug.
+        /// A published bug to plant.
         pub bug: Option<Bug> = None,
-        /// The role of the master where the protocol is hosted by another one; everybody else keeps
-        /// chunks there.
+        /// The role that runs the master when GFS is embedded in another protocol. All other hosts
+        /// are then chunkservers.
         #[serde(skip)]
         pub master: Option<&'static str> = None,
     }
 }
 
-/// What a host is there for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum RoleKind {
     Master,
     Shadow,
     Chunkserver,
@@ -77,15 +76,14 @@ pub(super) const CHUNKSERVER: &str = "chunkserver";
 pub(super) const CLIENT: &str = "client";
 
 impl Params {
-    /// What a host of this role is there for.
-    pub(super) fn part_of(&self, role: &str) -> Part {
+    pub(super) fn role_kind(&self, role: &str) -> RoleKind {
         match (self.master, role) {
-            (Some(master), role) if master == role => Part::Master,
-            (Some(_), _) => Part::Chunkserver,
-            (None, MASTER) => Part::Master,
-            (None, SHADOW) => Part::Shadow,
-            (None, CLIENT) => Part::Client,
-            (None, _) => Part::Chunkserver,
+            (Some(master), role) if master == role => RoleKind::Master,
+            (Some(_), _) => RoleKind::Chunkserver,
+            (None, MASTER) => RoleKind::Master,
+            (None, SHADOW) => RoleKind::Shadow,
+            (None, CLIENT) => RoleKind::Client,
+            (None, _) => RoleKind::Chunkserver,
         }
     }
 }

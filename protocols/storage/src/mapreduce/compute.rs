@@ -1,29 +1,28 @@
-//! What tasks compute: plain functions of their input, with no host around them.
+//! The computation of map and reduce tasks, as pure functions.
 
 use seedbed_sim::{VecMap, codec};
 use serde::{Deserialize, Serialize};
 
-use super::jobs::{Aside, Job, Mapped, Record, Reduced};
+use super::jobs::{Job, MapEmitter, Record, ReduceEmitter, SideEffects};
 use seedbed_services::Content;
 
-/// A part of a file: the lines that begin there are one map task.
+/// A byte range of a file. One map task processes the lines that start in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Split {
     /// The name of the file.
     pub(super) file: String,
     pub(super) start: u64,
-    /// The file ends here, if not before.
+    /// The exclusive end. May be beyond the end of the file.
     pub(super) end: u64,
 }
 
 impl Split {
-    /// Where to begin to read: the byte before tells whether a line begins.
+    /// Reading starts one byte early, to see whether the split starts a new line.
     pub(super) fn read_from(&self) -> u64 {
         self.start.saturating_sub(1)
     }
 
-    /// Whether a text, read from [`Split::read_from`] on, has the end of the last line that begins
-    /// in the split.
+    /// Whether `text`, read from [`Split::read_from`], includes the end of the split's last line.
     pub(super) fn is_whole(&self, text: &Content) -> bool {
         let last = self.end.saturating_sub(1).saturating_sub(self.read_from());
         text.bytes().is_none_or(|bytes| {
@@ -31,10 +30,10 @@ impl Split {
         })
     }
 
-    /// The lines that begin in it, each with its offset in the file.
+    /// The lines that start in the split, each with its offset in the file.
     fn lines<'t>(&self, text: &'t [u8]) -> impl Iterator<Item = (u64, &'t [u8])> {
         let from = self.read_from();
-        // What stands before the first end of a line began earlier.
+        // The bytes up to the first newline belong to the previous split.
         let skipped = match self.start {
             0 => 0,
             _ => text.iter().position(|byte| *byte == b'\n').map_or(text.len(), |at| at + 1),
@@ -49,68 +48,66 @@ impl Split {
     }
 }
 
-/// What a map task has for each reduce task.
+/// A map task's output, partitioned by reduce task.
 #[derive(Debug)]
-pub(super) enum Parts {
-    /// Its pairs.
+pub(super) enum Partitions {
+    /// The encoded key/value pairs of each partition.
     Pairs(Vec<Content>),
-    /// Of so many blank bytes its share. Thousands of map tasks have something for thousands of
-    /// reduce tasks: nobody needs a list of that.
+    /// Blank bytes, divided evenly. Storing only the total saves memory with thousands of tasks.
     Blank { all: u64, reduces: u64 },
 }
 
-impl Parts {
-    /// What a reduce task gets.
+impl Partitions {
+    /// The partition for one reduce task.
     pub(super) fn of(&self, reduce: u32) -> Content {
         match self {
-            Parts::Pairs(parts) => parts[reduce as usize].clone(),
-            // The first ones get what cannot be shared.
-            Parts::Blank { all, reduces } => {
+            Partitions::Pairs(parts) => parts[reduce as usize].clone(),
+            // The first partitions get the remainder.
+            Partitions::Blank { all, reduces } => {
                 Content::Blank(all / reduces + u64::from(u64::from(reduce) < all % reduces))
             }
         }
     }
 
-    /// How many bytes there are in all.
+    /// The total size in bytes.
     pub(super) fn weight(&self) -> u64 {
         match self {
-            Parts::Pairs(parts) => parts.iter().map(Content::len).sum(),
-            Parts::Blank { all, .. } => *all,
+            Partitions::Pairs(parts) => parts.iter().map(Content::len).sum(),
+            Partitions::Blank { all, .. } => *all,
         }
     }
 }
 
-/// What comes of a map task.
 #[derive(Debug)]
 pub(super) struct MapResult {
-    pub(super) parts: Parts,
-    pub(super) aside: Aside,
-    /// The line at which it crashed.
+    pub(super) parts: Partitions,
+    pub(super) effects: SideEffects,
+    /// The offset of the line on which the map function crashed.
     pub(super) fatal: Option<u64>,
 }
 
-/// What a client wants computed, as its tasks know it.
+/// A job's functions and parameters.
 #[derive(Clone, Copy)]
-pub(super) struct Work<'a> {
+pub(super) struct Computation<'a> {
     pub(super) job: &'a dyn Job,
     pub(super) argument: &'a str,
-    /// How many reduce tasks there are.
+    /// The number of reduce tasks.
     pub(super) reduces: u32,
 }
 
 /// Runs the map function over a split.
 pub(super) fn map(
-    work: Work<'_>,
+    work: Computation<'_>,
     split: &Split,
     text: &Content,
     skipped: &[u64],
     chance: u64,
 ) -> MapResult {
-    let mut aside = Aside { chance, ..Aside::default() };
+    let mut effects = SideEffects { chance, ..SideEffects::default() };
     let Some(text) = text.bytes() else {
         let all = text.len().saturating_mul(work.job.yields()[0]) / 1000;
-        let parts = Parts::Blank { all, reduces: work.reduces.into() };
-        return MapResult { parts, aside, fatal: None };
+        let parts = Partitions::Blank { all, reduces: work.reduces.into() };
+        return MapResult { parts, effects, fatal: None };
     };
     let mut pairs = Vec::new();
     let file = split.file.rsplit('/').next().unwrap_or_default();
@@ -120,9 +117,13 @@ pub(super) fn map(
         }
         let text = &*String::from_utf8_lossy(line);
         let record = Record { file, offset, text, argument: work.argument };
-        work.job.map(&record, &mut Mapped { pairs: &mut pairs, aside: &mut aside });
-        if aside.crashed {
-            return MapResult { parts: Parts::Pairs(Vec::new()), aside, fatal: Some(offset) };
+        work.job.map(&record, &mut MapEmitter { pairs: &mut pairs, effects: &mut effects });
+        if effects.crashed {
+            return MapResult {
+                parts: Partitions::Pairs(Vec::new()),
+                effects,
+                fatal: Some(offset),
+            };
         }
     }
     let mut parts = vec![Vec::new(); work.reduces as usize];
@@ -135,7 +136,7 @@ pub(super) fn map(
         }
     }
     let parts = parts.iter().map(|part| codec::encode(part).into()).collect();
-    MapResult { parts: Parts::Pairs(parts), aside, fatal: None }
+    MapResult { parts: Partitions::Pairs(parts), effects, fatal: None }
 }
 
 /// The values of each key, in order.
@@ -148,46 +149,53 @@ fn grouped(mut pairs: Vec<(String, String)>) -> VecMap<String, Vec<String>> {
     groups
 }
 
-/// Runs the reduce function over what the map tasks have for it. The result does not depend on the
-/// order of the parts.
-pub(super) fn reduce(work: Work<'_>, parts: &[Content], chance: u64) -> (Content, Aside) {
-    let mut aside = Aside { chance, ..Aside::default() };
+/// Runs the reduce function over the fetched map outputs. Their order does not affect the result.
+pub(super) fn reduce(
+    work: Computation<'_>,
+    parts: &[Content],
+    chance: u64,
+) -> (Content, SideEffects) {
+    let mut effects = SideEffects { chance, ..SideEffects::default() };
     if let Content::Blank(all) = Content::joined(parts) {
-        return (Content::Blank(all.saturating_mul(work.job.yields()[1]) / 1000), aside);
+        return (Content::Blank(all.saturating_mul(work.job.yields()[1]) / 1000), effects);
     }
     let mut pairs = Vec::new();
     for part in parts {
-        let more: Vec<(String, String)> = codec::decode(part.bytes().unwrap_or_default())
-            .expect("what a map task of this protocol has encoded");
+        let more: Vec<(String, String)> =
+            codec::decode(part.bytes().unwrap_or_default()).expect("map tasks encode valid pairs");
         pairs.extend(more);
     }
     let mut text = String::new();
     for (key, values) in grouped(pairs) {
         let values: Vec<&str> = values.iter().map(String::as_str).collect();
-        work.job.reduce(&key, &values, &mut Reduced { text: &mut text, aside: &mut aside });
+        work.job.reduce(
+            &key,
+            &values,
+            &mut ReduceEmitter { text: &mut text, effects: &mut effects },
+        );
     }
-    (text.into_bytes().into(), aside)
+    (text.into_bytes().into(), effects)
 }
 
-/// What the job comes to, computed in one piece: for each reduce task its output. Functions that
-/// crash or take their time do not here; lines that kill whoever reads them are passed over.
-pub(super) fn sequentially(work: Work<'_>, inputs: &[(String, Content)]) -> Vec<Content> {
+/// Computes each reduce task's expected output sequentially. Ignores the functions' crashes and
+/// pauses, so bad lines are skipped.
+pub(super) fn sequentially(work: Computation<'_>, inputs: &[(String, Content)]) -> Vec<Content> {
     let mut pairs = Vec::new();
-    let mut aside = Aside::default();
+    let mut effects = SideEffects::default();
     for (name, text) in inputs {
         let split = Split { file: name.clone(), start: 0, end: u64::MAX };
         let file = name.rsplit('/').next().unwrap_or_default();
         for (offset, line) in split.lines(text.bytes().unwrap_or_default()) {
             let text = &*String::from_utf8_lossy(line);
             let record = Record { file, offset, text, argument: work.argument };
-            work.job.map(&record, &mut Mapped { pairs: &mut pairs, aside: &mut aside });
+            work.job.map(&record, &mut MapEmitter { pairs: &mut pairs, effects: &mut effects });
         }
     }
     let mut outputs = vec![String::new(); work.reduces as usize];
     for (key, values) in grouped(pairs) {
         let text = &mut outputs[work.job.partition(&key, work.reduces) as usize];
         let values: Vec<&str> = values.iter().map(String::as_str).collect();
-        work.job.reduce(&key, &values, &mut Reduced { text, aside: &mut aside });
+        work.job.reduce(&key, &values, &mut ReduceEmitter { text, effects: &mut effects });
     }
     outputs.into_iter().map(|text| text.into_bytes().into()).collect()
 }
@@ -206,7 +214,6 @@ mod tests {
     }
 
     proptest! {
-        /// However a file is split, each of its lines is in one split.
         #[test]
         fn each_line_is_in_one_split(file in "([a-c]{0,5}\n?){0,9}", size in 1..12_u64) {
             let mut seen = Vec::new();
@@ -218,7 +225,8 @@ mod tests {
             prop_assert_eq!(seen, lines(&whole, &file));
         }
 
-        /// Map, combine, send, reduce: the same as in one piece, whatever came in which order.
+        /// The distributed result equals the sequential one, regardless of the order of map
+        /// outputs.
         #[test]
         fn parts_come_to_the_same_as_the_whole(
             texts in proptest::collection::vec("([a-d ]{0,9}\n){0,6}", 1..5),
@@ -227,12 +235,12 @@ mod tests {
         ) {
             for name in ["wc", "indexer", "sort", "links"] {
                 let job = Standard::find(name).unwrap();
-                let work = Work { job: &*job, argument: "", reduces };
+                let work = Computation { job: &*job, argument: "", reduces };
                 let file = |(number, text): (usize, &String)| {
                     (format!("in/{number}"), Content::from(text.clone().into_bytes()))
                 };
                 let inputs: Vec<_> = texts.iter().enumerate().map(file).collect();
-                let mut mapped: Vec<Parts> = Vec::new();
+                let mut mapped: Vec<Partitions> = Vec::new();
                 for (file, text) in &inputs {
                     let split = Split { file: file.clone(), start: 0, end: u64::MAX };
                     mapped.push(map(work, &split, text, &[], 0).parts);
@@ -250,7 +258,7 @@ mod tests {
     #[test]
     fn blank_input_has_a_size_and_nothing_else() {
         let job = Standard::find("sort").unwrap();
-        let work = Work { job: &*job, argument: "", reduces: 3 };
+        let work = Computation { job: &*job, argument: "", reduces: 3 };
         let split = Split { file: "in/blank".into(), start: 0, end: u64::MAX };
         let parts = map(work, &split, &Content::Blank(100), &[], 0).parts;
         assert_eq!(parts.weight(), 100);

@@ -1,13 +1,15 @@
-//! What must hold of the output of jobs, at every moment.
+//! Invariants on the output of jobs.
 //!
-//! All of them look at the files and at what hosts deliver, never at what a coordinator believes.
+//! They check files and delivered events, not the coordinator's record of progress.
 
-use seedbed_sim::{Answer, Invariant, Observation, OpId, VecMap, View, Watch, ensure, invariant};
+use seedbed_sim::{
+    Answer, Broken, Invariant, Observation, OpId, VecMap, View, Watch, ensure, invariant,
+};
 
-use super::compute::{self, Work};
+use super::compute::{self, Computation};
 use super::final_name;
 use super::jobs::JobSet;
-use super::message::{FILES, RunId};
+use super::message::{AttemptId, FILES};
 use super::node::MapReduce;
 use seedbed_services::Content;
 use seedbed_services::files::{FileSystem, INPUT, OUTPUT};
@@ -16,48 +18,47 @@ use seedbed_services::jobs::{JobEvent, JobRet, JobSpec, Task};
 type Boxed<F, J> = Box<dyn Invariant<MapReduce<F, J>>>;
 
 pub(super) fn all<F: FileSystem, J: JobSet>() -> Vec<Boxed<F, J>> {
-    vec![commit_once(), outputs(Whole::Each), outputs(Whole::All)]
+    vec![commit_once(), outputs(OutputCheck::Each), outputs(OutputCheck::All)]
 }
 
-/// At most one run of each reduce task is ever part of the output.
+/// Checks that at most one attempt of each reduce task commits.
 fn commit_once<F: FileSystem, J: JobSet>() -> Boxed<F, J> {
-    let mut committed: VecMap<Task, RunId> = VecMap::new();
-    let about = "only one run of each reduce task is taken into the output";
+    let mut committed: VecMap<Task, AttemptId> = VecMap::new();
+    let about = "at most one attempt of each reduce task commits";
     invariant::<MapReduce<F, J>>("commit-once", about, Watch::DELIVERED, move |seen, _| {
         let Observation::Delivered { item: &JobEvent::Committed(task, run), .. } = *seen else {
             return Ok(());
         };
         ensure(*committed.entry(task).or_insert(run) == run, || {
-            format!("{task} was committed, and now another run of it is as well")
+            let message = format!("{task} was committed by two different attempts");
+            Broken::new(message).item(task.to_string())
         })
     })
 }
 
 /// Which files [`outputs`] checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Whole {
-    /// Each that is there.
+enum OutputCheck {
+    /// Every existing output file must be correct.
     Each,
-    /// All that must be.
+    /// Every output file of a finished job must exist.
     All,
 }
 
-/// The output is that of a computation in one piece (section 3.3, for functions that depend only on
-/// their input). Checked when a client learns that a job is over, and when a host crashes: then
-/// half-written files show.
-fn outputs<F: FileSystem, J: JobSet>(whole: Whole) -> Boxed<F, J> {
+/// Checks that the output equals that of a sequential run (section 3.3, deterministic functions).
+/// Runs when a job is acknowledged, and after each crash, which can leave partial files.
+fn outputs<F: FileSystem, J: JobSet>(whole: OutputCheck) -> Boxed<F, J> {
     // The expected content of each output file, by job.
     let mut expected: VecMap<OpId, VecMap<String, Content>> = VecMap::new();
-    // The jobs whose clients know that they are over.
+    // The jobs that have been reported as finished.
     let mut over: Vec<OpId> = Vec::new();
     let (name, about) = match whole {
-        Whole::Each => (
-            "outputs-whole",
-            "an output file is what the job comes to when it is computed in one piece",
-        ),
-        Whole::All => (
+        OutputCheck::Each => {
+            ("outputs-whole", "every output file matches a sequential run of the job")
+        }
+        OutputCheck::All => (
             "outputs-complete",
-            "when a client knows that its job is over, all of its output is there to stay",
+            "once a job is reported as finished, all of its output files exist",
         ),
     };
     invariant::<MapReduce<F, J>>(
@@ -87,15 +88,19 @@ fn outputs<F: FileSystem, J: JobSet>(whole: Whole) -> Boxed<F, J> {
             for (id, expected) in &expected {
                 for (name, content) in expected {
                     match files.get(name) {
-                        Some(found) if whole == Whole::Each => ensure(found == content, || {
-                            let (found, wanted) = (found.len(), content.len());
-                            format!(
-                                "`{name}` is there, but is not what the job comes to: it has \
-                                 {found} bytes, and should have {wanted}"
-                            )
-                        })?,
-                        None if whole == Whole::All => ensure(!over.contains(id), || {
-                            format!("a job is over, and `{name}` is not there")
+                        Some(found) if whole == OutputCheck::Each => {
+                            ensure(found == content, || {
+                                let (found, wanted) = (found.len(), content.len());
+                                let message = format!(
+                                    "`{name}` differs from a sequential run (size \
+                                 {found} B, expected {wanted} B)"
+                                );
+                                Broken::new(message).item(name.to_string())
+                            })?
+                        }
+                        None if whole == OutputCheck::All => ensure(!over.contains(id), || {
+                            let message = format!("the job has finished, but `{name}` is missing");
+                            Broken::new(message).item(name.to_string())
                         })?,
                         Some(_) | None => {}
                     }
@@ -106,14 +111,13 @@ fn outputs<F: FileSystem, J: JobSet>(whole: Whole) -> Boxed<F, J> {
     )
 }
 
-/// What each output file of a job must hold. Of blank input only the sizes are known, which depend
-/// on how it is split.
+/// The expected output files of a job. Empty for blank input, where sizes depend on the splits.
 fn expected_of<J: JobSet>(spec: &JobSpec, inputs: &[(String, Content)]) -> VecMap<String, Content> {
     let Some(job) = J::find(&spec.run) else { return VecMap::new() };
     if inputs.iter().any(|(_, content)| content.bytes().is_none()) {
         return VecMap::new();
     }
-    let work = Work { job: &*job, argument: &spec.argument, reduces: spec.reduces };
+    let work = Computation { job: &*job, argument: &spec.argument, reduces: spec.reduces };
     let outputs = (0..).zip(compute::sequentially(work, inputs));
     outputs.map(|(part, output)| (final_name(spec, part), output)).collect()
 }

@@ -1,4 +1,4 @@
-//! What the tests of the lab ask of a run: how many tasks there were, and how many at once.
+//! The measures that the MIT lab's tests check: task counts and parallelism.
 
 use seedbed_sim::{NodeId, Observation, VecMap, VecSet, View, Watch};
 
@@ -10,18 +10,21 @@ use seedbed_services::measure::{Measure, Totals};
 
 pub(super) fn all<F: FileSystem, J: JobSet>() -> Vec<Box<dyn Measure<MapReduce<F, J>>>> {
     let kinds = [
-        What::Runs(TaskKind::Map),
-        What::Runs(TaskKind::Reduce),
-        What::AtOnce(TaskKind::Map),
-        What::AtOnce(TaskKind::Reduce),
-        What::Workers,
-        What::MapsDone,
+        TaskMetric::Runs(TaskKind::Map),
+        TaskMetric::Runs(TaskKind::Reduce),
+        TaskMetric::AtOnce(TaskKind::Map),
+        TaskMetric::AtOnce(TaskKind::Reduce),
+        TaskMetric::Workers,
+        TaskMetric::MapsDone,
     ];
-    kinds.into_iter().map(|what| Box::new(Clerk { what, ..Clerk::default() }) as Box<_>).collect()
+    kinds
+        .into_iter()
+        .map(|metric| Box::new(TaskMeasure { metric, ..TaskMeasure::default() }) as Box<_>)
+        .collect()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum TaskMetric {
     Runs(TaskKind),
     AtOnce(TaskKind),
     Workers,
@@ -30,9 +33,9 @@ enum What {
 
 /// Watches tasks begin and end.
 #[derive(Debug)]
-struct Clerk {
-    what: What,
-    /// What runs now, and where.
+struct TaskMeasure {
+    metric: TaskMetric,
+    /// The running attempts and their workers.
     under_way: VecMap<u64, (TaskKind, NodeId)>,
     begun: u64,
     most: usize,
@@ -40,10 +43,10 @@ struct Clerk {
     last_map_ns: Option<u64>,
 }
 
-impl Default for Clerk {
+impl Default for TaskMeasure {
     fn default() -> Self {
-        Clerk {
-            what: What::Workers,
+        TaskMeasure {
+            metric: TaskMetric::Workers,
             under_way: VecMap::new(),
             begun: 0,
             most: 0,
@@ -53,26 +56,26 @@ impl Default for Clerk {
     }
 }
 
-impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for Clerk {
+impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
     fn name(&self) -> &'static str {
-        match self.what {
-            What::Runs(TaskKind::Map) => "map_runs",
-            What::Runs(TaskKind::Reduce) => "reduce_runs",
-            What::AtOnce(TaskKind::Map) => "maps_at_once",
-            What::AtOnce(TaskKind::Reduce) => "reduces_at_once",
-            What::Workers => "workers_used",
-            What::MapsDone => "maps_done_ns",
+        match self.metric {
+            TaskMetric::Runs(TaskKind::Map) => "map_runs",
+            TaskMetric::Runs(TaskKind::Reduce) => "reduce_runs",
+            TaskMetric::AtOnce(TaskKind::Map) => "maps_at_once",
+            TaskMetric::AtOnce(TaskKind::Reduce) => "reduces_at_once",
+            TaskMetric::Workers => "workers_used",
+            TaskMetric::MapsDone => "maps_done_ns",
         }
     }
 
     fn about(&self) -> &'static str {
-        match self.what {
-            What::Runs(TaskKind::Map) => "how often a map task was begun",
-            What::Runs(TaskKind::Reduce) => "how often a reduce task was begun",
-            What::AtOnce(TaskKind::Map) => "how many map tasks ran at once, at most",
-            What::AtOnce(TaskKind::Reduce) => "how many reduce tasks ran at once, at most",
-            What::Workers => "how many workers have run anything",
-            What::MapsDone => "when the last map task ended",
+        match self.metric {
+            TaskMetric::Runs(TaskKind::Map) => "the number of map attempts started",
+            TaskMetric::Runs(TaskKind::Reduce) => "the number of reduce attempts started",
+            TaskMetric::AtOnce(TaskKind::Map) => "the peak number of concurrent map tasks",
+            TaskMetric::AtOnce(TaskKind::Reduce) => "the peak number of concurrent reduce tasks",
+            TaskMetric::Workers => "the number of workers that ran a task",
+            TaskMetric::MapsDone => "when the last map task ended",
         }
     }
 
@@ -92,7 +95,7 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for Clerk {
             Observation::Delivered { host, item: JobEvent::Begins(task, run), .. } => {
                 self.under_way.insert(*run, (task.kind, *host));
                 self.workers.insert(*host);
-                if let What::Runs(kind) | What::AtOnce(kind) = self.what
+                if let TaskMetric::Runs(kind) | TaskMetric::AtOnce(kind) = self.metric
                     && kind == task.kind
                 {
                     self.begun += 1;
@@ -111,11 +114,11 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for Clerk {
     }
 
     fn value(&self, _: &Totals<'_>, _: &View<'_, MapReduce<F, J>>) -> Option<f64> {
-        match self.what {
-            What::Runs(_) => Some(self.begun as f64),
-            What::AtOnce(_) => Some(self.most as f64),
-            What::Workers => Some(self.workers.len() as f64),
-            What::MapsDone => self.last_map_ns.map(|nanos| nanos as f64),
+        match self.metric {
+            TaskMetric::Runs(_) => Some(self.begun as f64),
+            TaskMetric::AtOnce(_) => Some(self.most as f64),
+            TaskMetric::Workers => Some(self.workers.len() as f64),
+            TaskMetric::MapsDone => self.last_map_ns.map(|nanos| nanos as f64),
         }
     }
 }

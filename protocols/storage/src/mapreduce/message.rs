@@ -1,4 +1,4 @@
-//! What coordinator and workers say to each other.
+//! Messages between the coordinator and workers.
 
 use seedbed_sim::{NodeId, VecMap, codec};
 use serde::{Deserialize, Serialize};
@@ -7,52 +7,52 @@ use super::compute::Split;
 use seedbed_services::Content;
 use seedbed_services::jobs::{JobSpec, Task};
 
-/// Where the file system's files are on a host, and what its messages are called.
+/// The prefix of the embedded file system's paths and message kinds.
 pub(super) const FILES: &str = "files";
 
-/// A number that no other run of a task has: that of the coordinator's life, and a count.
-pub(super) type RunId = u64;
+/// The unique id of a task attempt: the coordinator's incarnation and a counter.
+pub(super) type AttemptId = u64;
 
-/// A message; `M` are those of the file system.
+/// A MapReduce message. `M` is the file system's message type.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-#[message(size = Message::wire_size)]
-pub enum Message<M> {
-    /// Of the file system.
+#[message(size = JobMessage::wire_size)]
+pub enum JobMessage<M> {
+    /// A message of the file system.
     Files(#[message(hosted = FILES)] M),
-    /// A worker is there, and this is how it stands.
-    Beat(Box<Beat>),
-    /// A task has ended.
+    /// A worker's heartbeat.
+    Beat(Box<WorkerHeartbeat>),
+    /// Reports a completed attempt.
     Ended(Box<Ended>),
-    /// A task has crashed a worker, which says so with its last breath (section 4.6).
-    Gasp(Gasp),
-    /// A worker cannot get the result of this map task from that worker.
+    /// The "last gasp" that a worker sends when a task crashes it (section 4.6).
+    Gasp(CrashReport),
+    /// Reports that this map task's output cannot be fetched from this worker.
     Lost(Task, NodeId),
-    /// To a worker: run this.
+    /// Assigns a task to a worker.
     Run(Box<Assignment>),
-    /// To a worker: the coordinator knows that this has ended.
-    Heard(RunId),
-    /// To a worker: nobody needs this run any more.
-    Stop(RunId),
-    /// To a worker: nobody needs the results of this job any more.
+    /// Acknowledges `Ended`.
+    Heard(AttemptId),
+    /// Cancels an attempt.
+    Stop(AttemptId),
+    /// Tells a worker to discard its data for this job.
     Forget(u32),
-    /// To a worker: say again which results of this job you keep.
+    /// Asks a worker to report its map outputs for this job again.
     Tell(u32),
-    /// To a worker: where the results of map tasks are.
-    Places(Box<Places>),
-    /// A reduce task wants what these map tasks have for it.
+    /// Tells a worker where map outputs are.
+    Places(Box<OutputLocations>),
+    /// Requests map outputs for a reduce task.
     Fetch(Fetch),
-    /// Here it is.
+    /// The reply to `Fetch`.
     Fetched(Box<Fetched>),
-    /// To itself: what this run has made is on the disk.
-    Kept(RunId),
+    /// From a worker to itself: this attempt's output is on disk.
+    Kept(AttemptId),
 }
 
-impl<M: seedbed_sim::Message> Message<M> {
-    /// The encoding, and the blank content that it stands for.
+impl<M: seedbed_sim::Message> JobMessage<M> {
+    /// The encoded size, plus the size of any blank content.
     fn wire_size(&self) -> u64 {
         match self {
-            Message::Files(inner) => 1 + inner.size(),
-            Message::Fetched(fetched) => {
+            JobMessage::Files(inner) => 1 + inner.size(),
+            JobMessage::Fetched(fetched) => {
                 codec::size_of(self) + fetched.parts.iter().map(Content::weight).sum::<u64>()
             }
             _ => codec::size_of(self),
@@ -60,61 +60,58 @@ impl<M: seedbed_sim::Message> Message<M> {
     }
 }
 
-/// How a worker stands.
+/// A worker's heartbeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Beat {
-    /// How often it has booted.
+pub struct WorkerHeartbeat {
     pub(super) incarnation: u32,
-    /// What it is at.
-    pub(super) runs: Vec<(RunId, Task)>,
-    /// The job whose places it wants to know, and how many of them it knows already, from which
-    /// life of the coordinator.
+    /// The running attempts.
+    pub(super) runs: Vec<(AttemptId, Task)>,
+    /// A request for map output locations: (job, coordinator incarnation, entries already known).
     pub(super) wants: Option<(u32, u32, u32)>,
-    /// The jobs of which it keeps results.
+    /// The jobs for which the worker stores map output.
     pub(super) keeps: Vec<u32>,
 }
 
-/// What a run of a task has come to.
+/// The report of a completed attempt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Ended {
-    pub(super) run: RunId,
+    pub(super) run: AttemptId,
     pub(super) task: Task,
-    /// How often the worker has booted.
+    /// The worker's incarnation.
     pub(super) incarnation: u32,
     pub(super) counters: VecMap<String, u64>,
 }
 
-/// A task that was a worker's death.
+/// The report of a task that crashed its worker.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Gasp {
+pub struct CrashReport {
     pub(super) task: Task,
-    /// Where the line begins that it was at.
+    /// The offset of the line being processed.
     pub(super) line: Option<u64>,
 }
 
-/// What a worker is to do.
+/// A task attempt for a worker to run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Assignment {
-    pub(super) run: RunId,
+    pub(super) run: AttemptId,
     pub(super) task: Task,
     pub(super) spec: JobSpec,
-    pub(super) what: What,
+    pub(super) what: TaskInput,
 }
 
-/// What a task needs to know.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum What {
-    /// The lines of this split, but for those that begin at these places.
+pub(super) enum TaskInput {
+    /// The split to read, and the offsets of the lines to skip.
     Map(Split, Vec<u64>),
-    /// The results of so many map tasks.
+    /// The number of map outputs to fetch.
     Reduce(u32),
 }
 
-/// Where results are: the entries from one number on, in the order in which they came.
+/// The locations of map outputs from index `first` on, in order of completion.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Places {
+pub struct OutputLocations {
     pub(super) job: u32,
-    /// The coordinator's life in which they are numbered.
+    /// The coordinator's incarnation. Indices start over in each one.
     pub(super) boot: u32,
     pub(super) first: u32,
     pub(super) entries: Vec<(u32, NodeId)>,
@@ -122,22 +119,22 @@ pub struct Places {
     pub(super) all: bool,
 }
 
-/// What a reduce task wants.
+/// A reduce task's request for map outputs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Fetch {
-    /// For this run.
-    pub(super) run: RunId,
+    /// The requesting attempt.
+    pub(super) run: AttemptId,
     pub(super) task: Task,
     pub(super) maps: Vec<u32>,
 }
 
-/// What it gets.
+/// The reply to a fetch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Fetched {
-    pub(super) run: RunId,
-    /// The parts that are there, one for each of these map tasks.
+    pub(super) run: AttemptId,
+    /// The map tasks whose output is in `parts`, in the same order.
     pub(super) maps: Vec<u32>,
     pub(super) parts: Vec<Content>,
-    /// The map tasks of which there is nothing.
+    /// The requested map tasks whose output the sender does not have.
     pub(super) missing: Vec<u32>,
 }

@@ -1,65 +1,59 @@
-//! MapReduce: one program over many files, on many hosts, some of which fail (Dean & Ghemawat,
-//! "MapReduce: Simplified Data Processing on Large Clusters", OSDI 2004).
+//! MapReduce: fault-tolerant batch processing (Dean & Ghemawat, "MapReduce: Simplified Data
+//! Processing on Large Clusters", OSDI 2004).
 //!
-//! # The idea
+//! # Overview
 //!
-//! Whoever can say what he wants as two functions gets the rest for nothing. The *map* function
-//! takes a line of the input and says any number of pairs: a key, a value. The *reduce* function
-//! takes a key with all of its values and says lines of the output. To count words, map says
-//! `(word, 1)` for each one, and reduce adds up ([`Job`] has the two functions, [`jobs`] has
-//! examples).
+//! A [`Job`] consists of two functions. *Map* takes an input line and emits key/value pairs.
+//! *Reduce* takes a key with all of its values and emits output lines. To count words, map emits
+//! `(word, 1)` for each word, and reduce sums the values. See [`jobs`] for examples.
 //!
-//! Neither function depends on anything but what it is given. That is what makes the system simple:
-//! whatever was lost can be computed again, and comes out the same.
+//! Both functions are deterministic, so the system recovers lost results by computing them again.
+//! Each execution of a task is an *attempt*, called `run` in messages and node state.
 //!
-//! # A job's way
+//! # How a job runs
 //!
-//! 1. A client hands the job in at the *coordinator*, which looks up the input files and makes a
-//!    map task of each file, or of each piece of one.
-//! 2. *Workers* say now and then that they are there, and get tasks: map tasks first, if possible
-//!    where their input is on the disk.
-//! 3. A map task reads its lines, divides what the function says among the reduce tasks, by a hash
-//!    of the key, and keeps the parts on its own disk. Values of a key that can be put together are
-//!    ([`Job::combine`]), so that less has to travel.
-//! 4. A reduce task fetches its part from every worker that has some, sorts, calls the function for
-//!    each key, and writes the output to the file system: under a name that nobody else has.
-//! 5. The coordinator gives that file its final name. When every reduce task has got there, the job
-//!    is over, and its client is told.
+//! 1. A client submits the job to the *coordinator*, which creates a map task for each input file
+//!    or split.
+//! 2. *Workers* send heartbeats and receive tasks. Map tasks come first, and preferably go to
+//!    workers that have the input on their disk.
+//! 3. A map task partitions its output by a hash of the key and stores it on the local disk.
+//!    [`Job::combine`] can merge a key's values first to save traffic.
+//! 4. A reduce task fetches its partition from the workers, sorts it, and calls the reduce function
+//!    for each key. It writes the output to a temporary file in the shared file system.
+//! 5. The coordinator commits the task by renaming that file. When all reduce tasks have committed,
+//!    it replies to the client.
 //!
-//! # When something fails (section 3.3)
+//! # Failures (section 3.3)
 //!
-//! - A worker that is silent for too long is given up. Its tasks are given to others; so are the
-//!   map tasks that it has *finished*, because their results were on its disk. Output of reduce
-//!   tasks is safe in the file system.
-//! - A worker that was given up and is not dead may finish what somebody else has finished too. Of
-//!   map tasks the first report counts. Of reduce tasks the coordinator chooses one run, writes
-//!   down which, and renames that one's file: no other run can ever put its output there.
-//! - The coordinator may crash. It finds the jobs and the chosen runs in its journal, and hears
-//!   from the workers what they have.
-//! - A task that takes long is given to an idle worker as well, when there is nothing else to give
-//!   out (section 3.6): one slow machine must not hold up all.
-//! - A line that crashes whoever reads it is passed over after the second time, if the job asks for
-//!   that (section 4.6).
+//! - When a worker times out, its tasks are reassigned. This includes its *completed* map tasks,
+//!   because their output was on its disk. Reduce output is safe in the file system.
+//! - A worker that is wrongly presumed dead may complete a reassigned task. For a map task, the
+//!   first report wins. For a reduce task, the coordinator logs which attempt it chose and commits
+//!   only that one.
+//! - A restarted coordinator recovers jobs and chosen attempts from its journal, and all other
+//!   state from the workers.
+//! - When no task is waiting, idle workers run backup attempts of slow tasks (section 3.6). This
+//!   keeps one straggler from delaying the job.
+//! - A job can choose to skip lines that have crashed a worker twice (section 4.6).
 //!
 //! # How this differs from the paper
 //!
-//! - The coordinator renames the output, not the worker: so that only one can. The paper leaves it
-//!   to the file system that the last one wins.
-//! - Workers ask for tasks, as in the lab of MIT 6.5840, where the paper's master gives them out.
-//! - A master that dies is the end of a job in the paper. Here it goes on.
-//! - A worker that restarts has forgotten what it had, although its disk may hold it.
+//! - The coordinator renames the output, so only one attempt can commit. In the paper, workers
+//!   rename it and the last rename wins.
+//! - Workers poll for tasks, as in the MIT 6.5840 lab. In the paper, the master pushes them.
+//! - A job survives a crash of the coordinator. The paper aborts it.
+//! - A restarted worker does not reuse the map output on its disk.
 //!
-//! # What is left out
+//! # Not implemented
 //!
-//! Jobs that run at the same time (they come one after the other), functions whose results vary,
-//! input and output in other forms than lines, and status pages: a scenario's report has more.
+//! Concurrent jobs, non-deterministic functions, formats other than lines, and status pages.
 //!
-//! # What takes how long
+//! # Timing
 //!
-//! Computing takes the time of its bytes at `map_rate` and `reduce_rate`, on a host of full speed,
-//! and does not keep the host from other things. Disks and the network take the time that the
-//! scenario gives them. Files may be *blank* ([`seedbed_services::Content`]): then nothing is
-//! computed, and all the rest is as it would be, so that a terabyte can be sorted in a minute.
+//! A host at full speed processes data at `map_rate` and `reduce_rate`, and handles other events
+//! meanwhile. The scenario sets the speed of disks and the network. *Blank* files
+//! ([`seedbed_services::Content`]) have a size but no data. They take the same simulated time
+//! without the computation, so a terabyte sort can be simulated in a minute.
 
 mod bugs;
 mod compute;
@@ -78,37 +72,37 @@ use std::time::Duration;
 use seedbed_sim::{Invariant, Milestone, View};
 
 pub use bugs::{BUGS, Bug};
-pub use jobs::{Job, JobSet, Mapped, Record, Reduced, Standard};
-pub use message::Message;
-pub use node::{MapReduce, Timer};
+pub use jobs::{Job, JobSet, MapEmitter, Record, ReduceEmitter, Standard};
+pub use message::JobMessage;
+pub use node::{JobTimer, MapReduce};
 pub use params::Params;
 
-use message::{FILES, RunId};
+use message::{AttemptId, FILES};
 use node::{COORDINATOR, WORKER};
 use seedbed_services::files::{self, FileSystem};
 use seedbed_services::jobs::{JobSpec, Programs, Task};
 use seedbed_services::measure::{Flow, Measure};
-use seedbed_services::protocol::{self, Delivered, HostPlace, Protocol, Schema};
-use seedbed_services::{InputFile, Strain, Tolerance};
+use seedbed_services::protocol::{self, HostInfo, InitialFile, Protocol, Schema};
+use seedbed_services::{FaultClass, InputFile, Tolerance};
 use worker::Worker;
 
 /// The names of a set of jobs, for the service.
 #[derive(Debug)]
-pub struct Names<J>(PhantomData<J>);
+pub struct JobNames<J>(PhantomData<J>);
 
-impl<J: JobSet> Programs for Names<J> {
+impl<J: JobSet> Programs for JobNames<J> {
     fn known() -> Vec<(&'static str, &'static str)> {
         J::jobs().iter().map(|job| (job.name(), job.about())).collect()
     }
 }
 
-/// Where the output of a reduce task belongs.
+/// The path of a reduce task's committed output.
 fn final_name(spec: &JobSpec, number: u32) -> String {
     format!("{}part-{number:05}", spec.folder())
 }
 
-/// Where a run of a reduce task writes.
-fn temporary_name(task: Task, run: RunId) -> String {
+/// The path to which a reduce attempt writes.
+fn temporary_name(task: Task, run: AttemptId) -> String {
     format!("{}{}-{run}", temporary_folder(task.job), task.number)
 }
 
@@ -154,8 +148,8 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
 
     fn roles() -> &'static [(&'static str, &'static str)] {
         &[
-            (COORDINATOR, "gives out tasks; there is one"),
-            (WORKER, "runs tasks, and keeps the results of map tasks"),
+            (COORDINATOR, "assigns tasks; exactly one host"),
+            (WORKER, "runs tasks and stores map output"),
         ]
     }
 
@@ -170,8 +164,8 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn deliver(
         params: &Self::Params,
         inputs: &[InputFile],
-        hosts: &[HostPlace<'_>],
-    ) -> Vec<Delivered> {
+        hosts: &[HostInfo<'_>],
+    ) -> Vec<InitialFile> {
         let options = F::hosted(&params.files, COORDINATOR);
         let inner = F::deliver(&options, inputs, hosts).into_iter();
         inner.map(|(host, path, bytes)| (host, format!("{FILES}/{path}"), bytes)).collect()
@@ -185,17 +179,16 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         F::tolerance(&params.files, hosts)
     }
 
-    fn promises_beyond(params: &Self::Params, strain: Strain, property: &str) -> bool {
-        F::promises_beyond(&params.files, strain, property)
+    fn promises_beyond(params: &Self::Params, fault_class: FaultClass, property: &str) -> bool {
+        F::promises_beyond(&params.files, fault_class, property)
     }
 
-    /// Whoever is silent is given up, and then the job is done again from the beginning, if need
-    /// be.
+    /// The time to detect failed workers and run the whole job again.
     fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration {
         let patience = 2 * params.worker_timeout.duration();
         F::liveness_bound(&params.files, hosts) + patience + JOB_TIME
     }
 }
 
-/// What a job of the library takes at most when nothing is wrong.
+/// The longest time that a job in the scenario library takes without faults.
 const JOB_TIME: Duration = Duration::from_secs(40);

@@ -1,27 +1,27 @@
-//! A host: the coordinator or a worker, and the file system that it lives on.
+//! The node: a coordinator or worker with an embedded file system.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 
-use seedbed_sim::{Answer, Context, DiskError, Hosted, Hosts, Node, NodeId, OpId, Upward, VecMap};
+use seedbed_sim::{
+    Answer, Context, DiskError, Hosted, HostedOutput, Hosts, Node, NodeId, OpId, VecMap,
+};
 use serde::Serialize;
 
-use super::Names;
+use super::JobNames;
 use super::coordinator::Coordinator;
 use super::jobs::{JobSet, Standard};
-use super::message::{FILES, Message, RunId};
+use super::message::{AttemptId, FILES, JobMessage};
 use super::params::Params;
-use super::worker::{Moved, Worker};
+use super::worker::{BytesTransferred, Worker};
 use seedbed_services::files::{FileOp, FileRet, FileSystem};
 use seedbed_services::jobs::{JobOp, Jobs, Task};
 
-/// The role of the host that gives out work.
 pub(super) const COORDINATOR: &str = "coordinator";
-/// The role of those that do it.
 pub(super) const WORKER: &str = "worker";
 
-/// The file system and the jobs of a host: one name for both.
+/// Bundles the file system and the job set into one type parameter.
 pub(super) trait Setup: 'static {
     type Files: FileSystem;
     type Jobs: JobSet;
@@ -32,20 +32,19 @@ impl<F: FileSystem, J: JobSet> Setup for (F, J) {
     type Jobs = J;
 }
 
-type Ctx<'c, S> = Context<'c, MapReduce<<S as Setup>::Files, <S as Setup>::Jobs>>;
+type JobContext<'c, S> = Context<'c, MapReduce<<S as Setup>::Files, <S as Setup>::Jobs>>;
 
-/// A message to a host.
-pub(super) type HostMessage<S> = Message<<<S as Setup>::Files as Node>::Message>;
+pub(super) type HostMessage<S> = JobMessage<<<S as Setup>::Files as Node>::Message>;
 
-/// A handler's context, with all else that the coordinator and workers need in one step.
+/// A handler's context, extended with the options and the queue of file requests.
 pub(super) struct Step<'a, 'c, S: Setup> {
-    ctx: &'a mut Ctx<'c, S>,
-    pub(super) wants: &'a mut Wants,
+    ctx: &'a mut JobContext<'c, S>,
+    pub(super) wants: &'a mut FileRequests,
     pub(super) params: &'a Params<<S::Files as Node>::Params>,
 }
 
 impl<'c, S: Setup> Deref for Step<'_, 'c, S> {
-    type Target = Ctx<'c, S>;
+    type Target = JobContext<'c, S>;
 
     fn deref(&self) -> &Self::Target {
         self.ctx
@@ -58,10 +57,9 @@ impl<S: Setup> DerefMut for Step<'_, '_, S> {
     }
 }
 
-/// Puts a step together.
 fn step<'a, 'c, F: FileSystem, J: JobSet>(
     ctx: &'a mut Context<'c, MapReduce<F, J>>,
-    wants: &'a mut Wants,
+    wants: &'a mut FileRequests,
     params: &'a Params<F::Params>,
 ) -> Step<'a, 'c, (F, J)> {
     Step { ctx, wants, params }
@@ -74,213 +72,216 @@ pub struct MapReduce<F: FileSystem, J: JobSet = Standard> {
     #[serde(skip)]
     params: Params<F::Params>,
     files: Hosted<F>,
-    /// What this host has asked of the file system.
+    /// The pending file system requests.
     #[serde(skip)]
     calls: VecMap<u64, (Call, FileOp)>,
-    /// How many calls there were in this life.
+    /// The number of file system requests in this incarnation.
     calls_made: u64,
-    part: Part,
+    part: JobRole,
     #[serde(skip)]
     jobs: PhantomData<J>,
 }
 
-/// What a host is there for.
 #[derive(Debug, Serialize)]
-pub(super) enum Part {
+pub(super) enum JobRole {
     Coordinator(Box<Coordinator>),
     Worker(Box<Worker>),
 }
 
-/// What something is asked of the file system for.
+/// The purpose of a file system request, which determines how its reply is handled.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Call {
-    /// The input files of a job.
+    /// List a job's input files.
     Inputs(u32),
-    /// How long one of them is.
+    /// Get the length of an input file: (job, file index).
     Length(u32, u32),
-    /// The output of this run takes its place.
-    Commit(Task, RunId),
-    /// Files that runs of a job have left behind, all of which are to go.
+    /// Rename an attempt's output to its final name.
+    Commit(Task, AttemptId),
+    /// List a finished job's temporary files.
     Leftovers,
-    /// One of them goes.
+    /// Delete a temporary file.
     Remove,
-    /// Input of a map task.
-    Read(RunId),
-    /// Output of a reduce task.
-    Write(RunId),
+    /// Read the input of a map task.
+    Read(AttemptId),
+    /// Write the output of a reduce task.
+    Write(AttemptId),
 }
 
-/// What a handler wants of the file system, in order.
+/// The file system requests that a handler has queued.
 #[derive(Debug, Default)]
-pub(super) struct Wants(VecDeque<(Call, FileOp)>);
+pub(super) struct FileRequests(VecDeque<(Call, FileOp)>);
 
-impl Wants {
+impl FileRequests {
     pub(super) fn ask(&mut self, call: Call, op: FileOp) {
         self.0.push_back((call, op));
     }
 }
 
-/// A timer; `T` are those of the file system.
+/// The node's timers. `T` is the file system's timer type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Timer<T> {
-    /// Of the file system.
+pub enum JobTimer<T> {
+    /// A timer of the file system.
     Files(T),
-    /// Say that you are there, or see who is not.
+    /// Send a heartbeat (worker) or check for failed workers (coordinator).
     Beat,
-    /// What this run computes is done.
-    Computed(RunId),
-    /// See whether this run waits in vain for what it fetches.
-    Overdue(RunId),
+    /// This attempt has finished computing.
+    Computed(AttemptId),
+    /// Check this attempt's fetches for timeouts.
+    Overdue(AttemptId),
 }
 
 impl<F: FileSystem, J: JobSet> Hosts<F> for MapReduce<F, J> {
-    fn message(message: F::Message) -> Message<F::Message> {
-        Message::Files(message)
+    fn message(message: F::Message) -> JobMessage<F::Message> {
+        JobMessage::Files(message)
     }
 
-    fn timer(timer: F::Timer) -> Timer<F::Timer> {
-        Timer::Files(timer)
+    fn timer(timer: F::Timer) -> JobTimer<F::Timer> {
+        JobTimer::Files(timer)
     }
 
-    fn inner(message: &Message<F::Message>) -> Option<&F::Message> {
+    fn inner(message: &JobMessage<F::Message>) -> Option<&F::Message> {
         match message {
-            Message::Files(inner) => Some(inner),
+            JobMessage::Files(inner) => Some(inner),
             _ => None,
         }
     }
 }
 
 impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
-    type Service = Jobs<Names<J>>;
-    type Message = Message<F::Message>;
-    type Timer = Timer<F::Timer>;
+    type Service = Jobs<JobNames<J>>;
+    type Message = JobMessage<F::Message>;
+    type Timer = JobTimer<F::Timer>;
     type Params = Params<F::Params>;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self {
         let options = F::hosted(&params.files, COORDINATOR);
         let (files, upward) = Hosted::boot(ctx, FILES, &options);
-        let mut wants = Wants::default();
+        let mut wants = FileRequests::default();
         let part = if ctx.role() == COORDINATOR {
-            Part::Coordinator(Box::new(Coordinator::boot(&mut step(ctx, &mut wants, params))))
+            JobRole::Coordinator(Box::new(Coordinator::boot(&mut step(ctx, &mut wants, params))))
         } else {
             let is_coordinator = |host: &NodeId| ctx.role_of(*host) == COORDINATOR;
             let coordinator = ctx.members().iter().copied().find(is_coordinator);
             let worker = Worker::new(coordinator.unwrap_or(ctx.members()[0]), params.bug);
             worker.beat(&mut step(ctx, &mut wants, params));
-            Part::Worker(Box::new(worker))
+            JobRole::Worker(Box::new(worker))
         };
         let (calls, calls_made, jobs) = (VecMap::new(), 0, PhantomData);
         let mut host = MapReduce { params: params.clone(), files, calls, calls_made, part, jobs };
-        host.take_up(ctx, &mut wants, upward);
-        host.satisfy(ctx, wants);
+        host.dispatch_replies(ctx, &mut wants, upward);
+        host.submit_requests(ctx, wants);
         host
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Self::Message) {
-        let mut wants = Wants::default();
+        let mut wants = FileRequests::default();
         match (message, &mut self.part) {
-            (Message::Files(inner), _) => {
+            (JobMessage::Files(inner), _) => {
                 let ((), upward) =
                     self.files.run(ctx, |files, ctx| files.on_message(ctx, from, inner));
-                self.take_up(ctx, &mut wants, upward);
+                self.dispatch_replies(ctx, &mut wants, upward);
             }
-            (message, Part::Coordinator(it)) => {
+            (message, JobRole::Coordinator(it)) => {
                 it.on_message(&mut step(ctx, &mut wants, &self.params), from, message);
             }
-            (message, Part::Worker(it)) => {
+            (message, JobRole::Worker(it)) => {
                 it.on_message(&mut step(ctx, &mut wants, &self.params), from, message);
             }
         }
-        self.satisfy(ctx, wants);
+        self.submit_requests(ctx, wants);
     }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Self::Timer) {
-        let mut wants = Wants::default();
-        if let Timer::Files(inner) = timer {
+        let mut wants = FileRequests::default();
+        if let JobTimer::Files(inner) = timer {
             let ((), upward) = self.files.run(ctx, |files, ctx| files.on_timer(ctx, inner));
-            self.take_up(ctx, &mut wants, upward);
-            return self.satisfy(ctx, wants);
+            self.dispatch_replies(ctx, &mut wants, upward);
+            return self.submit_requests(ctx, wants);
         }
         let step = &mut step(ctx, &mut wants, &self.params);
         match (timer, &mut self.part) {
-            (Timer::Beat, Part::Coordinator(it)) => it.look_around(step),
-            (Timer::Beat, Part::Worker(it)) => it.beat(step),
-            (Timer::Computed(run), Part::Worker(it)) => it.on_computed(step, run),
-            (Timer::Overdue(run), Part::Worker(it)) => it.on_overdue(step, run),
-            (Timer::Files(_), _)
-            | (Timer::Computed(_) | Timer::Overdue(_), Part::Coordinator(_)) => {
+            (JobTimer::Beat, JobRole::Coordinator(it)) => it.check_workers(step),
+            (JobTimer::Beat, JobRole::Worker(it)) => it.beat(step),
+            (JobTimer::Computed(run), JobRole::Worker(it)) => it.on_computed(step, run),
+            (JobTimer::Overdue(run), JobRole::Worker(it)) => it.on_overdue(step, run),
+            (JobTimer::Files(_), _)
+            | (JobTimer::Computed(_) | JobTimer::Overdue(_), JobRole::Coordinator(_)) => {
                 unreachable!("a coordinator runs no tasks")
             }
         }
-        self.satisfy(ctx, wants);
+        self.submit_requests(ctx, wants);
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: JobOp) {
-        let mut wants = Wants::default();
+        let mut wants = FileRequests::default();
         match &mut self.part {
-            Part::Coordinator(it) => {
+            JobRole::Coordinator(it) => {
                 it.on_request(&mut step(ctx, &mut wants, &self.params), id, op);
             }
-            Part::Worker(it) => ctx.refuse(id, Some(it.coordinator())),
+            JobRole::Worker(it) => ctx.refuse(id, Some(it.coordinator())),
         }
-        self.satisfy(ctx, wants);
+        self.submit_requests(ctx, wants);
     }
 
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
-        let mut wants = Wants::default();
+        let mut wants = FileRequests::default();
         match self.files.disk_error(ctx, &error) {
-            Some(upward) => self.take_up(ctx, &mut wants, upward),
+            Some(upward) => self.dispatch_replies(ctx, &mut wants, upward),
             None => ctx.crash(),
         }
-        self.satisfy(ctx, wants);
+        self.submit_requests(ctx, wants);
     }
 }
 
 impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
-    /// The file system inside.
+    /// The embedded file system.
     pub fn files(&self) -> &F {
         &self.files
     }
 
     pub(super) fn coordinator(&self) -> Option<&Coordinator> {
         match &self.part {
-            Part::Coordinator(it) => Some(it),
-            Part::Worker(_) => None,
+            JobRole::Coordinator(it) => Some(it),
+            JobRole::Worker(_) => None,
         }
     }
 
-    /// What this host has moved as a worker.
-    pub(super) fn moved(&self) -> Moved {
+    pub(super) fn moved(&self) -> BytesTransferred {
         self.worker().map(Worker::moved).unwrap_or_default()
     }
 
     pub(super) fn worker(&self) -> Option<&Worker> {
         match &self.part {
-            Part::Coordinator(_) => None,
-            Part::Worker(it) => Some(it),
+            JobRole::Coordinator(_) => None,
+            JobRole::Worker(it) => Some(it),
         }
     }
 
-    /// Asks the file system for all that was wanted, and for what follows from its answers.
-    fn satisfy(&mut self, ctx: &mut Context<'_, Self>, mut wants: Wants) {
+    /// Submits the queued requests, including those that immediate replies add.
+    fn submit_requests(&mut self, ctx: &mut Context<'_, Self>, mut wants: FileRequests) {
         while let Some((call, op)) = wants.0.pop_front() {
             self.calls_made += 1;
             let number = u64::from(ctx.incarnation()) << 32 | self.calls_made;
             self.calls.insert(number, (call, op.clone()));
             let id = OpId { client: ctx.me(), number };
             let ((), upward) = self.files.run(ctx, |files, ctx| files.on_request(ctx, id, op));
-            self.take_up(ctx, &mut wants, upward);
+            self.dispatch_replies(ctx, &mut wants, upward);
         }
     }
 
-    /// Hands on what the file system has answered.
-    fn take_up(&mut self, ctx: &mut Context<'_, Self>, wants: &mut Wants, upward: Vec<Upward<F>>) {
+    /// Dispatches the file system's replies.
+    fn dispatch_replies(
+        &mut self,
+        ctx: &mut Context<'_, Self>,
+        wants: &mut FileRequests,
+        upward: Vec<HostedOutput<F>>,
+    ) {
         for up in upward {
-            let Upward::Replied(id, answer) = up else { continue };
+            let HostedOutput::Replied(id, answer) = up else { continue };
             let Some((call, op)) = self.calls.remove(&id.number) else { continue };
             match answer {
                 Answer::Done(ret) | Answer::Once(ret) => self.on_file(ctx, wants, call, ret),
-                // All that is asked here may be asked again.
+                // All of these requests are safe to retry.
                 Answer::Unknown | Answer::Refused { .. } | Answer::Rejected => wants.ask(call, op),
             }
         }
@@ -289,14 +290,14 @@ impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
     fn on_file(
         &mut self,
         ctx: &mut Context<'_, Self>,
-        wants: &mut Wants,
+        wants: &mut FileRequests,
         call: Call,
         ret: FileRet,
     ) {
         let step = &mut step(ctx, wants, &self.params);
         match &mut self.part {
-            Part::Coordinator(it) => it.on_file(step, call, ret),
-            Part::Worker(it) => it.on_file(step, call, ret),
+            JobRole::Coordinator(it) => it.on_file(step, call, ret),
+            JobRole::Worker(it) => it.on_file(step, call, ret),
         }
     }
 }

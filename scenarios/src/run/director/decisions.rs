@@ -1,38 +1,36 @@
-//! What was drawn, on record: so that a run can be made again with fewer of its drawn faults, or
-//! with the same ones placed by hand.
+//! Records random faults, so that shrinking can omit them or replace them by explicit faults.
 
 use seedbed_sim::{ClockFault, Distribution, Fault, Links, NodeId, Shaping};
 use serde_json::{Value, json};
 
-use super::holds::Grip;
-use super::network::harm_of;
+use super::holds::FaultTarget;
+use super::network::effect_of;
 use super::random::Draw;
 use super::{Director, Firing};
 use crate::format::{Nanos, RandomKind, SignedNanos};
 use crate::run::world::World;
 
-/// A drawn fault that has taken effect, or lies in wait.
+/// A random fault that has been injected.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decision {
-    /// The place of the `random` among the scenario's faults.
+    /// The index of its `random` entry in the scenario's faults.
     pub fault: usize,
-    /// Which of its draws this is, from 1: what `only` names.
+    /// Its number within that entry, from 1, as used by `only`.
     pub number: u32,
-    /// The same as a fault placed in time, in the format of scenarios. The first comes closest; of
-    /// some kinds there is none.
+    /// Equivalent explicit faults in scenario syntax, best match first. Empty for some kinds.
     pub placed: Vec<Value>,
 }
 
 impl Director {
-    /// Notes that a draw has struck. Each of `bodies` says whom and how, in the format's words.
-    pub(super) fn put_on_record(
+    /// Records an injected random fault. `bodies` are its explicit equivalents, without times.
+    pub(super) fn record_decision(
         &mut self,
         draw: &Draw,
         firing: &Firing,
         bodies: Vec<Value>,
         world: &World,
     ) {
-        let path = &self.leaves[draw.leaf].path;
+        let path = &self.faults[draw.fault_id].path;
         let place = path.strip_prefix("faults[").and_then(|rest| rest.split(']').next());
         let Some(fault) = place.and_then(|place| place.parse().ok()) else { return };
         let placed = bodies.into_iter().map(|mut body| {
@@ -46,9 +44,9 @@ impl Director {
     }
 }
 
-/// A grip in the words of the format.
-pub(super) fn bodies_of(kind: RandomKind, grip: &Grip, members: &[NodeId]) -> Vec<Value> {
-    let Some(hold) = grip.holds.first() else { return Vec::new() };
+/// Translates a resolved fault into scenario syntax.
+pub(super) fn bodies_of(kind: RandomKind, target: &FaultTarget, members: &[NodeId]) -> Vec<Value> {
+    let Some(hold) = target.holds.first() else { return Vec::new() };
     let select = |host: NodeId| json!({ "select": host.to_string() });
     let with = |host: NodeId, key: &str, value: Value| {
         let mut body = select(host);
@@ -81,21 +79,21 @@ pub(super) fn bodies_of(kind: RandomKind, grip: &Grip, members: &[NodeId]) -> Ve
                 vec![select(*host)]
             }
             RandomKind::DiskSlow => vec![with(*host, "factor", json!(10))],
-            // How often a disk errs is not told: one time in ten, or every other one.
+            // The exact error rate is not kept: offer a low and a high one.
             _ => ["10%", "50%"].map(|often| with(*host, "chance", json!(often))).to_vec(),
         },
         _ => Vec::new(),
     }
 }
 
-/// The host whose links these are.
+/// The host that is an endpoint of all these links.
 fn host_of(links: &Links, members: &[NodeId]) -> Option<NodeId> {
     let is_in_all = |host: &NodeId| links.iter().all(|(from, to)| from == *host || to == *host);
     let (from, to) = links.iter().next()?;
     members.iter().copied().filter(|host| [from, to].contains(host)).find(is_in_all)
 }
 
-/// Groups, or one direction; nothing for bridges and rings, which no other words describe.
+/// A partition as `groups` or `one_way`. Bridges and rings cannot be written this way.
 fn cut(links: &Links, groups: &[Vec<NodeId>]) -> Option<Value> {
     let names = |hosts: &[NodeId]| hosts.iter().map(ToString::to_string).collect::<Vec<String>>();
     if !groups.is_empty() {
@@ -111,9 +109,9 @@ fn shaped(links: &Links, shaping: &Shaping, members: &[NodeId]) -> Vec<Value> {
         Distribution::Uniform { max, .. } => {
             json!({ "by": { "uniform": [Nanos::ZERO, Nanos(*max)] } })
         }
-        _ => json!({ "chance": format!("{}%", harm_of(shaping).1.percent()) }),
+        _ => json!({ "chance": format!("{}%", effect_of(shaping).1.percent()) }),
     };
-    // Those of one host are two directions, and a fault has one: whichever matters.
+    // An explicit fault covers only one direction of a host's links, so offer each.
     let Some(host) = host_of(links, members) else { return vec![body] };
     let end = |end: &str| {
         let mut body = body.clone();

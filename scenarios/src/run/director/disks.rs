@@ -1,35 +1,35 @@
-//! Faults of disks.
+//! Disk faults.
 //!
-//! Within the contract they do no more damage than the protocol tolerates. The unit is the whole
-//! host: one that has a bad copy of anything counts as having one of everything. That is coarse,
-//! and safe for every protocol. A host is counted from the moment at which a fault that may do
-//! damage takes hold of its disk. (TigerBeetle's `ClusterFaultAtlas` does the same by the chunk of
-//! each zone.)
+//! Within the contract, disk faults damage no more hosts than the protocol tolerates. Damage is
+//! counted per host, not per file, which is coarse but safe for every protocol. A host counts as
+//! damaged as soon as a fault that can damage it is injected. TigerBeetle's `ClusterFaultAtlas`
+//! does the same per chunk.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_sim::{DiskFault, Fault, NodeId, Rate, Room, Trouble};
+use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, SpaceLimit};
 
-use super::holds::{Grip, Hold, list};
+use super::holds::{FaultTarget, Hold, list};
 use super::select::Resolver;
 use crate::format::{self, Chance, Nanos, RandomKind, Size};
 use crate::run::build::{chance, duration};
+use crate::text::count_of;
 
-/// The greatest number of pieces among which bit rot in chosen bytes is drawn.
+/// The maximum number of pieces into which a byte range is split for bit rot.
 const PIECES_MAX: u64 = 4096;
 
-/// What a fault may do to copies that a host has promised to keep.
+/// The possible effect of a fault on durable data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Damage {
-    /// They may be gone without a trace.
+    /// Data may be lost silently.
     Lost,
-    /// They may read wrong, so that a checksum can tell.
-    Rotten,
+    /// Data may be corrupted in a way that a checksum detects.
+    Corrupted,
 }
 
-/// The members that have one sort of damage, and how many the contract allows.
+/// The members with one kind of damage, and the number that the contract allows.
 struct DamageBudget {
     damaged: BTreeSet<NodeId>,
     max: usize,
@@ -41,42 +41,48 @@ impl DamageBudget {
     }
 }
 
-/// The damage that the contract bounds, if it does any.
-fn damage_of(trouble: &Trouble) -> Option<Damage> {
+fn damage_of(trouble: &FailureMode) -> Option<Damage> {
     match trouble {
-        Trouble::LostWrites(_) | Trouble::TornWrites(_) | Trouble::MisdirectedWrites(_) => {
-            Some(Damage::Lost)
-        }
-        Trouble::BitRot { .. } => Some(Damage::Rotten),
+        FailureMode::LostWrites(_)
+        | FailureMode::TornWrites(_)
+        | FailureMode::MisdirectedWrites(_) => Some(Damage::Lost),
+        FailureMode::BitRot { .. } => Some(Damage::Corrupted),
         _ => None,
     }
 }
 
-/// What goes wrong with single operations, and how often; none for what lasts.
-pub(super) fn strikes(trouble: &Trouble) -> Option<(&'static str, &Rate)> {
+/// The name and rate of a fault that affects individual operations. `None` for other faults.
+pub(super) fn operation_rate(trouble: &FailureMode) -> Option<(&'static str, &Rate)> {
     match trouble {
-        Trouble::LostWrites(rate) => Some(("lost writes", rate)),
-        Trouble::TornWrites(rate) => Some(("torn writes", rate)),
-        Trouble::MisdirectedWrites(rate) => Some(("misdirected writes", rate)),
-        Trouble::ReadErrors { rate, .. } => Some(("read errors", rate)),
-        Trouble::WriteErrors(rate) => Some(("write errors", rate)),
-        Trouble::FailedSyncs(rate) => Some(("failed syncs", rate)),
-        Trouble::BitRot { .. } | Trouble::Full(_) | Trouble::Slow { .. } | Trouble::Stuck => None,
+        FailureMode::LostWrites(rate) => Some(("lost writes", rate)),
+        FailureMode::TornWrites(rate) => Some(("torn writes", rate)),
+        FailureMode::MisdirectedWrites(rate) => Some(("misdirected writes", rate)),
+        FailureMode::ReadErrors { rate, .. } => Some(("read errors", rate)),
+        FailureMode::WriteErrors(rate) => Some(("write errors", rate)),
+        FailureMode::FailedSyncs(rate) => Some(("failed syncs", rate)),
+        FailureMode::BitRot { .. }
+        | FailureMode::Full(_)
+        | FailureMode::Slow { .. }
+        | FailureMode::Stuck => None,
     }
 }
 
-/// A fault of disks as people call it.
 fn describe(fault: &DiskFault) -> String {
-    if let Some((what, rate)) = strikes(&fault.trouble) {
+    if let Some((what, rate)) = operation_rate(&fault.trouble) {
         let times = rate.times_max.map(|times| format!(", at most {times},")).unwrap_or_default();
-        let chance = Chance { parts: rate.chance.cases() };
+        let chance = Chance { parts: rate.chance.cases() }.ratio();
+        let chance = (chance * 1e7).round() / 1e7;
         return format!("{what} of {chance}{times}{}", in_files(fault));
     }
     match &fault.trouble {
-        Trouble::BitRot { places, .. } => format!("bit rot in {places} places"),
-        Trouble::Full(Room::Capacity(size)) => format!("disk full at {}", Size(*size)),
-        Trouble::Full(Room::Free(size)) => format!("disk full but for {}", Size(*size)),
-        Trouble::Slow { percent, by } => {
+        FailureMode::BitRot { places, .. } => {
+            format!("bit rot in {}", count_of(u64::from(*places), "place"))
+        }
+        FailureMode::Full(SpaceLimit::Capacity(size)) => format!("disk full at {}", Size(*size)),
+        FailureMode::Full(SpaceLimit::Free(size)) => {
+            format!("disk full except for {}", Size(*size))
+        }
+        FailureMode::Slow { percent, by } => {
             let more = match Nanos(by.as_nanos() as u64) {
                 Nanos::ZERO => String::new(),
                 by => format!(" and {by} more"),
@@ -92,7 +98,7 @@ fn in_files(fault: &DiskFault) -> String {
 }
 
 impl Resolver<'_> {
-    pub(super) fn grip_disks(&mut self, fault: &format::Fault) -> Option<Grip> {
+    pub(super) fn target_disks(&mut self, fault: &format::Fault) -> Option<FaultTarget> {
         use format::Fault::{
             BitRot, DiskFull, DiskSlow, DiskStuck, FailedSync, LostWrites, MisdirectedWrites,
             ReadErrors, TornWrites, WriteErrors,
@@ -100,82 +106,90 @@ impl Resolver<'_> {
         let rate = |of, times_max| Rate { chance: chance(of), times_max };
         let mut bytes = None;
         let (select, trouble, files) = match fault {
-            LostWrites(f) => (&f.select, Trouble::LostWrites(rate(f.chance, f.times)), &f.files),
-            TornWrites(f) => (&f.select, Trouble::TornWrites(rate(f.chance, f.times)), &f.files),
-            MisdirectedWrites(f) => {
-                (&f.select, Trouble::MisdirectedWrites(rate(f.chance, f.times)), &f.files)
+            LostWrites(f) => {
+                (&f.select, FailureMode::LostWrites(rate(f.chance, f.times)), &f.files)
             }
-            WriteErrors(f) => (&f.select, Trouble::WriteErrors(rate(f.chance, f.times)), &f.files),
-            FailedSync(f) => (&f.select, Trouble::FailedSyncs(rate(f.chance, f.times)), &f.files),
+            TornWrites(f) => {
+                (&f.select, FailureMode::TornWrites(rate(f.chance, f.times)), &f.files)
+            }
+            MisdirectedWrites(f) => {
+                (&f.select, FailureMode::MisdirectedWrites(rate(f.chance, f.times)), &f.files)
+            }
+            WriteErrors(f) => {
+                (&f.select, FailureMode::WriteErrors(rate(f.chance, f.times)), &f.files)
+            }
+            FailedSync(f) => {
+                (&f.select, FailureMode::FailedSyncs(rate(f.chance, f.times)), &f.files)
+            }
             ReadErrors(f) => {
                 let rate = rate(f.chance, f.times);
-                (&f.select, Trouble::ReadErrors { rate, sticky: f.sticky }, &f.files)
+                (&f.select, FailureMode::ReadErrors { rate, sticky: f.sticky }, &f.files)
             }
             BitRot(f) => {
                 bytes = f.bytes;
-                (&f.select, Trouble::BitRot { within: Vec::new(), places: f.places }, &f.files)
+                (&f.select, FailureMode::BitRot { within: Vec::new(), places: f.places }, &f.files)
             }
             DiskFull(f) => {
-                let free = Room::Free(f.free.unwrap_or_default().0);
-                let room = f.capacity.map_or(free, |size| Room::Capacity(size.0));
-                (&f.select, Trouble::Full(room), &None)
+                let free = SpaceLimit::Free(f.free.unwrap_or_default().0);
+                let room = f.capacity.map_or(free, |size| SpaceLimit::Capacity(size.0));
+                (&f.select, FailureMode::Full(room), &None)
             }
             DiskSlow(f) => {
-                // To the hundredth: validation has seen that it is a number above 1.
+                // Validation has checked the range of the factor.
                 let percent = (f.factor.unwrap_or(1.0) * 100.0).round() as u32;
                 let by = duration(f.by.unwrap_or_default());
-                (&f.select, Trouble::Slow { percent, by }, &None)
+                (&f.select, FailureMode::Slow { percent, by }, &None)
             }
-            DiskStuck(f) => (&f.select, Trouble::Stuck, &None),
+            DiskStuck(f) => (&f.select, FailureMode::Stuck, &None),
             _ => return None,
         };
         let hosts = self.hosts(select)?;
-        let wrong = DiskFault::new(trouble, 0).of_files(files.as_deref().unwrap_or_default());
-        let mut grip = self.grip_trouble(&wrong, bytes, &hosts);
+        let disk_fault = DiskFault::new(trouble, 0).of_files(files.as_deref().unwrap_or_default());
+        let mut target = self.target_disk_fault(&disk_fault, bytes, &hosts);
         if matches!(fault, format::Fault::ReadErrors(f) if f.sticky) {
-            grip.text.insert_str(0, "lasting ");
+            target.text.insert_str(0, "persistent ");
         }
-        Some(grip)
+        Some(target)
     }
 
-    /// Takes the disks of some hosts, as far as the contract lets it. Rot may be bound to some
-    /// bytes of each file.
-    fn grip_trouble(
+    /// Targets the disks of as many `hosts` as the contract allows. `bytes` restricts bit rot to a
+    /// range of each file.
+    fn target_disk_fault(
         &mut self,
-        wrong: &DiskFault,
+        disk_fault: &DiskFault,
         bytes: Option<(u64, u64)>,
         hosts: &[NodeId],
-    ) -> Grip {
+    ) -> FaultTarget {
         let (mut taken, mut holds) = (Vec::new(), Vec::new());
-        let mut budgets = self.damage_budgets(damage_of(&wrong.trouble));
+        let mut budgets = self.damage_budgets(damage_of(&disk_fault.trouble));
         for host in hosts {
-            let mut wrong = wrong.clone();
-            // A second wrong bit might hide the first.
-            let is_rotten = self.world.disk(*host).is_rotten();
-            if budgets.iter().any(|budget| is_rotten || !budget.allows(*host)) {
+            let mut disk_fault = disk_fault.clone();
+            // A second bit flip could undo the first.
+            let has_bit_rot = self.world.disk(*host).has_bit_rot();
+            if budgets.iter().any(|budget| has_bit_rot || !budget.allows(*host)) {
                 continue;
             }
-            if let Trouble::BitRot { within, .. } = &mut wrong.trouble {
-                match self.rot_ranges(*host, &wrong.files, bytes) {
+            if let FailureMode::BitRot { within, .. } = &mut disk_fault.trouble {
+                match self.rot_ranges(*host, &disk_fault.files, bytes) {
                     Some(ranges) => *within = ranges,
                     None => continue,
                 }
             }
-            wrong.salt = self.rng.next();
-            holds.push(Hold::of_host(*host, Fault::Disk(*host, wrong)));
+            disk_fault.salt = self.rng.next();
+            holds.push(Hold::of_host(*host, Fault::Disk(*host, disk_fault)));
             taken.push(*host);
-            if self.director.places.members.contains(host) {
+            if self.director.topology.members.contains(host) {
                 budgets.iter_mut().for_each(|budget| budget.damaged.extend([*host]));
             }
         }
-        let mut text = format!("{} on {}", describe(wrong), list(&taken));
-        if wrong.is_damage() {
-            text.push_str(&in_files(wrong));
+        let mut text = format!("{} on {}", describe(disk_fault), list(&taken));
+        if disk_fault.is_damage() {
+            text.push_str(&in_files(disk_fault));
         }
-        Grip { text, holds }
+        FaultTarget { text, holds }
     }
 
-    /// The ranges in each of which a bit may rot, empty for anywhere; none if there is no place.
+    /// The ranges in which a bit may flip. An empty list means anywhere, and `None` means nowhere.
     fn rot_ranges(
         &self,
         host: NodeId,
@@ -208,8 +222,8 @@ impl Resolver<'_> {
         (!ranges.is_empty()).then_some(ranges)
     }
 
-    /// A drawn fault of a disk; none if no host may have it now.
-    pub(super) fn draw_disk(&mut self, kind: RandomKind, pool: &[NodeId]) -> Option<Grip> {
+    /// Generates a random disk fault. Returns `None` if the chosen host cannot have it now.
+    pub(super) fn draw_disk(&mut self, kind: RandomKind, pool: &[NodeId]) -> Option<FaultTarget> {
         let rng = &mut *self.rng;
         let host = *rng.pick(pool)?;
         let mut rate = |percents| {
@@ -220,19 +234,19 @@ impl Resolver<'_> {
         let (places, sticky, free) = (rng.range(1..4) as u32, rng.below(2) == 0, rng.below(4096));
         let percent = 200 << rng.below(8);
         let trouble = match kind {
-            RandomKind::LostWrites => Trouble::LostWrites(rarely),
-            RandomKind::TornWrites => Trouble::TornWrites(often),
-            RandomKind::MisdirectedWrites => Trouble::MisdirectedWrites(rarely),
-            RandomKind::WriteErrors => Trouble::WriteErrors(rarely),
-            RandomKind::FailedSync => Trouble::FailedSyncs(rarely),
-            RandomKind::ReadErrors => Trouble::ReadErrors { rate: often, sticky },
-            RandomKind::BitRot => Trouble::BitRot { within: Vec::new(), places },
-            RandomKind::DiskFull => Trouble::Full(Room::Free(free)),
-            RandomKind::DiskSlow => Trouble::Slow { percent, by: Duration::ZERO },
-            _ => Trouble::Stuck,
+            RandomKind::LostWrites => FailureMode::LostWrites(rarely),
+            RandomKind::TornWrites => FailureMode::TornWrites(often),
+            RandomKind::MisdirectedWrites => FailureMode::MisdirectedWrites(rarely),
+            RandomKind::WriteErrors => FailureMode::WriteErrors(rarely),
+            RandomKind::FailedSync => FailureMode::FailedSyncs(rarely),
+            RandomKind::ReadErrors => FailureMode::ReadErrors { rate: often, sticky },
+            RandomKind::BitRot => FailureMode::BitRot { within: Vec::new(), places },
+            RandomKind::DiskFull => FailureMode::Full(SpaceLimit::Free(free)),
+            RandomKind::DiskSlow => FailureMode::Slow { percent, by: Duration::ZERO },
+            _ => FailureMode::Stuck,
         };
-        let grip = self.grip_trouble(&DiskFault::new(trouble, 0), None, &[host]);
-        (!grip.holds.is_empty()).then_some(grip)
+        let target = self.target_disk_fault(&DiskFault::new(trouble, 0), None, &[host]);
+        (!target.holds.is_empty()).then_some(target)
     }
 
     /// The limits that the contract sets for new damage. Lost copies also count as damaged ones.
@@ -240,19 +254,19 @@ impl Resolver<'_> {
         let Some((tolerance, damage)) = self.director.tolerance.zip(damage) else {
             return Vec::new();
         };
-        let members = &self.director.places.members;
+        let members = &self.director.topology.members;
         let mut lost = BTreeSet::new();
-        lost.extend(members.iter().filter(|host| self.world.disk(**host).has_lied()));
+        lost.extend(members.iter().filter(|host| self.world.disk(**host).has_lost_writes()));
         for (_, hold) in self.director.active.values().flat_map(|active| active.holds.values()) {
-            if let Fault::Disk(host, wrong) = &hold.fault
-                && damage_of(&wrong.trouble) == Some(Damage::Lost)
+            if let Fault::Disk(host, disk_fault) = &hold.fault
+                && damage_of(&disk_fault.trouble) == Some(Damage::Lost)
                 && members.contains(host)
             {
                 lost.insert(*host);
             }
         }
         let mut damaged = lost.clone();
-        damaged.extend(members.iter().filter(|host| self.world.disk(**host).is_rotten()));
+        damaged.extend(members.iter().filter(|host| self.world.disk(**host).has_bit_rot()));
         let mut budgets = vec![DamageBudget { damaged, max: tolerance.damaged_copies }];
         if damage == Damage::Lost {
             budgets.push(DamageBudget { damaged: lost, max: tolerance.lost_copies });

@@ -1,15 +1,15 @@
-//! One firing of a fault: which hosts and links it takes, and whether it took effect.
+//! Fires a fault: resolves its hosts and links, and records whether it took effect.
 
 use std::collections::BTreeSet;
 
 use seedbed_sim::rng::Rng;
 
+use super::faults::FaultState;
 use super::holds::list;
-use super::hosts::{grip_pause, grip_slow, once, step_clocks};
-use super::leaves::Leaf;
-use super::network::grip_clog;
+use super::hosts::{once, step_clocks, target_pause, target_slow};
+use super::network::target_clog;
 use super::select::Resolver;
-use super::{Director, Fired, Firing};
+use super::{Director, FireResult, Firing};
 use crate::format::{Fault, Heal, Partition};
 use crate::run::world::World;
 
@@ -19,22 +19,22 @@ impl Director {
     }
 
     /// Fires a fault; false if one of its selectors matches no host now.
-    pub(crate) fn fire(&mut self, leaf: usize, world: &mut World) -> bool {
-        self.leaves[leaf].reached += 1;
-        let mut own = self.leaves[leaf].clone();
+    pub(crate) fn fire(&mut self, fault_id: usize, world: &mut World) -> bool {
+        self.faults[fault_id].reached += 1;
+        let mut own = self.faults[fault_id].clone();
         if own.switched_off {
             return true;
         }
         let (kind, lasts) = (own.fault.key(), own.fault.duration());
-        let firing = Firing { leaf, number: own.reached, kind, lasts, is_drawn: false };
+        let firing = Firing { fault_id, number: own.reached, kind, lasts, is_drawn: false };
         let activated = self.activated;
         let fired = self.fire_fault(&mut own, &firing, world);
-        self.leaves[leaf].rng = own.rng;
-        // There may be nothing to mend because what would have broken is switched off.
+        self.faults[fault_id].rng = own.rng;
+        // Swarm testing may have disabled the fault that this one repairs.
         if own.fault.repairs() && !self.swarm_off.is_empty() {
-            self.leaves[leaf].optional = true;
+            self.faults[fault_id].optional = true;
         }
-        if fired == Some(Fired::Took) {
+        if fired == Some(FireResult::Effective) {
             if let Fault::Partition(Partition { flap: Some(flap), .. }) = own.fault {
                 self.begin_flapping(flap, &firing, world);
             }
@@ -46,12 +46,17 @@ impl Director {
         fired.is_some()
     }
 
-    /// Makes one fault take effect now; none if one of its selectors matches no host.
-    fn fire_fault(&mut self, own: &mut Leaf, firing: &Firing, world: &mut World) -> Option<Fired> {
-        let Leaf { fault, rng, .. } = own;
+    /// Injects one fault. Returns `None` if one of its selectors matches no host.
+    fn fire_fault(
+        &mut self,
+        own: &mut FaultState,
+        firing: &Firing,
+        world: &mut World,
+    ) -> Option<FireResult> {
+        let FaultState { fault, rng, .. } = own;
         let mut resolver = self.resolver(world, rng);
-        let grip = match fault {
-            Fault::Partition(f) => resolver.grip_partition(f)?,
+        let target = match fault {
+            Fault::Partition(f) => resolver.target_partition(f)?,
             Fault::Crash(f) => return self.fire_crash(f, firing, rng, world),
             Fault::Restart(f) => return self.fire_restart(f, rng, world),
             Fault::RollingRestart(f) => {
@@ -76,15 +81,15 @@ impl Director {
             }
             Fault::Clog(f) => {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
-                grip_clog(links, &text)
+                target_clog(links, &text)
             }
-            Fault::Pause(f) => grip_pause(&resolver.hosts(&f.select)?),
-            Fault::Slow(f) => grip_slow(&resolver.hosts(&f.select)?, f),
+            Fault::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
+            Fault::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
             Fault::ClockStep(f) => {
                 return Some(step_clocks(f.by.0, &resolver.hosts(&f.select)?, world));
             }
             Fault::ClockDrift(_) | Fault::ClockStrobe(_) | Fault::ClockFreeze(_) => {
-                resolver.grip_clock(fault)?
+                resolver.target_clock(fault)?
             }
             Fault::LostWrites(_)
             | Fault::TornWrites(_)
@@ -95,22 +100,22 @@ impl Director {
             | Fault::FailedSync(_)
             | Fault::DiskFull(_)
             | Fault::DiskSlow(_)
-            | Fault::DiskStuck(_) => resolver.grip_disks(fault)?,
+            | Fault::DiskStuck(_) => resolver.target_disks(fault)?,
             Fault::Loss(_)
             | Fault::Duplicate(_)
             | Fault::Reorder(_)
             | Fault::Delay(_)
             | Fault::Corrupt(_)
-            | Fault::Misdirect(_) => resolver.grip_shaping(fault)?,
-            Fault::Bandwidth(f) => resolver.grip_bandwidth(f)?,
-            Fault::Message(f) => resolver.grip_rule(f)?,
+            | Fault::Misdirect(_) => resolver.target_shaping(fault)?,
+            Fault::Bandwidth(f) => resolver.target_bandwidth(f)?,
+            Fault::Message(f) => resolver.target_rule(f)?,
             // Their parts are fired one by one.
-            Fault::Sequence(_) | Fault::Random(_) => return Some(Fired::Idle),
+            Fault::Sequence(_) | Fault::Random(_) => return Some(FireResult::Idle),
         };
-        Some(self.take(firing, grip, world))
+        Some(self.take(firing, target, world))
     }
 
-    fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<Fired> {
+    fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<FireResult> {
         let hosts = match &heal.select {
             Some(select) => Some(self.resolver(world, rng).targets(select)?),
             None => None,
@@ -120,10 +125,10 @@ impl Director {
     }
 }
 
-pub(super) fn repaired(kind: &str, text: &str, any: bool, world: &mut World) -> Fired {
+pub(super) fn repaired(kind: &str, text: &str, any: bool, world: &mut World) -> FireResult {
     if !any {
-        return Fired::Idle;
+        return FireResult::Idle;
     }
     world.trace_fault(kind, &format!("{kind} {text}"));
-    Fired::Took
+    FireResult::Effective
 }

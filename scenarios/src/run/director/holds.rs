@@ -1,36 +1,36 @@
-//! What active faults hold, when they held it, and the release of it.
+//! Tracks active faults, and releases their holds on hosts and links.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 
-use super::course::Course;
-use super::disks::strikes;
-use super::{Action, Director, Fired, Firing};
+use super::disks::operation_rate;
+use super::phases::Phases;
+use super::{Action, Director, FireResult, Firing};
 use crate::format::Nanos;
 use crate::run::build::duration;
-use crate::run::places::distinct;
+use crate::run::topology::distinct;
 use crate::run::world::World;
 
 /// A text names at most this many items of a list.
 const LISTED_MAX: usize = 32;
 
-/// The kind of fault that leaves hosts down: what ends it starts them, whatever took them down.
+/// Healing this kind of fault restarts hosts that are down, whatever stopped them.
 const CRASH: &str = "crash";
 
-/// One thing that a fault holds.
+/// A fault's hold on a host or on a set of links.
 #[derive(Clone, Debug)]
 pub(super) struct Hold {
-    /// The fault as the kernel got it. Links that a heal has freed are removed from it.
+    /// The injected fault. Healed links are removed from it.
     pub(super) fault: Fault,
-    /// The host whose heal ends the hold. None for links that a heal of either end frees.
+    /// Healing this host ends the hold. `None` for links, which heal with either endpoint.
     pub(super) host: Option<NodeId>,
     /// The hosts on each side of a partition, if it has sides.
     pub(super) groups: Vec<Vec<NodeId>>,
 }
 
-/// How much of a hold a heal has ended.
+/// The part of a hold that a heal released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Freed {
     Nothing,
@@ -47,9 +47,9 @@ impl Hold {
         Hold { fault, host: None, groups: Vec::new() }
     }
 
-    /// Whether no heal ends it.
+    /// Whether the hold is permanent disk damage, which a heal does not repair.
     fn is_damage(&self) -> bool {
-        matches!(&self.fault, Fault::Disk(_, wrong) if wrong.is_damage())
+        matches!(&self.fault, Fault::Disk(_, disk_fault) if disk_fault.is_damage())
     }
 
     /// Heals some hosts and clients. `touching` matches their links.
@@ -68,7 +68,7 @@ impl Hold {
             return Freed::All;
         }
         let Some(links) = self.fault.links_mut() else { return Freed::Nothing };
-        // A partition that flaps may have no hold in the network now. It is freed all the same.
+        // A flapping partition may be off in the network now. Its links must still be removed here.
         world.free_links_of(*id, touching);
         if links.extract(touching).is_empty() {
             return Freed::Nothing;
@@ -77,7 +77,7 @@ impl Hold {
         for group in &mut self.groups {
             group.retain(|host| !hosts.contains(host));
         }
-        // The network does not free single links of a shaping.
+        // The network cannot release single links of a shaping fault, so inject the rest again.
         if let Fault::Shape(..) = self.fault {
             world.release(*id);
             match world.inject(self.fault.clone()) {
@@ -89,61 +89,61 @@ impl Hold {
     }
 }
 
-/// What a fault takes, before it does.
-pub(super) struct Grip {
+/// A fault whose hosts and links are resolved, ready to be injected.
+pub(super) struct FaultTarget {
     pub(super) text: String,
     pub(super) holds: Vec<Hold>,
 }
 
-impl Grip {
-    /// A fault of each of some hosts.
+impl FaultTarget {
+    /// Creates one hold per host.
     pub(super) fn of_hosts(
         what: &str,
         hosts: &[NodeId],
         mut fault: impl FnMut(NodeId) -> Fault,
-    ) -> Grip {
+    ) -> FaultTarget {
         let holds = hosts.iter().map(|host| Hold::of_host(*host, fault(*host)));
-        Grip { text: format!("{what} {}", list(hosts)), holds: holds.collect() }
+        FaultTarget { text: format!("{what} {}", list(hosts)), holds: holds.collect() }
     }
 
-    /// A fault of links, or of a message.
-    pub(super) fn of_links(text: String, fault: Fault) -> Grip {
-        Grip { text, holds: vec![Hold::of_links(fault)] }
+    /// Creates a single hold on links or on a message.
+    pub(super) fn of_links(text: String, fault: Fault) -> FaultTarget {
+        FaultTarget { text, holds: vec![Hold::of_links(fault)] }
     }
 }
 
-/// A fault that holds something.
+/// An injected fault that has not ended.
 #[derive(Clone, Debug)]
-pub(super) struct Active {
+pub(super) struct ActiveFault {
     pub(super) kind: &'static str,
-    /// `partition {n1}|{n2 n3}`.
+    /// The description, such as `partition {n1}|{n2 n3}`.
     pub(super) text: String,
     pub(super) since: SimTime,
     /// The index of its entry in [`Director::spans`].
     span: usize,
     /// Each hold with its current id, by its first id. A hold that is injected again gets a new id.
     pub(super) holds: BTreeMap<HoldId, (HoldId, Box<Hold>)>,
-    /// What it does while it lasts, if it does not merely last.
-    pub(super) course: Option<Course>,
+    /// Set if the fault changes while it is active.
+    pub(super) phases: Option<Phases>,
 }
 
-impl Active {
+impl ActiveFault {
     pub(super) fn insert(&mut self, (id, hold): (HoldId, Hold)) {
         self.holds.insert(id, (id, Box::new(hold)));
     }
 
-    /// Whether it holds nothing any more, and will not.
+    /// Whether the fault has no holds and will not add any.
     pub(super) fn is_over(&self) -> bool {
-        self.holds.is_empty() && !self.course.as_ref().is_some_and(Course::goes_on)
+        self.holds.is_empty() && !self.phases.as_ref().is_some_and(Phases::has_pending_holds)
     }
 
-    /// Whether it lets up now, to come back.
-    fn lets_up(&self) -> bool {
-        matches!(self.course, Some(Course::Flap { is_on: false, .. }))
+    /// Whether a flapping fault is in its off phase.
+    fn is_suspended(&self) -> bool {
+        matches!(self.phases, Some(Phases::Flap { is_on: false, .. }))
     }
 }
 
-/// The time in which a fault held something, or the moment of one that takes no time.
+/// The interval in which a fault was active. It is empty for an instantaneous fault.
 #[derive(Clone, Debug)]
 pub(crate) struct Span {
     from: SimTime,
@@ -152,33 +152,40 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// From, until and kind. A fault that still holds does so until the run's `end`.
-    pub(crate) fn told(&self, end: SimTime) -> (u64, u64, String) {
+    /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
+    pub(crate) fn interval(&self, end: SimTime) -> (u64, u64, String) {
         (self.from.nanos(), self.until.unwrap_or(end).nanos(), self.kind.to_owned())
     }
 }
 
 impl Director {
-    /// Takes what a fault wants; it takes effect if it gets any of it.
-    pub(super) fn take(&mut self, firing: &Firing, grip: Grip, world: &mut World) -> Fired {
+    /// Injects a fault. It becomes active if the kernel accepts any of its holds.
+    pub(super) fn take(
+        &mut self,
+        firing: &Firing,
+        target: FaultTarget,
+        world: &mut World,
+    ) -> FireResult {
         let mut holds = Vec::new();
-        for hold in grip.holds {
+        for hold in target.holds {
             holds.extend(world.inject(hold.fault.clone()).map(|id| (id, hold)));
         }
-        let Some((_, Hold { fault, .. })) = holds.first() else { return Fired::Idle };
+        let Some((_, Hold { fault, .. })) = holds.first() else { return FireResult::Idle };
         let fired = match fault {
-            Fault::Slow(..) | Fault::CrashAt(..) => Fired::Waits,
-            Fault::Message(_) => Fired::Open,
-            Fault::Disk(_, wrong) if strikes(&wrong.trouble).is_some() => Fired::Open,
-            _ => Fired::Took,
+            Fault::Slow(..) | Fault::CrashAt(..) => FireResult::Pending,
+            Fault::Message(_) => FireResult::Open,
+            Fault::Disk(_, disk_fault) if operation_rate(&disk_fault.trouble).is_some() => {
+                FireResult::Open
+            }
+            _ => FireResult::Effective,
         };
-        // A crash that waits begins to last when it strikes.
+        // The duration of a pending crash starts when the host crashes.
         let lasts = firing.lasts.filter(|_| !matches!(fault, Fault::CrashAt(..)));
-        if fired == Fired::Open {
+        if fired == FireResult::Open {
             self.open.extend(holds.iter().map(|(id, hold)| (*id, hold.host, *firing)));
         }
-        self.activate(firing.kind, grip.text, holds, lasts, world);
-        if fired == Fired::Waits {
+        self.activate(firing.kind, target.text, holds, lasts, world);
+        if fired == FireResult::Pending {
             self.await_effect(firing, world);
         }
         fired
@@ -186,12 +193,11 @@ impl Director {
 
     /// Counts a fault that took effect.
     pub(super) fn count(&mut self, firing: &Firing) {
-        self.leaves[firing.leaf].took += 1;
+        self.faults[firing.fault_id].took += 1;
         *self.effects.entry(firing.kind).or_default() += 1;
     }
 
-    /// Counts the faults that have had an effect on a disk or a message. Once, before they are
-    /// released.
+    /// Counts the faults that have affected a disk or a message. Call this before releasing them.
     pub(crate) fn count_open(&mut self, world: &World) {
         for (hold, host, firing) in std::mem::take(&mut self.open) {
             let has_effect = match host {
@@ -204,7 +210,7 @@ impl Director {
         }
     }
 
-    /// Notes that a fault holds something, and for how long.
+    /// Records a fault as active, and schedules its end.
     pub(super) fn activate(
         &mut self,
         kind: &'static str,
@@ -216,10 +222,7 @@ impl Director {
         let now = world.now();
         let mut told = text.clone();
         if let Some(time) = lasts {
-            // Drawn times have nine digits, which would only distract.
-            let is_drawn = !time.0.is_multiple_of(1_000) && time.0 > 1_000_000;
-            let precision = if is_drawn { 1_000_000 } else { 1 };
-            let _ = write!(told, " for {}", Nanos(time.0 / precision * precision));
+            let _ = write!(told, " for {}", time.approximate());
         }
         world.trace_fault(kind, &told);
         self.activated += 1;
@@ -227,7 +230,7 @@ impl Director {
         let span = self.spans.len();
         self.spans.push(Span { from: now, until: None, kind });
         let mut entry =
-            Active { kind, text, since: now, span, holds: BTreeMap::new(), course: None };
+            ActiveFault { kind, text, since: now, span, holds: BTreeMap::new(), phases: None };
         holds.into_iter().for_each(|hold| entry.insert(hold));
         self.active.insert(active, entry);
         if let Some(time) = lasts {
@@ -235,7 +238,7 @@ impl Director {
         }
     }
 
-    /// Notes the moment of something that takes no time.
+    /// Records an instantaneous fault.
     pub(super) fn mark(&mut self, kind: &'static str, now: SimTime) {
         self.spans.push(Span { from: now, until: Some(now), kind });
     }
@@ -249,14 +252,14 @@ impl Director {
     }
 
     /// Removes an active fault and closes its span. The caller releases its holds.
-    pub(super) fn forget(&mut self, active: u64, now: SimTime) -> Option<Active> {
+    pub(super) fn forget(&mut self, active: u64, now: SimTime) -> Option<ActiveFault> {
         let ended = self.active.remove(&active)?;
         self.spans[ended.span].until = Some(now);
         Some(ended)
     }
 
     pub(super) fn release(&mut self, active: u64, world: &mut World) {
-        // A heal may have been faster.
+        // A heal may already have ended the fault.
         let Some(ended) = self.forget(active, world.now()) else { return };
         for (hold, _) in ended.holds.values() {
             world.release(*hold);
@@ -264,8 +267,8 @@ impl Director {
         world.trace_fault(ended.kind, &format!("{} ends", ended.text));
     }
 
-    /// Ends what faults of the chosen kinds hold of some hosts and clients, or of all; true if
-    /// there was anything, or if a host was down.
+    /// Releases the holds of the `chosen` fault kinds on `hosts`, or on all hosts and clients.
+    /// Returns whether anything was released or restarted.
     pub(super) fn heal(
         &mut self,
         hosts: Option<&[NodeId]>,
@@ -274,7 +277,7 @@ impl Director {
     ) -> bool {
         let mut any = false;
         let mut healed = hosts.map(NodeSet::new).map(|hosts| {
-            let links = Links::around(&hosts, &NodeSet::new(&self.places.everybody()));
+            let links = Links::around(&hosts, &NodeSet::new(&self.topology.endpoints()));
             (hosts, LinkFilter::new(links))
         });
         for active in self.active.values_mut().filter(|active| chosen(active.kind)) {
@@ -292,14 +295,14 @@ impl Director {
             });
             any |= match &healed {
                 Some((hosts, _)) => {
-                    active.course.as_mut().is_some_and(|course| course.spare(hosts))
+                    active.phases.as_mut().is_some_and(|phases| phases.spare(hosts))
                 }
-                None => active.course.take().is_some(),
+                None => active.phases.take().is_some(),
             };
         }
         self.forget_idle(world.now());
         if chosen(CRASH) {
-            let hosts = hosts.unwrap_or(&self.places.hosts);
+            let hosts = hosts.unwrap_or(&self.topology.hosts);
             for host in hosts.iter().filter(|host| !host.is_client()) {
                 any |= !world.has_left(*host) && world.restart(*host);
             }
@@ -307,10 +310,11 @@ impl Director {
         any
     }
 
-    /// After the heal of a core, or of everything: keeps damage, and what is held outside the core.
+    /// Updates the active faults at the final heal. Only disk damage and holds outside the core
+    /// remain.
     pub(super) fn keep_outside(&mut self, core: Option<&[NodeId]>, now: SimTime) {
         let inside = NodeSet::new(
-            &[core.unwrap_or(&self.places.hosts), &self.places.all_clients()].concat(),
+            &[core.unwrap_or(&self.topology.hosts), &self.topology.all_clients()].concat(),
         );
         let mut links_inside = LinkFilter::new(Links::between(&inside, &inside));
         for active in self.active.values_mut() {
@@ -323,7 +327,7 @@ impl Director {
                 (None, None) => false,
             });
             if active.holds.is_empty() {
-                active.course = None;
+                active.phases = None;
             }
         }
         self.forget_idle(now);
@@ -347,7 +351,7 @@ impl Director {
         any
     }
 
-    /// Frees some links that are clogged; true if there was any.
+    /// Unclogs links. Returns whether any of them was clogged.
     pub(super) fn unclog(&mut self, links: Links, world: &mut World) -> bool {
         let mut any = false;
         let mut links = LinkFilter::new(links);
@@ -366,7 +370,7 @@ impl Director {
     /// The hosts that a partition isolates: named by `isolate`, or alone in their group.
     pub(crate) fn isolated(&self) -> NodeSet {
         let mut alone = Vec::new();
-        let holding = self.active.values().filter(|active| !active.lets_up());
+        let holding = self.active.values().filter(|active| !active.is_suspended());
         for (_, hold) in holding.flat_map(|active| active.holds.values()) {
             if let Fault::Cut(_) = hold.fault {
                 alone.extend(hold.host);
@@ -376,8 +380,7 @@ impl Director {
         NodeSet::new(&distinct(alone))
     }
 
-    /// The faults that hold something now, in words, and the hosts that have left, which no heal
-    /// brings back.
+    /// Describes the active faults and the hosts that have left. A heal does not bring those back.
     pub(crate) fn describe_active(&self, world: &World) -> Vec<String> {
         let holds_now = |(id, hold): &(HoldId, Box<Hold>)| match &hold.fault {
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => !world.is_up(*host),
@@ -386,13 +389,15 @@ impl Director {
                 links.iter().any(|(from, to)| world.is_cut(from, to))
             }
             Fault::Message(_) => !world.rule_met(*id),
-            Fault::Disk(host, wrong) if wrong.is_damage() => world.disk(*host).is_rotten(),
+            Fault::Disk(host, disk_fault) if disk_fault.is_damage() => {
+                world.disk(*host).has_bit_rot()
+            }
             _ => true,
         };
-        let holding = self.active.values().filter(|active| !active.lets_up());
+        let holding = self.active.values().filter(|active| !active.is_suspended());
         let holding = holding.filter(|active| active.holds.values().any(holds_now));
         let holding = holding.map(|active| format!("{} since {}", active.text, active.since));
-        let away = self.places.hosts.iter().copied().filter(|host| world.has_left(*host));
+        let away = self.topology.hosts.iter().copied().filter(|host| world.has_left(*host));
         let away: Vec<NodeId> = away.collect();
         let verb = if away.len() == 1 { "has" } else { "have" };
         let away = (!away.is_empty()).then(|| format!("{} {verb} left", list(&away)));
@@ -401,7 +406,7 @@ impl Director {
 }
 
 /// The names of hosts: `n1 n2`. A long list ends in `and 968 more`.
-pub(super) fn list(hosts: &[NodeId]) -> String {
+pub(crate) fn list(hosts: &[NodeId]) -> String {
     join_cut(&mut hosts.iter().map(NodeId::to_string), " ")
 }
 

@@ -1,14 +1,14 @@
-//! Faults of hosts and of their clocks.
+//! Host and clock faults.
 
 use std::collections::VecDeque;
 
 use seedbed_sim::rng::{Rng, mix};
-use seedbed_sim::{ClockFault, CrashModel, CrashPoint, Fault, NodeId, SharpPoint};
+use seedbed_sim::{ClockFault, CrashModel, CrashPoint, CrashTiming, Fault, NodeId};
 
 use super::fire::repaired;
-use super::holds::{Grip, Hold, list};
+use super::holds::{FaultTarget, Hold, list};
 use super::select::Resolver;
-use super::{Action, Director, Fired, Firing};
+use super::{Action, Director, FireResult, Firing};
 use crate::format::{
     self, Crash, CrashLoss, CrashMoment, Nanos, Restart, RestartDisk, SignedNanos, Slow,
     WhichClocks,
@@ -23,7 +23,7 @@ impl Director {
         firing: &Firing,
         rng: &mut Rng,
         world: &mut World,
-    ) -> Option<Fired> {
+    ) -> Option<FireResult> {
         let hosts = self.resolver(world, rng).hosts(&crash.select)?;
         let (model, blank) = match crash.lose {
             CrashLoss::Strict => (Some(CrashModel::Strict), false),
@@ -34,23 +34,25 @@ impl Director {
         };
         let (at, what) = match crash.moment {
             None => {
-                let wipe = || Grip::of_hosts("crash and wipe", &hosts, Fault::Wipe);
-                let grip = if blank { wipe() } else { grip_crash(&hosts, model) };
-                return Some(self.take(firing, grip, world));
+                let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
+                let target = if blank { wipe() } else { target_crash(&hosts, model) };
+                return Some(self.take(firing, target, world));
             }
-            Some(CrashMoment::Step) => (SharpPoint::Step, "in a step".to_owned()),
-            Some(CrashMoment::Write) => (SharpPoint::Write, "in a write".to_owned()),
+            Some(CrashMoment::Step) => (CrashTiming::Step, "in a step".to_owned()),
+            Some(CrashMoment::Write) => (CrashTiming::Write, "in a write".to_owned()),
             Some(CrashMoment::Send) => match &crash.kind {
-                Some(kind) => (SharpPoint::Send(world.kind_index(kind)), format!("after a {kind}")),
-                None => (SharpPoint::Send(None), "after a send".to_owned()),
+                Some(kind) => {
+                    (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}"))
+                }
+                None => (CrashTiming::Send(None), "after a send".to_owned()),
             },
         };
         let point = CrashPoint { at, model, blank, salt: rng.next() };
-        let mut fired = Fired::Idle;
+        let mut fired = FireResult::Idle;
         for (number, host) in (0..).zip(hosts) {
-            let grip = grip_crash_at(host, number, point, &what);
-            if self.take(firing, grip, world) == Fired::Waits {
-                fired = Fired::Waits;
+            let target = target_crash_at(host, number, point, &what);
+            if self.take(firing, target, world) == FireResult::Pending {
+                fired = FireResult::Pending;
             }
         }
         Some(fired)
@@ -61,7 +63,7 @@ impl Director {
         restart: &Restart,
         rng: &mut Rng,
         world: &mut World,
-    ) -> Option<Fired> {
+    ) -> Option<FireResult> {
         let mut hosts = self.resolver(world, rng).targets(&restart.select)?;
         let text = list(&hosts);
         hosts.retain(|host| !host.is_client());
@@ -76,28 +78,27 @@ impl Director {
         Some(repaired("restart", &text, self.restart_hosts(&hosts, world), world))
     }
 
-    /// Restarts the next of these hosts, and the others later. One that is down gets its params and
-    /// is passed over.
+    /// Restarts the next host and schedules the rest. A host that is down only gets its new params.
     pub(super) fn roll(
         &mut self,
         firing: Firing,
         mut hosts: VecDeque<NodeId>,
         world: &mut World,
-    ) -> Fired {
-        let format::Fault::RollingRestart(restart) = &self.leaves[firing.leaf].fault else {
-            return Fired::Idle;
+    ) -> FireResult {
+        let format::Fault::RollingRestart(restart) = &self.faults[firing.fault_id].fault else {
+            return FireResult::Idle;
         };
         let (down, gap, params) = (restart.down, restart.gap, restart.params.clone());
         let firing = Firing { lasts: Some(down), ..firing };
-        let mut fired = Fired::Idle;
-        while fired == Fired::Idle
+        let mut fired = FireResult::Idle;
+        while fired == FireResult::Idle
             && let Some(host) = hosts.pop_front()
         {
             if let Some(params) = &params {
                 world.set_params(host, params);
             }
-            let grip = Grip::of_hosts("rolling restart", &[host], Fault::Stop);
-            fired = self.take(&firing, grip, world);
+            let target = FaultTarget::of_hosts("rolling restart", &[host], Fault::Stop);
+            fired = self.take(&firing, target, world);
         }
         if !hosts.is_empty() {
             let at = world.now() + duration(down) + duration(gap);
@@ -108,8 +109,8 @@ impl Director {
 }
 
 impl Resolver<'_> {
-    /// What happens to clocks for a while.
-    pub(super) fn grip_clock(&mut self, fault: &format::Fault) -> Option<Grip> {
+    /// Resolves a clock fault that has a duration.
+    pub(super) fn target_clock(&mut self, fault: &format::Fault) -> Option<FaultTarget> {
         let (select, clock) = match fault {
             format::Fault::ClockDrift(f) => {
                 (&f.select, ClockFault::Drift(f.drift.ppm.saturating_mul(1_000)))
@@ -123,35 +124,35 @@ impl Resolver<'_> {
             },
             _ => return None,
         };
-        Some(grip_clocks(clock, &self.hosts(select)?))
+        Some(target_clocks(clock, &self.hosts(select)?))
     }
 }
 
-/// Something that happens to hosts once, and holds nothing.
+/// Injects an instantaneous fault on each host.
 pub(super) fn once(
     (kind, what): (&str, &str),
     hosts: &[NodeId],
     fault: impl Fn(NodeId) -> Fault,
     world: &mut World,
-) -> Fired {
+) -> FireResult {
     let mut struck = hosts.to_vec();
     struck.retain(|host| world.inject(fault(*host)).is_some());
     if struck.is_empty() {
-        return Fired::Idle;
+        return FireResult::Idle;
     }
     world.trace_fault(kind, &format!("{what} {}", list(&struck)));
-    Fired::Took
+    FireResult::Effective
 }
 
-/// Sets clocks forward, or back, by so many nanoseconds.
-pub(super) fn step_clocks(by: i64, hosts: &[NodeId], world: &mut World) -> Fired {
+/// Steps clocks by `by` nanoseconds, which may be negative.
+pub(super) fn step_clocks(by: i64, hosts: &[NodeId], world: &mut World) -> FireResult {
     let step = ClockFault::Step(by);
     let what = ("clock_step", &*describe_clock(step));
     once(what, hosts, |host| Fault::Clock(host, step), world)
 }
 
-pub(super) fn grip_clocks(clock: ClockFault, hosts: &[NodeId]) -> Grip {
-    Grip::of_hosts(&describe_clock(clock), hosts, |host| Fault::Clock(host, clock))
+pub(super) fn target_clocks(clock: ClockFault, hosts: &[NodeId]) -> FaultTarget {
+    FaultTarget::of_hosts(&describe_clock(clock), hosts, |host| Fault::Clock(host, clock))
 }
 
 pub(super) fn describe_clock(clock: ClockFault) -> String {
@@ -167,27 +168,32 @@ pub(super) fn describe_clock(clock: ClockFault) -> String {
     }
 }
 
-pub(super) fn grip_crash(hosts: &[NodeId], model: Option<CrashModel>) -> Grip {
-    Grip::of_hosts("crash", hosts, |host| Fault::Crash(host, model))
+pub(super) fn target_crash(hosts: &[NodeId], model: Option<CrashModel>) -> FaultTarget {
+    FaultTarget::of_hosts("crash", hosts, |host| Fault::Crash(host, model))
 }
 
-/// A crash of the host of this number at a sharp point. Each host draws for itself.
-pub(super) fn grip_crash_at(host: NodeId, number: u64, point: CrashPoint, what: &str) -> Grip {
+/// A crash at a crash point. `number` gives each host different random choices.
+pub(super) fn target_crash_at(
+    host: NodeId,
+    number: u64,
+    point: CrashPoint,
+    what: &str,
+) -> FaultTarget {
     let point = CrashPoint { salt: mix(point.salt, number), ..point };
     let hold = Hold::of_host(host, Fault::CrashAt(host, point));
-    Grip { text: format!("crash {host} {what}"), holds: vec![hold] }
+    FaultTarget { text: format!("crash {host} {what}"), holds: vec![hold] }
 }
 
-pub(super) fn grip_pause(hosts: &[NodeId]) -> Grip {
-    Grip::of_hosts("pause", hosts, Fault::Pause)
+pub(super) fn target_pause(hosts: &[NodeId]) -> FaultTarget {
+    FaultTarget::of_hosts("pause", hosts, Fault::Pause)
 }
 
-pub(super) fn grip_slow(hosts: &[NodeId], slow: &Slow) -> Grip {
+pub(super) fn target_slow(hosts: &[NodeId], slow: &Slow) -> FaultTarget {
     let cpu = cpu(Some(slow.factor), Some(slow.step));
-    let mut grip = Grip::of_hosts("slow", hosts, |host| Fault::Slow(host, cpu));
-    grip.text.push_str(&format!(" to {}", slow.factor));
+    let mut target = FaultTarget::of_hosts("slow", hosts, |host| Fault::Slow(host, cpu));
+    target.text.push_str(&format!(" to {}", slow.factor));
     if slow.step > Nanos::ZERO {
-        grip.text.push_str(&format!(", {} a step", slow.step));
+        target.text.push_str(&format!(", {} per step", slow.step));
     }
-    grip
+    target
 }

@@ -1,4 +1,4 @@
-//! Faults of links and of messages.
+//! Link and message faults.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use seedbed_sim::{
     Capacity, Chance, Distribution, Fault, Links, MessageRule, NodeId, NodeSet, Shaping,
 };
 
-use super::holds::{Grip, links_of, list};
+use super::holds::{FaultTarget, links_of, list};
 use super::random::draw_hosts;
 use super::select::Resolver;
 use crate::format::{self, Bandwidth, Latency, MessageFault, Nanos, Size, Targets, Throttle};
@@ -16,9 +16,9 @@ use crate::run::network::capacity;
 use crate::run::world::World;
 
 impl Resolver<'_> {
-    /// The hosts that a swizzle-clog takes: half of them, but two at least, if it names none.
+    /// The hosts of a swizzle-clog. The default is a random half of the members, but at least two.
     pub(super) fn swizzled(&mut self, select: Option<&Targets>) -> Option<Vec<NodeId>> {
-        let members = &self.director.places.members;
+        let members = &self.director.topology.members;
         let mut hosts = match select {
             Some(targets) => self.hosts(targets)?,
             None => draw_hosts((members.len() / 2).max(2), members, self.rng),
@@ -27,11 +27,11 @@ impl Resolver<'_> {
         Some(hosts)
     }
 
-    /// The links of some ends, everybody's where an end is not given.
+    /// The links from `from` to `to`, with a description. A missing end defaults to `endpoints`.
     fn links(
         &mut self,
         (from, to): (Option<&Targets>, Option<&Targets>),
-        everybody: &[NodeId],
+        endpoints: &[NodeId],
     ) -> Option<(Links, String)> {
         let mut end = |targets: Option<&Targets>| match targets {
             Some(targets) => self.targets(targets).map(|hosts| {
@@ -39,7 +39,7 @@ impl Resolver<'_> {
                 let text = list(&hosts);
                 (hosts, text)
             }),
-            None => Some((everybody.to_vec(), "all".to_owned())),
+            None => Some((endpoints.to_vec(), "all".to_owned())),
         };
         let (senders, from_text) = end(from)?;
         let (receivers, to_text) = end(to)?;
@@ -50,18 +50,18 @@ impl Resolver<'_> {
         Some((Links::between(&NodeSet::new(&senders), &NodeSet::new(&receivers)), text))
     }
 
-    /// The links that a clog means: of hosts, or between two ends, among hosts.
+    /// The links of a clog: all links of `select`, or else those from `from` to `to`.
     pub(super) fn clogged_links(
         &mut self,
         (select, from, to): (&Option<Targets>, &Option<Targets>, &Option<Targets>),
     ) -> Option<(Links, String)> {
-        let members = &self.director.places.members;
+        let members = &self.director.topology.members;
         let Some(select) = select else { return self.links((from.as_ref(), to.as_ref()), members) };
         let hosts = self.targets(select)?;
         Some((links_of(&hosts, members), list(&hosts)))
     }
 
-    pub(super) fn grip_shaping(&mut self, fault: &format::Fault) -> Option<Grip> {
+    pub(super) fn target_shaping(&mut self, fault: &format::Fault) -> Option<FaultTarget> {
         use format::Fault::{Corrupt, Delay, Duplicate, Loss, Misdirect, Reorder};
         let (plain, mut more) = (Shaping::default(), String::new());
         let (shaping, traffic) = match fault {
@@ -90,29 +90,29 @@ impl Resolver<'_> {
             _ => return None,
         };
         let ends = (traffic.from, traffic.to);
-        let (links, mut place) = self.links(ends, &self.director.places.everybody())?;
+        let (links, mut place) = self.links(ends, &self.director.topology.endpoints())?;
         let kinds = kind_indices(traffic.kinds, self.world)?;
         if !kinds.is_empty() {
             place = format!("{place} of {}", traffic.kinds.join(", "));
         }
-        let what = match harm_of(&shaping) {
+        let what = match effect_of(&shaping) {
             ("delay", _) => "delay".to_owned(),
             (what, of) => format!("{what} of {}", format::Chance { parts: of.cases() }),
         };
-        // From the fault's own stream: other faults do not change it.
+        // The salt comes from the fault's own stream, so other faults do not change it.
         let shaping = Shaping { salt: self.rng.next(), kinds, ..shaping };
-        Some(Grip::of_links(format!("{what}{more} {place}"), Fault::Shape(links, shaping)))
+        Some(FaultTarget::of_links(format!("{what}{more} {place}"), Fault::Shape(links, shaping)))
     }
 
-    pub(super) fn grip_bandwidth(&mut self, throttle: &Throttle) -> Option<Grip> {
+    pub(super) fn target_bandwidth(&mut self, throttle: &Throttle) -> Option<FaultTarget> {
         let ends = (throttle.from.as_ref(), throttle.to.as_ref());
-        let (links, place) = self.links(ends, &self.director.places.everybody())?;
+        let (links, place) = self.links(ends, &self.director.topology.endpoints())?;
         let limit = capacity(Capacity::default(), Some(throttle.rate), throttle.queue, None);
-        Some(grip_throttle(links, limit, &place))
+        Some(target_throttle(links, limit, &place))
     }
 
-    pub(super) fn grip_rule(&mut self, message: &MessageFault) -> Option<Grip> {
-        // Both draw, even if one of them matches no host.
+    pub(super) fn target_rule(&mut self, message: &MessageFault) -> Option<FaultTarget> {
+        // Both selectors consume their random numbers, even if one matches no host.
         let (from, to) = (self.targets(&message.from), self.targets(&message.to));
         let (from, to, kind) = (from?, to?, self.world.kind_index(&message.kind)?);
         let action = match message.action {
@@ -123,21 +123,21 @@ impl Resolver<'_> {
         let MessageFault { nth, kind: name, .. } = message;
         let text = format!("message {nth} of kind {name} from {} to {}", list(&from), list(&to));
         let rule = MessageRule { from, to, kind: Some(kind), nth: *nth, action };
-        Some(Grip::of_links(text, Fault::Message(rule)))
+        Some(FaultTarget::of_links(text, Fault::Message(rule)))
     }
 }
 
-/// The numbers of kinds of messages; none if there is no such kind.
+/// The indices of message kinds. Returns `None` if a kind is unknown.
 pub(super) fn kind_indices(names: &[String], world: &World) -> Option<Vec<u16>> {
     names.iter().map(|name| world.kind_index(name)).collect()
 }
 
-pub(super) fn grip_clog(links: Links, text: &str) -> Grip {
-    Grip::of_links(format!("clog {text}"), Fault::Clog(links))
+pub(super) fn target_clog(links: Links, text: &str) -> FaultTarget {
+    FaultTarget::of_links(format!("clog {text}"), Fault::Clog(links))
 }
 
-/// What a shaping does to messages, and how often. A fault does only one thing.
-pub(super) fn harm_of(shaping: &Shaping) -> (&'static str, Chance) {
+/// The name and probability of a shaping fault's effect. Each fault has only one effect.
+pub(super) fn effect_of(shaping: &Shaping) -> (&'static str, Chance) {
     let harms = [
         ("loss", shaping.loss),
         ("duplicates", shaping.duplicate),
@@ -154,12 +154,12 @@ pub(super) fn describe_delay(delay: &Distribution) -> String {
         Distribution::Constant(time) => Nanos(*time).to_string(),
         Distribution::Uniform { min, max } => format!("{} to {}", Nanos(*min), Nanos(*max)),
         Distribution::Exponential { mean, .. } => format!("about {}", Nanos(*mean)),
-        _ => format!("about {}", Nanos(delay.mean_ns())),
+        _ => format!("about {}", Nanos(delay.mean_ns()).approximate()),
     }
 }
 
-/// A rate at which a few hosts that talk little fill their queues, or hardly notice: 8 kbit to
-/// 1 Mbit per second, with a queue of 2 to 32 KiB.
+/// A random bandwidth from 8 kbit/s to 1 Mbit/s, with a queue of 2 to 32 KiB. For a small, quiet
+/// cluster this ranges from full queues to almost no effect.
 pub(super) fn draw_capacity(rng: &mut Rng) -> Capacity {
     Capacity {
         bandwidth: Some(8_000 << rng.below(8)),
@@ -168,9 +168,9 @@ pub(super) fn draw_capacity(rng: &mut Rng) -> Capacity {
     }
 }
 
-pub(super) fn grip_throttle(links: Links, limit: Capacity, place: &str) -> Grip {
+pub(super) fn target_throttle(links: Links, limit: Capacity, place: &str) -> FaultTarget {
     let rate = limit.bandwidth.map_or("no limit".to_owned(), |rate| Bandwidth(rate).to_string());
     let queue = Size(limit.queue.unwrap_or_default());
     let text = format!("bandwidth of {rate} with a queue of {queue} {place}");
-    Grip::of_links(text, Fault::Throttle(links, limit))
+    FaultTarget::of_links(text, Fault::Throttle(links, limit))
 }

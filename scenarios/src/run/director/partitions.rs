@@ -1,9 +1,9 @@
-//! Partitions: who is cut off from whom.
+//! Network partitions.
 
 use seedbed_sim::rng::Rng;
 use seedbed_sim::{Fault, Links, NodeId, NodeSet};
 
-use super::holds::{Grip, Hold, join_cut, links_of, list};
+use super::holds::{FaultTarget, Hold, join_cut, links_of, list};
 use super::network::kind_indices;
 use super::random::others;
 use super::select::Resolver;
@@ -15,41 +15,41 @@ use crate::format::{
 const PAIRED_GROUPS_MAX: usize = 8;
 
 impl Resolver<'_> {
-    pub(super) fn grip_partition(&mut self, partition: &Partition) -> Option<Grip> {
-        let grip = self.grip_shape(partition)?;
+    pub(super) fn target_partition(&mut self, partition: &Partition) -> Option<FaultTarget> {
+        let target = self.target_shape(partition)?;
         let names = partition.kinds.as_deref().unwrap_or_default();
         let kinds = kind_indices(names, self.world)?;
-        Some(if kinds.is_empty() { grip } else { only_kinds(grip, &kinds, names) })
+        Some(if kinds.is_empty() { target } else { only_kinds(target, &kinds, names) })
     }
 
-    fn grip_shape(&mut self, partition: &Partition) -> Option<Grip> {
-        let members = &self.director.places.members;
+    fn target_shape(&mut self, partition: &Partition) -> Option<FaultTarget> {
+        let members = &self.director.topology.members;
         Some(match partition.shape() {
-            PartitionShape::Groups(groups) => grip_groups(&self.groups(groups)?),
-            PartitionShape::Isolate(targets) => grip_isolation(&self.targets(targets)?, members),
+            PartitionShape::Groups(groups) => target_groups(&self.groups(groups)?),
+            PartitionShape::Isolate(targets) => target_isolation(&self.targets(targets)?, members),
             PartitionShape::OneWay(Direction { from, to }) => {
                 let groups = self.groups(&[from.clone(), to.clone()])?;
-                grip_one_way(&groups[0], &groups[1])
+                target_one_way(&groups[0], &groups[1])
             }
             PartitionShape::Bridge(targets) => {
-                grip_bridge(&self.targets(targets)?, members, self.rng)
+                target_bridge(&self.targets(targets)?, members, self.rng)
             }
-            PartitionShape::MajoritiesRing => grip_ring(members, self.rng),
+            PartitionShape::MajoritiesRing => target_ring(members, self.rng),
             PartitionShape::Minority => {
                 let most = members.len().saturating_sub(1) / 2;
-                grip_split(1 + self.rng.below(most.max(1) as u64) as usize, members, self.rng)
+                target_split(1 + self.rng.below(most.max(1) as u64) as usize, members, self.rng)
             }
-            PartitionShape::Halves => grip_split(members.len() / 2, members, self.rng),
+            PartitionShape::Halves => target_split(members.len() / 2, members, self.rng),
             PartitionShape::Clients(ClientCut { select, from }) => {
                 let groups = [self.targets(select)?, self.targets(from)?];
-                // No host is isolated by it.
-                grip_cut(describe_groups(&groups), links_across(&groups), Vec::new())
+                // Cutting off clients does not isolate any host.
+                target_cut(describe_groups(&groups), links_across(&groups), Vec::new())
             }
         })
     }
 
-    /// Whom each group means. Of groups that overlap the first has whom they share; `rest` is what
-    /// all of them leave, wherever it stands. None if a group's selector means nobody now.
+    /// Resolves the groups. A host in several groups belongs to the first, and `rest` is resolved
+    /// last. Returns `None` if a selector matches no host.
     fn groups(&mut self, groups: &[Targets]) -> Option<Vec<Vec<NodeId>>> {
         let mut resolved: Vec<Vec<NodeId>> = vec![Vec::new(); groups.len()];
         for wants_rest in [false, true] {
@@ -70,24 +70,24 @@ impl Resolver<'_> {
     }
 }
 
-/// The same for messages of some kinds. No host is isolated then.
-fn only_kinds(mut grip: Grip, kinds: &[u16], names: &[String]) -> Grip {
-    for hold in &mut grip.holds {
+/// Restricts a partition to some message kinds. Its hosts no longer count as isolated.
+fn only_kinds(mut target: FaultTarget, kinds: &[u16], names: &[String]) -> FaultTarget {
+    for hold in &mut target.holds {
         if let Fault::Cut(links) = &mut hold.fault {
             *hold = Hold::of_links(Fault::CutKinds(std::mem::take(links), kinds.to_vec()));
         }
     }
-    Grip { text: format!("{} of {}", grip.text, names.join(", ")), ..grip }
+    FaultTarget { text: format!("{} of {}", target.text, names.join(", ")), ..target }
 }
 
-fn grip_cut(text: String, links: Links, groups: Vec<Vec<NodeId>>) -> Grip {
-    Grip { text, holds: vec![Hold { groups, ..Hold::of_links(Fault::Cut(links)) }] }
+fn target_cut(text: String, links: Links, groups: Vec<Vec<NodeId>>) -> FaultTarget {
+    FaultTarget { text, holds: vec![Hold { groups, ..Hold::of_links(Fault::Cut(links)) }] }
 }
 
-pub(super) fn grip_groups(groups: &[Vec<NodeId>]) -> Grip {
+pub(super) fn target_groups(groups: &[Vec<NodeId>]) -> FaultTarget {
     let hosts = |group: &Vec<NodeId>| group.iter().copied().filter(|it| !it.is_client()).collect();
     let held = groups.iter().map(hosts).collect();
-    grip_cut(describe_groups(groups), links_across(groups), held)
+    target_cut(describe_groups(groups), links_across(groups), held)
 }
 
 fn describe_groups(groups: &[Vec<NodeId>]) -> String {
@@ -114,19 +114,18 @@ fn links_across(groups: &[Vec<NodeId>]) -> Links {
     links
 }
 
-/// Each of these is cut off from every other host, by a hold of its own: to heal one of them does
-/// not reconnect it with another.
-pub(super) fn grip_isolation(hosts: &[NodeId], members: &NodeSet) -> Grip {
+/// Isolates each host with a separate hold, so that healing one leaves the others fully isolated.
+pub(super) fn target_isolation(hosts: &[NodeId], members: &NodeSet) -> FaultTarget {
     let cut = |host: NodeId| Fault::Cut(links_of(&[host], members));
-    Grip::of_hosts("partition isolates", hosts, cut)
+    FaultTarget::of_hosts("partition isolates", hosts, cut)
 }
 
-pub(super) fn grip_one_way(from: &[NodeId], to: &[NodeId]) -> Grip {
+pub(super) fn target_one_way(from: &[NodeId], to: &[NodeId]) -> FaultTarget {
     let text = format!("partition {} -x-> {}", list(from), list(to));
-    grip_cut(text, Links::between(&NodeSet::new(from), &NodeSet::new(to)), Vec::new())
+    target_cut(text, Links::between(&NodeSet::new(from), &NodeSet::new(to)), Vec::new())
 }
 
-/// These hosts in drawn order, divided after the first `size`, and each part sorted.
+/// Splits the hosts randomly into two sorted groups. The first has `size` hosts.
 fn split(hosts: &[NodeId], size: usize, rng: &mut Rng) -> [Vec<NodeId>; 2] {
     let mut first = hosts.to_vec();
     rng.shuffle(&mut first);
@@ -136,30 +135,29 @@ fn split(hosts: &[NodeId], size: usize, rng: &mut Rng) -> [Vec<NodeId>; 2] {
     [first, others]
 }
 
-/// So many drawn hosts on one side, all others on the other.
-fn grip_split(size: usize, members: &[NodeId], rng: &mut Rng) -> Grip {
-    grip_groups(&split(members, size, rng))
+/// Partitions `size` random hosts from the others.
+fn target_split(size: usize, members: &[NodeId], rng: &mut Rng) -> FaultTarget {
+    target_groups(&split(members, size, rng))
 }
 
-/// The others fall into two drawn halves, and the bridges see both. Nobody is isolated.
-pub(super) fn grip_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rng) -> Grip {
+/// Splits the other members into random halves. The bridges stay connected to both.
+pub(super) fn target_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rng) -> FaultTarget {
     let others = others(members, bridges);
     let halves = split(&others, others.len() / 2, rng);
     let text = format!("{} bridged by {}", describe_groups(&halves), list(bridges));
-    grip_cut(text, links_across(&halves), Vec::new())
+    target_cut(text, links_across(&halves), Vec::new())
 }
 
-/// How far each host of a ring sees to both sides: just so far that it sees a majority, itself
-/// included.
+/// The number of neighbours on each side that a host in a ring needs to form a majority.
 ///
-/// A window of `2 * reach + 1` hosts that is smaller than the ring is another one for each host, so
-/// no two see the same majority. Of two and three hosts every window is the whole ring.
+/// If a window of `2 * reach + 1` hosts is smaller than the ring, each host has a different
+/// majority. With two or three hosts, every window is the whole ring.
 fn ring_reach(hosts: usize) -> usize {
     (hosts / 2).div_ceil(2)
 }
 
-/// Each host sees a majority of its own; none if there are too few hosts for that.
-pub(super) fn grip_ring(members: &[NodeId], rng: &mut Rng) -> Grip {
+/// Connects each host to a different majority. Cuts no links if there are too few hosts.
+pub(super) fn target_ring(members: &[NodeId], rng: &mut Rng) -> FaultTarget {
     let mut ring = members.to_vec();
     rng.shuffle(&mut ring);
     let mut links = Vec::new();
@@ -171,7 +169,7 @@ pub(super) fn grip_ring(members: &[NodeId], rng: &mut Rng) -> Grip {
             }
         }
     }
-    grip_cut(format!("partition ring of majorities {}", list(&ring)), links.into(), Vec::new())
+    target_cut(format!("partition ring of majorities {}", list(&ring)), links.into(), Vec::new())
 }
 
 #[cfg(test)]
@@ -182,8 +180,8 @@ mod tests {
 
     use super::*;
 
-    fn cut_links(grip: &Grip) -> Vec<(NodeId, NodeId)> {
-        match &grip.holds[0].fault {
+    fn cut_links(target: &FaultTarget) -> Vec<(NodeId, NodeId)> {
+        match &target.holds[0].fault {
             Fault::Cut(links) => links.iter().collect(),
             other => panic!("{other:?}"),
         }
@@ -193,7 +191,7 @@ mod tests {
         (0..count).map(NodeId::host).collect()
     }
 
-    /// Whom a host can both hear and reach, itself included.
+    /// The hosts connected to `host` in both directions, including itself.
     fn seen(host: NodeId, members: &[NodeId], cut: &[(NodeId, NodeId)]) -> VecSet<NodeId> {
         let sees =
             |other: &&NodeId| !cut.contains(&(host, **other)) && !cut.contains(&(**other, host));
@@ -205,24 +203,24 @@ mod tests {
         let mut rng = Streams::new(1).open(Purpose::Fault, 0);
         for count in 4..40 {
             let members = hosts(count);
-            let cut = cut_links(&grip_ring(&members, &mut rng));
+            let cut = cut_links(&target_ring(&members, &mut rng));
             let views: VecSet<_> = members.iter().map(|host| seen(*host, &members, &cut)).collect();
             assert_eq!(views.len(), members.len(), "{count} hosts: no two see the same");
             for view in &views {
                 assert!(view.len() > members.len() / 2, "{count} hosts: {view:?}");
-                // The least that is symmetric: one more where a majority is even.
+                // Windows are symmetric, so an even majority needs one more host.
                 assert!(view.len() <= members.len() / 2 + 2, "{count} hosts: {view:?}");
             }
         }
         for count in 0..4 {
-            assert_eq!(cut_links(&grip_ring(&hosts(count), &mut rng)), []);
+            assert_eq!(cut_links(&target_ring(&hosts(count), &mut rng)), []);
         }
     }
 
     #[test]
     fn each_link_between_many_groups_is_cut_once() {
         let groups: Vec<_> = hosts(74).chunks(2).map(<[NodeId]>::to_vec).collect();
-        let cut = cut_links(&grip_groups(&groups));
+        let cut = cut_links(&target_groups(&groups));
         assert!(cut.iter().all(|(from, to)| from.index() / 2 != to.index() / 2));
         assert_eq!([cut.len(), cut.iter().collect::<VecSet<_>>().len()], [74 * 72; 2]);
     }
@@ -233,7 +231,7 @@ mod tests {
         for count in 3..12_u32 {
             let members = hosts(count);
             let bridge = members[1];
-            let cut = cut_links(&grip_bridge(&[bridge], &members, &mut rng));
+            let cut = cut_links(&target_bridge(&[bridge], &members, &mut rng));
             assert_eq!(seen(bridge, &members, &cut).len(), members.len());
             let smaller = (members.len() - 1) / 2;
             let sizes: VecSet<usize> = members

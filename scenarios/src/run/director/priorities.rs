@@ -1,8 +1,8 @@
-//! Links with priorities: they decide which of two messages comes first, not chance alone.
+//! Random link priorities, which produce message orders that random latency rarely does.
 //!
-//! After Burckhardt et al., *A randomized scheduler with probabilistic guarantees of finding bugs*,
-//! ASPLOS 2010. Their threads are our directed links; one that is behind another there is slower
-//! here; and where they take one thread back at a few moments, all links are dealt anew.
+//! This adapts PCT: Burckhardt et al., *A randomized scheduler with probabilistic guarantees of
+//! finding bugs*, ASPLOS 2010. Directed links take the place of threads, and a lower priority means
+//! a longer delay. At each change point, all links get new priorities.
 
 use seedbed_sim::rng::Purpose;
 use seedbed_sim::{Distribution, Fault, Links, Shaping, SimTime};
@@ -12,34 +12,32 @@ use super::network::describe_delay;
 use super::{Action, Director};
 use crate::run::world::World;
 
-/// How the kind is named in records and traces.
+/// The fault kind in records and traces.
 const KIND: &str = "priorities";
-/// So many priorities there are: each is twice as slow as the one before it, and the first is not
-/// slowed at all.
+/// The number of priorities. The highest adds no delay. From the second on, the delay doubles.
 const CLASSES: usize = 8;
-/// How slow the last one is at least. At most it is 2^7 times that, which is longer than any
-/// protocol here waits for an answer.
+/// The minimum delay of the lowest priority. The maximum is 2^7 times as long, which exceeds the
+/// reply timeouts of all standard protocols.
 const LAST_MIN_NS: u64 = 10_000_000;
 
 impl Director {
-    /// Deals priorities now, and so many times again before the heal.
-    pub(super) fn deal_from_now_on(&mut self, times: u32, world: &mut World) {
+    /// Schedules one assignment at the start, and `times` more before the heal.
+    pub(super) fn schedule_priorities(&mut self, times: u32, world: &mut World) {
         let until = self.heal_at.map_or(0, SimTime::nanos).max(1);
         let mut rng = self.streams.open_named(Purpose::Fault, u64::MAX, KIND);
-        self.schedule(world, SimTime::ZERO, Action::Deal(0));
+        self.schedule(world, SimTime::ZERO, Action::Prioritize(0));
         for number in 1..=times {
-            self.schedule(world, SimTime::from_nanos(rng.below(until)), Action::Deal(number));
+            self.schedule(world, SimTime::from_nanos(rng.below(until)), Action::Prioritize(number));
         }
     }
 
-    /// Gives each link between hosts a drawn priority, whatever it had before. What the deal of a
-    /// number draws depends on no other fault.
-    pub(super) fn deal_priorities(&mut self, number: u32, world: &mut World) {
-        if let Some(before) = self.dealt.take() {
+    /// Gives each link between hosts a new random priority, independently of other faults.
+    pub(super) fn assign_priorities(&mut self, number: u32, world: &mut World) {
+        if let Some(before) = self.link_priorities.take() {
             self.release(before, world);
         }
         let mut rng = self.streams.open_named(Purpose::Fault, u64::from(number), KIND);
-        let members = &self.places.members;
+        let members = &self.topology.members;
         let mut links: Vec<_> = Links::between(members, members).iter().collect();
         rng.shuffle(&mut links);
         let last_ns = LAST_MIN_NS << rng.below(8);
@@ -58,10 +56,10 @@ impl Director {
             }
         }
         let last = describe_delay(&Distribution::Constant(last_ns));
-        let text = format!("priorities of links, the last {last} slower");
+        let text = format!("link priorities with delays of up to {last}");
         if !holds.is_empty() {
             self.activate(KIND, text, holds, None, world);
-            self.dealt = Some(self.activated);
+            self.link_priorities = Some(self.activated);
             *self.effects.entry(KIND).or_default() += 1;
         }
     }

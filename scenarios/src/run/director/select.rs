@@ -1,4 +1,4 @@
-//! Selectors: whom a fault means at the moment at which it fires.
+//! Resolves selectors to hosts at the time when a fault fires.
 
 use std::collections::BTreeSet;
 
@@ -8,21 +8,20 @@ use seedbed_sim::rng::Rng;
 use super::Director;
 use super::random::draw_hosts;
 use crate::format::{Selector, Targets};
-use crate::run::places::distinct;
+use crate::run::topology::distinct;
 use crate::run::world::World;
 
-/// Resolves selectors at one moment, and with them what faults take.
+/// Resolves selectors and fault targets against the current state of the run.
 pub(crate) struct Resolver<'a> {
     pub(crate) director: &'a Director,
     pub(crate) world: &'a World,
     pub(crate) rng: &'a mut Rng,
-    /// Those that other groups of the same fault have: nobody is drawn from them, and they are not
-    /// among the rest.
+    /// Hosts in other groups of the same fault. Random selectors and `rest` exclude them.
     pub(crate) taken: BTreeSet<NodeId>,
 }
 
 impl Resolver<'_> {
-    /// Whom any of the selectors mean, each once; none if one of them means nobody now.
+    /// The distinct hosts and clients that the selectors match. `None` if a selector has no match.
     pub(crate) fn targets(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
         let mut found = Vec::new();
         for selector in &targets.0 {
@@ -35,17 +34,17 @@ impl Resolver<'_> {
         Some(distinct(found))
     }
 
-    /// The hosts that selectors match now, without clients; none if one of them matches no host.
+    /// Like [`Resolver::targets`], without clients.
     pub(super) fn hosts(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
         let mut hosts = self.targets(targets)?;
         hosts.retain(|host| !host.is_client());
         Some(hosts)
     }
 
-    /// Whom one selector means. A protocol's selector names its preferred host.
+    /// Resolves one selector. A protocol's selector yields only its preferred host.
     pub(crate) fn selector(&mut self, selector: &Selector) -> Vec<NodeId> {
-        if let Some(mut fixed) = self.director.places.fixed(selector) {
-            // Who is named is meant wherever it is; a set of hosts is of those that take part.
+        if let Some(mut fixed) = self.director.topology.fixed(selector) {
+            // A host name always matches. Sets only include hosts that are currently members.
             if !matches!(selector, Selector::Host(_)) {
                 fixed.retain(|host| host.is_client() || self.world.takes_part(*host));
             }
@@ -65,7 +64,7 @@ impl Resolver<'_> {
             Selector::Protocol { name, offset } | Selector::Named { name, offset } => {
                 self.stepped(&self.world.select(name), *offset)
             }
-            // Fixed, above.
+            // Handled above.
             Selector::Host(_)
             | Selector::Hosts(..)
             | Selector::Client(_)
@@ -76,8 +75,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Every host that any of the selectors mean, a protocol's selectors in full: whom a drawn
-    /// fault may strike.
+    /// All matches of the selectors. Here a protocol's selector yields all its hosts.
     pub(crate) fn pool(&mut self, targets: &Targets) -> Vec<NodeId> {
         let mut pool = Vec::new();
         for selector in &targets.0 {
@@ -97,23 +95,22 @@ impl Resolver<'_> {
         if offset == 0 {
             return vec![first];
         }
-        // Cyclically. A host that takes no part stands before the first that does.
+        // The offset wraps around. For a non-member, it counts from the first member.
         let members: Vec<NodeId> = self.members().collect();
         let position = members.iter().position(|member| *member == first).unwrap_or(0);
         let found = members.get((position + offset as usize) % members.len().max(1));
         found.copied().into_iter().collect()
     }
 
-    /// The hosts that take part now.
     fn members(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.director.places.hosts.iter().copied().filter(|host| self.world.takes_part(*host))
+        self.director.topology.hosts.iter().copied().filter(|host| self.world.takes_part(*host))
     }
 
     fn free(&self) -> Vec<NodeId> {
         self.members().filter(|host| !self.taken.contains(host)).collect()
     }
 
-    /// Draws so many of the hosts that are not taken.
+    /// Chooses `count` random hosts that are not in `taken`.
     fn draw(&mut self, count: usize) -> Vec<NodeId> {
         draw_hosts(count, &self.free(), self.rng)
     }

@@ -1,5 +1,5 @@
-//! Faults that take effect later than they are placed: a crash that waits for its moment, a slow
-//! processor that has not made any handler slower yet. They are counted when the kernel reports the
+//! Faults that take effect some time after their injection. A crash may wait for its crash point,
+//! and a slow CPU has no effect until a handler runs. They are counted when the kernel reports the
 //! effect.
 
 use std::time::Duration;
@@ -7,58 +7,60 @@ use std::time::Duration;
 use seedbed_sim::{Fault, HoldId, NodeId, SimTime};
 
 use super::holds::Hold;
-use super::hosts::grip_crash;
-use super::{Action, Director, Fired, Firing, PATIENCE};
+use super::hosts::target_crash;
+use super::{Action, Director, FireResult, Firing, SELECTOR_TIMEOUT};
 use crate::run::build::duration;
 use crate::run::world::World;
 
-/// How long a drawn crash waits for a write to fall into. Where none comes it strikes all the same:
-/// not every protocol writes, and no seed is without faults by accident.
-pub(super) const WRITE_PATIENCE: Duration = Duration::from_millis(100);
+/// The time that a random crash waits for a write. After that the host crashes anyway, because some
+/// protocols never write.
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A fault whose effect is to come.
+/// An injected fault that has not taken effect yet.
 #[derive(Clone, Debug)]
-pub(super) struct Waiting {
+pub(super) struct PendingFault {
     firing: Firing,
     text: String,
-    /// The entry among the faults that hold something.
+    /// The key in `Director::active`.
     active: u64,
     /// The host that will be down, if it is a crash.
     crashes: Option<NodeId>,
 }
 
 impl Director {
-    /// Waits for the effect of the fault that was taken last.
+    /// Waits for the effect of the most recently activated fault.
     pub(super) fn await_effect(&mut self, firing: &Firing, world: &mut World) {
         let active = self.activated;
         let text = self.active[&active].text.clone();
         for (id, hold) in self.active[&active].holds.clone().into_values() {
             let crashes = hold.host.filter(|_| matches!(hold.fault, Fault::CrashAt(..)));
-            let waiting = Waiting { firing: *firing, text: text.clone(), active, crashes };
+            let waiting = PendingFault { firing: *firing, text: text.clone(), active, crashes };
             self.waiting.insert(id, waiting);
             if crashes.is_some() {
-                let patience = if firing.is_drawn { WRITE_PATIENCE } else { PATIENCE };
+                let patience = if firing.is_drawn { WRITE_TIMEOUT } else { SELECTOR_TIMEOUT };
                 self.schedule(world, world.now() + patience, Action::GiveUp { hold: id });
             }
         }
     }
 
-    /// The kernel says that a fault which waited has taken effect.
+    /// Handles the kernel's report that a pending fault has taken effect.
     pub(crate) fn on_struck(&mut self, hold: HoldId, world: &mut World) {
-        // A heal may have been faster.
-        let Some(Waiting { firing, text, active, crashes }) = self.waiting.remove(&hold) else {
+        // A heal may already have ended the fault.
+        let Some(PendingFault { firing, text, active, crashes }) = self.waiting.remove(&hold)
+        else {
             return;
         };
-        // Of several hosts that one firing strikes only the first counts.
-        let number = Some((firing.leaf, firing.number));
+        // A firing counts once, even if it affects several hosts.
+        let number = Some((firing.fault_id, firing.number));
         if self.counted != number {
             self.counted = number;
             self.count(&firing);
         }
-        self.tell_drawn(&firing, &text, world);
+        self.report_random(&firing, &text, world);
         let Some(host) = crashes else { return };
-        let for_how_long = firing.lasts.map(|time| format!(" for {time}")).unwrap_or_default();
-        world.trace_fault(firing.kind, &format!("{text} strikes{for_how_long}"));
+        let for_how_long =
+            firing.lasts.map(|time| format!(" for {}", time.approximate())).unwrap_or_default();
+        world.trace_fault(firing.kind, &format!("{text} takes effect{for_how_long}"));
         if let Some(active) = self.active.get_mut(&active) {
             active.since = world.now();
             active.holds.clear();
@@ -69,29 +71,33 @@ impl Director {
         }
     }
 
-    /// The moment of a crash has not come. A drawn one strikes without it.
+    /// Handles a crash point that was not reached in time. A random crash then happens immediately.
     pub(super) fn give_up(&mut self, hold: HoldId, world: &mut World) {
-        let Some(Waiting { firing, text, active, crashes }) = self.waiting.remove(&hold) else {
+        let Some(PendingFault { firing, text, active, crashes }) = self.waiting.remove(&hold)
+        else {
             return;
         };
-        // What no longer holds has been healed.
+        // A heal may already have ended the fault.
         if self.forget(active, world.now()).is_none() {
             return;
         }
         world.release(hold);
         if !firing.is_drawn {
-            return world.trace_fault(firing.kind, &format!("{text} in vain"));
+            return world.trace_fault(
+                firing.kind,
+                &format!("{text} is cancelled: the crash point was not reached"),
+            );
         }
-        let grip = grip_crash(crashes.as_slice(), None);
-        let text = grip.text.clone();
-        if self.take(&firing, grip, world) == Fired::Took {
+        let target = target_crash(crashes.as_slice(), None);
+        let text = target.text.clone();
+        if self.take(&firing, target, world) == FireResult::Effective {
             self.count(&firing);
-            self.tell_drawn(&firing, &text, world);
+            self.report_random(&firing, &text, world);
         }
     }
 
-    /// Everything heals: crashes that wait for their moment are released.
-    pub(super) fn call_off(&mut self, world: &mut World) {
+    /// Cancels pending crashes at the final heal.
+    pub(super) fn cancel_pending(&mut self, world: &mut World) {
         for (hold, waiting) in std::mem::take(&mut self.waiting) {
             if waiting.crashes.is_some() {
                 self.forget(waiting.active, world.now());
@@ -100,12 +106,12 @@ impl Director {
         }
     }
 
-    /// Whether there is time for a drawn crash to wait before everything heals.
-    pub(super) fn has_patience(&self, now: SimTime) -> bool {
-        self.heal_at.is_none_or(|heal_at| now + WRITE_PATIENCE < heal_at)
+    /// Whether a random crash has time to wait for a write before the final heal.
+    pub(super) fn can_wait_for_write(&self, now: SimTime) -> bool {
+        self.heal_at.is_none_or(|heal_at| now + WRITE_TIMEOUT < heal_at)
     }
 
-    /// The hosts on which a crash waits for its moment.
+    /// The hosts with a pending crash.
     pub(super) fn awaited_crashes(&self) -> Vec<NodeId> {
         self.waiting.values().filter_map(|waiting| waiting.crashes).collect()
     }

@@ -1,32 +1,31 @@
-//! `ask` and `answered`: what hosts say to an operator.
+//! The `ask` and `answered` steps, which check the replies of hosts.
 
 use std::time::Duration;
 
 use seedbed_sim::{NodeId, Retry, SimTime};
 use serde_json::Value;
 
-use super::program::{Done, Program};
+use super::program::{Program, StepResult};
 use crate::format::{Answered, Ask};
 use crate::run::build::duration;
 use crate::run::world::Reply;
 
-/// How long a host may take before the next one is asked.
+/// The timeout after which the next host is tried.
 const ATTEMPT_MAX: Duration = Duration::from_millis(250);
-/// How long it waits after a refusal.
+/// The delay before a retry.
 const PAUSE: Duration = Duration::from_millis(10);
-/// So many letters of a value are told.
+/// The maximum number of characters of a value in a message.
 const BRIEF_MAX: usize = 100;
-/// How often it looks whether there is an answer.
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Program<'_, '_, '_> {
-    pub(super) async fn ask(&mut self, step: &Ask, path: &str) -> Done {
+    pub(super) async fn ask(&mut self, step: &Ask, path: &str) -> StepResult {
         let op = self.draw_op(&step.op);
         let begun = self.now();
         let deadline = begun + duration(step.within);
         let hosts = match &step.among {
-            Some(among) => self.resolve_patiently(among).await.unwrap_or_default(),
-            None => self.desk().driver.director.places.members.to_vec(),
+            Some(among) => self.wait_for_match(among).await.unwrap_or_default(),
+            None => self.shared().driver.director.topology.members.to_vec(),
         };
         let hosts: Vec<NodeId> = hosts.into_iter().filter(|host| !host.is_client()).collect();
         if hosts.is_empty() {
@@ -34,10 +33,10 @@ impl Program<'_, '_, '_> {
         }
         let before = self.answered_last.take();
         let parsed = self.parse_op(&op, path);
-        let number = self.desk().driver.world.ask(parsed, before.map(|(number, _)| number));
+        let number = self.shared().driver.world.ask(parsed, before.map(|(number, _)| number));
         let first = before.map(|(_, host)| host).filter(|host| hosts.contains(host));
         let Some((host, ret)) = self.answer_of(&hosts, first, number, deadline).await else {
-            self.desk().driver.world.give_up(number);
+            self.shared().driver.world.give_up(number);
             let message = format!("{} was not answered within {}", brief(&op), step.within);
             return self.fail("ask", path, &message);
         };
@@ -58,7 +57,7 @@ impl Program<'_, '_, '_> {
         }
     }
 
-    /// Asks one host after the other; returns the answer, and whose it is.
+    /// Tries the hosts in turn. Returns the host that replied, and its reply.
     async fn answer_of(
         &mut self,
         hosts: &[NodeId],
@@ -66,13 +65,13 @@ impl Program<'_, '_, '_> {
         number: u64,
         deadline: SimTime,
     ) -> Option<(NodeId, Value)> {
-        // Whether the service can tell a repeated operation from a new one.
-        let repeats = self.desk().driver.world.service.retry() == Retry::SameOperation;
+        // Retries are only safe if the service deduplicates operations.
+        let repeats = self.shared().driver.world.service.retry() == Retry::SameOperation;
         let mut next = hosts.iter().copied().cycle();
         let mut host = first.or_else(|| next.next())?;
         loop {
-            let attempt = if self.desk().driver.world.hand_over(number, host) {
-                // Whoever cannot ask again waits for this host.
+            let attempt = if self.shared().driver.world.hand_over(number, host) {
+                // Without retries, wait for this host until the deadline.
                 let until = if repeats { self.now() + ATTEMPT_MAX } else { deadline };
                 self.attempt(number, until.min(deadline)).await
             } else {
@@ -94,33 +93,34 @@ impl Program<'_, '_, '_> {
     }
 
     async fn attempt(&mut self, number: u64, until: SimTime) -> Reply {
-        self.pass(Duration::ZERO).await;
-        let reply = self.poll(until, LOOK, |it| it.desk().driver.world.reply(number)).await;
+        self.sleep(Duration::ZERO).await;
+        let reply =
+            self.poll(until, POLL_INTERVAL, |it| it.shared().driver.world.reply(number)).await;
         reply.unwrap_or_else(|| {
-            self.desk().driver.world.doubt(number);
+            self.shared().driver.world.abandon_attempt(number);
             Reply::Lost
         })
     }
 
-    pub(super) async fn answered(&mut self, step: &Answered, path: &str) -> Done {
+    pub(super) async fn answered(&mut self, step: &Answered, path: &str) -> StepResult {
         let numbers = self.reference(&step.reference).map(|found| found.numbers.clone());
         let numbers = numbers.unwrap_or_default();
         let deadline = self.now() + duration(step.within);
-        self.pass(Duration::ZERO).await;
+        self.sleep(Duration::ZERO).await;
         let all = numbers.len();
         let mut open = 0;
         let look = |it: &mut Self| {
-            let replies = numbers.iter().map(|number| it.desk().driver.world.reply(*number));
+            let replies = numbers.iter().map(|number| it.shared().driver.world.reply(*number));
             let replies: Vec<Option<Reply>> = replies.collect();
             open = replies.iter().filter(|reply| reply.is_none()).count();
             let is_done = |reply: &&Option<Reply>| matches!(reply, Some(Reply::Returned(_)));
             let done = replies.iter().filter(is_done).count();
             match step.done {
                 Some(false) if done > 0 => {
-                    Some(Err(format!("{done} of {all} operations took place")))
+                    Some(Err(format!("{done} of {all} operations succeeded")))
                 }
                 Some(true) if open == 0 && done < all => {
-                    Some(Err(format!("only {done} of {all} operations took place")))
+                    Some(Err(format!("only {done} of {all} operations succeeded")))
                 }
                 _ => (open == 0).then_some(Ok(())),
             }
@@ -132,7 +132,6 @@ impl Program<'_, '_, '_> {
     }
 }
 
-/// The beginning of a value that may be long.
 fn brief(value: &Value) -> String {
     let text = value.to_string();
     match text.char_indices().nth(BRIEF_MAX) {

@@ -1,38 +1,38 @@
-//! `committed` and `not_committed`.
+//! The `committed` and `not_committed` steps.
 
 use serde_json::Value;
 
-use super::agree::LOOK;
-use super::program::{Done, Program, Reference};
+use super::agree::POLL_INTERVAL;
+use super::program::{Program, Reference, StepResult};
 use crate::format::{Committed, NotCommitted};
 use crate::run::build::duration;
 use crate::run::director::POLL;
 
 impl Program<'_, '_, '_> {
-    pub(super) async fn committed(&mut self, step: &Committed, path: &str) -> Done {
+    pub(super) async fn committed(&mut self, step: &Committed, path: &str) -> StepResult {
         let deadline = self.now() + duration(step.within);
         let mut lacking = None;
         let is_done = |it: &mut Self| {
             lacking = it.lacking(step, path);
             lacking.is_none().then_some(())
         };
-        self.poll(deadline, LOOK, is_done).await;
+        self.poll(deadline, POLL_INTERVAL, is_done).await;
         lacking.map_or(Ok(()), |lacking| self.fail("committed", path, &lacking))
     }
 
-    /// What too few hosts have applied yet, in words.
+    /// Describes the first required operation that too few hosts have applied.
     fn lacking(&self, step: &Committed, path: &str) -> Option<String> {
         let op = step.op.as_ref().map(|op| self.canonical(op, path));
-        let (wanted, desk) = (step.on as usize, self.desk());
-        let ledger = desk.books.borrow();
+        let (wanted, shared) = (step.on as usize, self.shared());
+        let ledger = shared.ledger.borrow();
         let too_few = |index: u64, op: &Value| {
             let count = ledger.count(index, op);
             let message = || format!("{count} of {wanted} hosts applied {op} at index {index}");
             (count < wanted).then(message)
         };
         if let Some(op) = op {
-            let nobody = || format!("no host applied {op}");
-            return ledger.index_of(&op).map_or_else(|| Some(nobody()), |at| too_few(at, &op));
+            let missing = || format!("no host applied {op}");
+            return ledger.index_of(&op).map_or_else(|| Some(missing()), |at| too_few(at, &op));
         }
         if let Some(index) = step.index {
             let counts = ledger.at(index).map(|op| ledger.count(index, op));
@@ -51,9 +51,9 @@ impl Program<'_, '_, '_> {
         }
     }
 
-    pub(super) async fn not_committed(&mut self, step: &NotCommitted, path: &str) -> Done {
+    pub(super) async fn not_committed(&mut self, step: &NotCommitted, path: &str) -> StepResult {
         let deadline = self.now() + duration(step.duration);
-        self.pass(std::time::Duration::ZERO).await;
+        self.sleep(std::time::Duration::ZERO).await;
         match self.poll(deadline, POLL, |it| it.found_committed(step, path)).await {
             Some(message) => self.fail("not-committed", path, &message),
             None => Ok(()),
@@ -62,8 +62,8 @@ impl Program<'_, '_, '_> {
 
     fn found_committed(&self, step: &NotCommitted, path: &str) -> Option<String> {
         let op = step.op.as_ref().map(|op| self.canonical(op, path));
-        let desk = self.desk();
-        let ledger = desk.books.borrow();
+        let shared = self.shared();
+        let ledger = shared.ledger.borrow();
         if let Some(index) = step.index {
             return Some(format!("{} is committed at index {index}", ledger.at(index).next()?));
         }

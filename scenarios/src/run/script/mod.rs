@@ -1,10 +1,8 @@
-//! The operator: takes the steps of a script one after the other, and lets the simulation run
-//! whenever a step waits.
+//! Executes the steps of a script, and advances the simulation whenever a step waits.
 //!
-//! What is taken beside the script is a *program* of its own. Each program is a future that rests
-//! until a moment of virtual time; the operator lets the simulation run to the earliest, and gives
-//! the turn to whose rest ends there. So steps read as straight code, and there is neither a thread
-//! nor a second clock.
+//! The script and each `beside` block are separate *programs*. Each program is a future that sleeps
+//! until some virtual time. The executor advances the simulation to the earliest such time and
+//! polls that program. So steps are sequential code, without threads or a second clock.
 
 mod agree;
 mod ask;
@@ -22,70 +20,70 @@ use std::task::{Context, Poll, Waker};
 
 use seedbed_sim::{NodeId, SimTime, VecMap};
 
-use self::program::{Done, Halt, Program, References};
-use super::books::Books;
-use super::driver::{Driver, Over};
+use self::program::{Halt, Program, References, StepResult};
+use super::driver::{Driver, RunEnd};
+use super::ledger::Ledger;
 use crate::format::Step;
 
-/// What the programs of a script share.
-pub(super) struct Desk<'d, 'w> {
+/// The state that all programs of a script share.
+pub(super) struct SharedState<'d, 'w> {
     driver: &'d mut Driver<'w>,
-    books: Rc<RefCell<Books>>,
-    /// The faults among the steps, by where they stand.
-    leaves: VecMap<String, usize>,
-    /// What a program has begun beside the script, and the operator has not taken up yet.
-    begun: Vec<Begun>,
-    /// Whether what repeats without an end ends with its round.
+    ledger: Rc<RefCell<Ledger>>,
+    /// The ids of the script's faults, by path.
+    faults: VecMap<String, usize>,
+    /// Programs that were spawned but are not scheduled yet.
+    begun: Vec<Spawn>,
+    /// Whether unbounded loops must stop after their current round.
     is_finishing: bool,
-    /// Until when the program rests whose turn it was.
-    rest: Option<Rest>,
-    /// Where the script is.
+    /// The wake-up condition of the program that was just polled.
+    rest: Option<WakeUp>,
+    /// The path of the main program's current step.
     at: String,
     /// The number of steps that all programs have begun.
     steps: u64,
     /// The time of the latest step, and the number of steps before that time.
     instant: (SimTime, u64),
-    /// The number of programs beside the script that have not ended.
+    /// The number of running `beside` programs.
     programs: u32,
 }
 
-/// Steps that are to be taken beside the script.
-struct Begun {
+/// A program that has not started yet.
+struct Spawn {
     steps: Rc<[Step]>,
     path: String,
-    /// What was bound by then, to submissions and to hosts.
+    /// The names that the parent had bound when it spawned the program.
     references: References,
     bound: Bound,
 }
 
-/// Hosts by the names that stand for them.
+/// Hosts, by bound name.
 type Bound = VecMap<String, Vec<NodeId>>;
 
-/// What a program waits for, in the order in which programs go on.
+/// The wake-up condition of a program. Programs resume in the order of this type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rest {
+enum WakeUp {
     Until(SimTime),
     /// Until every other program has ended.
     Alone,
 }
 
-/// A program at work.
-struct Player<'s> {
-    future: Pin<Box<dyn Future<Output = Done> + 's>>,
+/// A running program.
+struct Task<'s> {
+    future: Pin<Box<dyn Future<Output = StepResult> + 's>>,
     bound: Bound,
 }
 
-/// A script at work.
+/// A running script.
 pub(crate) struct Script<'d, 'w> {
-    desk: RefCell<Desk<'d, 'w>>,
+    shared: RefCell<SharedState<'d, 'w>>,
 }
 
 impl<'d, 'w> Script<'d, 'w> {
-    pub(crate) fn new(driver: &'d mut Driver<'w>, books: &Rc<RefCell<Books>>) -> Self {
-        let desk = Desk {
+    pub(crate) fn new(driver: &'d mut Driver<'w>, ledger: &Rc<RefCell<Ledger>>) -> Self {
+        let shared = SharedState {
             driver,
-            books: books.clone(),
-            leaves: VecMap::new(),
+            ledger: ledger.clone(),
+            faults: VecMap::new(),
             begun: Vec::new(),
             is_finishing: false,
             rest: None,
@@ -94,67 +92,65 @@ impl<'d, 'w> Script<'d, 'w> {
             instant: (SimTime::ZERO, 0),
             programs: 0,
         };
-        Script { desk: RefCell::new(desk) }
+        Script { shared: RefCell::new(shared) }
     }
 
-    /// Where the script is.
+    /// The path of the current step.
     pub(crate) fn at(&self) -> String {
-        self.desk.borrow().at.clone()
+        self.shared.borrow().at.clone()
     }
 
-    /// Takes every step, and waits for what is beside them.
-    pub(crate) fn run(&self) -> Result<(), Over> {
-        let steps = self.desk.borrow().driver.scenario.script.clone().into();
+    /// Runs the script and all programs that it spawns.
+    pub(crate) fn run(&self) -> Result<(), RunEnd> {
+        let steps = self.shared.borrow().driver.scenario.script.clone().into();
         let (references, bound) = (References::new(), Bound::new());
-        let script = Begun { steps, path: "script".to_owned(), references, bound };
-        // How many programs there were, and how many turns.
+        let script = Spawn { steps, path: "script".to_owned(), references, bound };
         let (mut programs, mut turns) = (0, 0);
-        // The programs that have not ended, by their rest and the turn in which it began: of two
-        // that rest until the same moment, the first goes on first.
-        let mut resting = BTreeMap::new();
-        let now = || Rest::Until(self.desk.borrow().driver.world.now());
-        resting.insert((now(), turns), self.player(script, programs));
-        while let Some(((rest, _), mut player)) = resting.pop_first() {
+        // Sleeping programs, by wake-up condition and turn. The turn breaks ties in FIFO order.
+        let mut sleeping = BTreeMap::new();
+        let now = || WakeUp::Until(self.shared.borrow().driver.world.now());
+        sleeping.insert((now(), turns), self.task(script, programs));
+        while let Some(((rest, _), mut task)) = sleeping.pop_first() {
             match rest {
-                Rest::Until(time) => self.desk.borrow_mut().driver.advance(time)?,
-                // Several wait for each other.
-                Rest::Alone if !resting.is_empty() => break,
-                Rest::Alone => {}
+                WakeUp::Until(time) => self.shared.borrow_mut().driver.advance(time)?,
+                // Several programs are waiting for each other.
+                WakeUp::Alone if !sleeping.is_empty() => break,
+                WakeUp::Alone => {}
             }
             turns += 1;
-            match self.give_turn(&mut player) {
+            match self.poll_task(&mut task) {
                 Poll::Pending => {
-                    let rest = self.desk.borrow_mut().rest.take();
-                    resting.insert((rest.unwrap_or_else(now), turns), player);
+                    let rest = self.shared.borrow_mut().rest.take();
+                    sleeping.insert((rest.unwrap_or_else(now), turns), task);
                 }
                 Poll::Ready(Ok(())) => {}
-                Poll::Ready(Err(Halt::Over(over))) => return Err(over),
+                Poll::Ready(Err(Halt::RunEnd(over))) => return Err(over),
                 Poll::Ready(Err(Halt::NewTerm)) => {
-                    unreachable!("steps halt for a new term only inside of those that try again")
+                    unreachable!("`in_one_term` handles every `NewTerm`")
                 }
             }
-            let begun = std::mem::take(&mut self.desk.borrow_mut().begun);
+            let begun = std::mem::take(&mut self.shared.borrow_mut().begun);
             for begun in begun {
                 (programs, turns) = (programs + 1, turns + 1);
-                resting.insert((now(), turns), self.player(begun, programs));
+                sleeping.insert((now(), turns), self.task(begun, programs));
             }
         }
         Ok(())
     }
 
-    fn player(&self, begun: Begun, number: u64) -> Player<'_> {
-        let program = Program::new(&self.desk, number, begun.references);
-        Player { future: Box::pin(program.run(begun.steps, begun.path)), bound: begun.bound }
+    fn task(&self, begun: Spawn, number: u64) -> Task<'_> {
+        let program = Program::new(&self.shared, number, begun.references);
+        Task { future: Box::pin(program.run(begun.steps, begun.path)), bound: begun.bound }
     }
 
-    /// Lets a program go on until it rests. While it does, what it has bound is what is bound.
-    fn give_turn(&self, player: &mut Player<'_>) -> Poll<Done> {
+    /// Polls a program, with its own bindings installed in the director.
+    fn poll_task(&self, task: &mut Task<'_>) -> Poll<StepResult> {
         let swap = |bound: &mut Bound| {
-            std::mem::swap(bound, &mut self.desk.borrow_mut().driver.director.bound);
+            std::mem::swap(bound, &mut self.shared.borrow_mut().driver.director.bound);
         };
-        swap(&mut player.bound);
-        let polled = player.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));
-        swap(&mut player.bound);
+        swap(&mut task.bound);
+        let polled = task.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        swap(&mut task.bound);
         polled
     }
 }

@@ -1,4 +1,4 @@
-//! A program: steps in a row, with what they have bound and drawn.
+//! The interpreter for a sequence of script steps.
 
 use std::cell::{RefCell, RefMut};
 use std::future::poll_fn;
@@ -11,87 +11,86 @@ use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{Limit, NodeId, SimTime, VecMap};
 use serde_json::Value;
 
-use super::{Begun, Desk, Rest};
+use super::{SharedState, Spawn, WakeUp};
 use crate::format::{
     Beside, Bind, Fault, If, InOneTerm, RandomValue, Repeat, Selector, SequenceStep, Step,
     StepCondition, Targets, Times, with_random,
 };
 use crate::run::build::{chance, duration};
-use crate::run::director::{PATIENCE, POLL};
-use crate::run::driver::Over;
+use crate::run::director::{POLL, SELECTOR_TIMEOUT};
+use crate::run::driver::RunEnd;
 
-/// Whether steps go on.
-pub(super) type Done = Result<(), Halt>;
+pub(super) type StepResult = Result<(), Halt>;
 
-/// Why steps do not go on.
+/// The reason why a program stops early.
 #[derive(Debug)]
 pub(super) enum Halt {
     /// The run is over.
-    Over(Over),
-    /// A step failed, and the term is not the one in which the steps began.
+    RunEnd(RunEnd),
+    /// A step inside `in_one_term` failed after the term had changed.
     NewTerm,
 }
 
-impl From<Over> for Halt {
-    fn from(over: Over) -> Halt {
-        Halt::Over(over)
+impl From<RunEnd> for Halt {
+    fn from(over: RunEnd) -> Halt {
+        Halt::RunEnd(over)
     }
 }
 
 /// Submissions by their names.
 pub(super) type References = VecMap<String, Reference>;
 
-/// What became of submissions that have a name.
+/// The submissions bound to one name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reference {
-    /// As the kernel counts them.
+    /// The kernel's submission numbers.
     pub(super) numbers: Vec<u64>,
     pub(super) ops: Vec<Value>,
-    /// What was taken up, and where.
+    /// The accepted operations, with their log indices.
     pub(super) taken: Vec<(u64, Value)>,
 }
 
-/// Numbers that are drawn lie below this: every reader of JSON carries them exactly.
+/// The upper bound of random numbers. Every JSON reader represents smaller numbers exactly.
 const NUMBERS: u64 = 1 << 53;
-/// How long a round takes at least that repeats without an end.
+/// The minimum duration of one round of an unbounded loop.
 const ROUND_MIN: Duration = Duration::from_millis(1);
 
-/// The greatest number of programs that run beside the script at once.
+/// The maximum number of concurrent `beside` programs.
 const PROGRAMS_MAX: u32 = 100_000;
 
-/// Steps in a row.
+/// The state of one sequence of steps.
 pub(super) struct Program<'s, 'd, 'w> {
-    pub(super) desk: &'s RefCell<Desk<'d, 'w>>,
+    pub(super) shared: &'s RefCell<SharedState<'d, 'w>>,
     pub(super) rng: Rng,
     pub(super) references: References,
-    /// Whether anybody accepted the last submission.
+    /// Whether any host accepted the last submission.
     pub(super) accepted: bool,
-    /// Where the last one was taken up or agreed on.
+    /// The log index of the last accepted or committed submission.
     pub(super) last_index: u64,
-    /// Whom `agree` asks next.
+    /// The round-robin position of `agree` among the members.
     pub(super) cursor: usize,
-    /// What `ask` was answered last, and by whom.
+    /// The submission number and the replying host of the last `ask`.
     pub(super) answered_last: Option<(u64, NodeId)>,
     /// 0 for the script itself.
     number: u64,
-    /// Those that it draws from.
+    /// The streams from which `rng` was opened.
     streams: Streams,
     /// The round of the innermost repetition.
     round: u64,
-    /// The latest term when steps began that are to be taken in one.
+    /// Inside `in_one_term`: the highest term at the start of the current try.
     term: Option<Option<u64>>,
 }
 
 impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
-    /// The program of a number, the script being 0: each has random numbers of its own.
+    /// Creates a program. Each `number` has its own random stream.
     pub(super) fn new(
-        desk: &'s RefCell<Desk<'d, 'w>>,
+        shared: &'s RefCell<SharedState<'d, 'w>>,
         number: u64,
         references: References,
     ) -> Self {
-        let streams = desk.borrow().driver.director.streams;
+        let streams = shared.borrow().driver.director.streams;
         Program {
-            desk,
+            shared,
             rng: streams.open(Purpose::Script, number),
             references,
             accepted: false,
@@ -105,29 +104,29 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         }
     }
 
-    /// Takes all steps; the script then waits for what is beside it.
-    pub(super) async fn run(mut self, steps: Rc<[Step]>, path: String) -> Done {
+    /// Runs all steps. The main program then waits for the other programs.
+    pub(super) async fn run(mut self, steps: Rc<[Step]>, path: String) -> StepResult {
         self.steps(&steps, &path).await?;
         if self.number == 0 {
             return self.finish().await;
         }
-        self.desk().programs -= 1;
+        self.shared().programs -= 1;
         Ok(())
     }
 
-    /// Boxed, because steps hold steps.
+    /// The future is boxed because steps are recursive.
     pub(super) fn steps<'a>(
         &'a mut self,
         steps: &'a [Step],
         path: &'a str,
-    ) -> Pin<Box<dyn Future<Output = Done> + 'a>> {
+    ) -> Pin<Box<dyn Future<Output = StepResult> + 'a>> {
         Box::pin(async move {
             for (index, step) in steps.iter().enumerate() {
                 let path = format!("{path}[{index}].{}", step.key());
                 if self.number == 0 {
-                    self.desk().at.clone_from(&path);
+                    self.shared().at.clone_from(&path);
                 }
-                self.desk().count_steps(1)?;
+                self.shared().count_steps(1)?;
                 self.follow_seed();
                 self.step(step, &path).await?;
             }
@@ -135,16 +134,16 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         })
     }
 
-    /// Draws from the seed that is in force.
+    /// Reopens the random stream after a reseed.
     fn follow_seed(&mut self) {
-        let streams = self.desk().driver.director.streams;
+        let streams = self.shared().driver.director.streams;
         if streams != self.streams {
             self.streams = streams;
             self.rng = streams.open(Purpose::Script, self.number);
         }
     }
 
-    async fn step(&mut self, step: &Step, path: &str) -> Done {
+    async fn step(&mut self, step: &Step, path: &str) -> StepResult {
         match step {
             Step::Submit(step) => self.submit(step, path).await,
             Step::Ask(step) => self.ask(step, path).await,
@@ -154,7 +153,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             Step::NotCommitted(step) => self.not_committed(step, path).await,
             Step::Wait(wait) => {
                 let time = self.rng.duration(duration(wait.low), duration(wait.high));
-                self.pass(time).await;
+                self.sleep(time).await;
                 Ok(())
             }
             Step::Repeat(step) => self.repeat(step, path).await,
@@ -177,26 +176,26 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             Step::ExpectMemory(step) => self.expect_memory(step, path),
             Step::Bind(names) => self.bind(names, path).await,
             Step::Fault(fault) => self.fault(fault, path).await,
-            // Validation refuses verbs that the service does not bring, and none brings any yet.
+            // No service defines its own steps yet, so validation rejects them all.
             Step::Service(verb) => {
                 panic!(
-                    "{path}: `{}` is no verb: scenarios are validated before they run",
+                    "{path}: unknown step `{}`: scenarios are validated before they run",
                     verb.name
                 )
             }
         }
     }
 
-    async fn either(&mut self, holds: bool, steps: (&[Step], &[Step]), path: &str) -> Done {
+    async fn either(&mut self, holds: bool, steps: (&[Step], &[Step]), path: &str) -> StepResult {
         let (steps, key) = if holds { (steps.0, "steps") } else { (steps.1, "else") };
         self.steps(steps, &format!("{path}.{key}")).await
     }
 
-    async fn repeat(&mut self, step: &Repeat, path: &str) -> Done {
+    async fn repeat(&mut self, step: &Repeat, path: &str) -> StepResult {
         let times = step.times.map(|times| self.draw_times(times));
         let outer = self.round;
         let mut round = 0;
-        while times.map_or(!self.desk().is_finishing, |times| round < times) {
+        while times.map_or(!self.shared().is_finishing, |times| round < times) {
             round += 1;
             self.round = round;
             let begun = self.now();
@@ -219,9 +218,9 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     fn holds(&mut self, step: &If) -> bool {
         match step.condition() {
             StepCondition::Alive(comparison) => {
-                let desk = self.desk();
-                let members = desk.driver.director.places.members.iter();
-                let up = members.filter(|host| desk.driver.world.is_up(**host)).count();
+                let shared = self.shared();
+                let members = shared.driver.director.topology.members.iter();
+                let up = members.filter(|host| shared.driver.world.is_up(**host)).count();
                 comparison.holds(up as u64)
             }
             StepCondition::Connected(comparison) => comparison.holds(self.connected().len() as u64),
@@ -232,7 +231,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 })
             }
             StepCondition::Leader(wanted) => {
-                self.desk().driver.world.select(super::expect::LEADER).is_empty() != wanted
+                self.shared().driver.world.select(super::expect::LEADER).is_empty() != wanted
             }
             StepCondition::Accepted(wanted) => self.accepted == wanted,
             StepCondition::Round(rounds) => rounds.contains(&self.round),
@@ -244,10 +243,10 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         }
     }
 
-    async fn in_one_term(&mut self, step: &InOneTerm, path: &str) -> Done {
+    async fn in_one_term(&mut self, step: &InOneTerm, path: &str) -> StepResult {
         for attempt in 1..=step.tries {
             if attempt > 1 {
-                self.pass(duration(step.pause)).await;
+                self.sleep(duration(step.pause)).await;
             }
             let outer = self.term.replace(self.latest_term());
             let done = self.steps(&step.steps, &format!("{path}(try {attempt}).steps")).await;
@@ -260,46 +259,46 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         self.fail("in-one-term", path, &format!("the term changed in each of {} tries", step.tries))
     }
 
-    /// The latest term that a host is in, if there are terms.
+    /// The highest term of any member, if the protocol has terms.
     fn latest_term(&self) -> Option<u64> {
-        let desk = self.desk();
-        let members = desk.driver.director.places.members.iter();
-        members.filter_map(|host| desk.driver.world.term(*host)).max()
+        let shared = self.shared();
+        let members = shared.driver.director.topology.members.iter();
+        members.filter_map(|host| shared.driver.world.term(*host)).max()
     }
 
-    fn begin_beside(&mut self, step: &Beside, path: &str) -> Done {
-        let mut desk = self.desk();
-        desk.programs += step.programs;
-        if desk.programs > PROGRAMS_MAX {
+    fn begin_beside(&mut self, step: &Beside, path: &str) -> StepResult {
+        let mut shared = self.shared();
+        shared.programs += step.programs;
+        if shared.programs > PROGRAMS_MAX {
             let limit =
                 format!("at most {PROGRAMS_MAX} programs run beside a script. Add a `finish`");
-            return Err(Over::Limit(limit).into());
+            return Err(RunEnd::Limit(limit).into());
         }
         let steps: Rc<[Step]> = step.steps.clone().into();
         for program in 1..=step.programs {
-            let begun = Begun {
+            let begun = Spawn {
                 steps: steps.clone(),
                 path: format!("{path}(program {program}).steps"),
                 references: self.references.clone(),
-                bound: desk.driver.director.bound.clone(),
+                bound: shared.driver.director.bound.clone(),
             };
-            desk.begun.push(begun);
+            shared.begun.push(begun);
         }
         Ok(())
     }
 
-    /// Waits for what is beside the script.
-    async fn finish(&mut self) -> Done {
-        self.desk().is_finishing = true;
-        self.rest(Rest::Alone).await;
-        self.desk().is_finishing = false;
+    /// Waits for all `beside` programs.
+    async fn finish(&mut self) -> StepResult {
+        self.shared().is_finishing = true;
+        self.rest(WakeUp::Alone).await;
+        self.shared().is_finishing = false;
         Ok(())
     }
 
-    async fn bind(&mut self, names: &Bind, path: &str) -> Done {
+    async fn bind(&mut self, names: &Bind, path: &str) -> StepResult {
         let mut found = Vec::new();
         for (name, selector) in names {
-            match self.resolve_patiently(&Targets(vec![selector.clone()])).await {
+            match self.wait_for_match(&Targets(vec![selector.clone()])).await {
                 Some(hosts) => found.push((name.clone(), hosts)),
                 None => {
                     let message = format!("selector `{selector}` matched no host for 5s");
@@ -307,22 +306,22 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 }
             }
         }
-        self.desk().driver.director.bound.extend(found);
+        self.shared().driver.director.bound.extend(found);
         Ok(())
     }
 
-    /// Fires a fault at once; waits for its selector for a while.
-    async fn fault(&mut self, fault: &Fault, path: &str) -> Done {
-        let leaf = self.desk().leaf_of(fault, path);
+    /// Fires a fault as soon as its selectors match, or gives up after a timeout.
+    async fn fault(&mut self, fault: &Fault, path: &str) -> StepResult {
+        let fault_id = self.shared().fault_id_of(fault, path);
         let Fault::Sequence(sequence) = fault else {
-            self.fire(leaf).await;
+            self.fire(fault_id).await;
             return Ok(());
         };
-        // The leaves of its faults follow its own.
-        let mut inner = leaf;
+        // The ids of the nested faults follow the id of the sequence.
+        let mut inner = fault_id;
         for step in &sequence.steps {
             match step {
-                SequenceStep::Wait(time) => self.pass(duration(*time)).await,
+                SequenceStep::Wait(time) => self.sleep(duration(*time)).await,
                 SequenceStep::Fault(_) => {
                     inner += 1;
                     self.fire(inner).await;
@@ -332,34 +331,37 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         Ok(())
     }
 
-    async fn fire(&mut self, leaf: usize) {
-        self.poll(self.now() + PATIENCE, POLL, |it| it.desk().fire(leaf).then_some(())).await;
+    async fn fire(&mut self, fault_id: usize) {
+        self.poll(self.now() + SELECTOR_TIMEOUT, POLL, |it| {
+            it.shared().fire(fault_id).then_some(())
+        })
+        .await;
     }
 
-    /// What the programs share. It is never held while the program rests.
-    pub(super) fn desk(&self) -> RefMut<'s, Desk<'d, 'w>> {
-        self.desk.borrow_mut()
+    /// Borrows the shared state. Never hold the borrow across an `await`.
+    pub(super) fn shared(&self) -> RefMut<'s, SharedState<'d, 'w>> {
+        self.shared.borrow_mut()
     }
 
     pub(super) fn now(&self) -> SimTime {
-        self.desk().driver.world.now()
+        self.shared().driver.world.now()
     }
 
-    /// Lets time pass; with none, lets everything happen that happens at this instant.
-    pub(super) async fn pass(&self, time: Duration) {
+    /// Sleeps for `time`. A zero duration processes the events of the current instant.
+    pub(super) async fn sleep(&self, time: Duration) {
         self.until(self.now().saturating_add(time)).await;
     }
 
     pub(super) async fn until(&self, time: SimTime) {
-        self.rest(Rest::Until(time)).await;
+        self.rest(WakeUp::Until(time)).await;
     }
 
-    /// Gives the turn back to the operator, once.
-    async fn rest(&self, rest: Rest) {
+    /// Yields to the executor once.
+    async fn rest(&self, rest: WakeUp) {
         let mut rest = Some(rest);
         poll_fn(|_| match rest.take() {
             Some(rest) => {
-                self.desk().rest = Some(rest);
+                self.shared().rest = Some(rest);
                 Poll::Pending
             }
             None => Poll::Ready(()),
@@ -367,27 +369,27 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         .await;
     }
 
-    /// An expectation of the script does not hold.
-    pub(super) fn fail(&self, property: &str, path: &str, message: &str) -> Done {
+    /// Reports a failed expectation.
+    pub(super) fn fail(&self, property: &str, path: &str, message: &str) -> StepResult {
         if self.term.is_some_and(|begun| self.latest_term() > begun) {
             return Err(Halt::NewTerm);
         }
-        Ok(self.desk().driver.violated(property, format!("{path}: {message}"))?)
+        Ok(self.shared().driver.violated(property, format!("{path}: {message}"))?)
     }
 
-    /// Whom selectors mean now; none if one of them means nobody.
+    /// Resolves selectors now. Returns `None` if one of them has no match.
     pub(super) fn resolve(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
-        let mut desk = self.desk.borrow_mut();
-        let driver = &mut *desk.driver;
+        let mut shared = self.shared.borrow_mut();
+        let driver = &mut *shared.driver;
         driver.director.resolver(driver.world, &mut self.rng).targets(targets)
     }
 
-    /// Whom selectors mean, as soon as they mean anybody; none after a while.
-    pub(super) async fn resolve_patiently(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
-        self.poll(self.now() + PATIENCE, POLL, |it| it.resolve(targets)).await
+    /// Waits until all selectors match. Returns `None` after a timeout.
+    pub(super) async fn wait_for_match(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
+        self.poll(self.now() + SELECTOR_TIMEOUT, POLL, |it| it.resolve(targets)).await
     }
 
-    /// Looks until something is found, the last time at the deadline.
+    /// Calls `look` periodically until it returns a value. The last call is at the deadline.
     pub(super) async fn poll<T>(
         &mut self,
         deadline: SimTime,
@@ -405,14 +407,14 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 
     /// The hosts that are up and that no partition isolates.
     pub(super) fn connected(&self) -> Vec<NodeId> {
-        let desk = self.desk();
-        let isolated = desk.driver.director.isolated();
-        let members = desk.driver.director.places.members.iter().copied();
-        let is_up = |host: &NodeId| desk.driver.world.is_up(*host);
+        let shared = self.shared();
+        let isolated = shared.driver.director.isolated();
+        let members = shared.driver.director.topology.members.iter().copied();
+        let is_up = |host: &NodeId| shared.driver.world.is_up(*host);
         members.filter(|host| is_up(host) && !isolated.contains(host)).collect()
     }
 
-    /// An operation with what is drawn in it.
+    /// Fills in the random placeholders of an operation.
     pub(super) fn draw_op(&mut self, op: &Value) -> Value {
         let rng = &mut self.rng;
         with_random(op, &mut |value| match value {
@@ -425,35 +427,35 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     }
 }
 
-impl Desk<'_, '_> {
+impl SharedState<'_, '_> {
     /// Applies the limits on events to steps, because a step need not cause an event.
-    pub(super) fn count_steps(&mut self, count: u64) -> Result<(), Over> {
+    pub(super) fn count_steps(&mut self, count: u64) -> Result<(), RunEnd> {
         let (scenario, now) = (self.driver.scenario, self.driver.world.now());
         if now > self.instant.0 {
             self.instant = (now, self.steps);
         }
         self.steps += count;
         if self.steps > scenario.limits.events {
-            Err(Over::at_limit(Limit::Events, scenario))
+            Err(RunEnd::at_limit(Limit::Events, scenario))
         } else if self.steps - self.instant.1 > scenario.limits.events_per_instant {
-            Err(Over::at_limit(Limit::EventsPerInstant, scenario))
+            Err(RunEnd::at_limit(Limit::EventsPerInstant, scenario))
         } else {
             Ok(())
         }
     }
 
-    /// The fault that stands there. Rounds of a repetition are firings of one fault.
-    fn leaf_of(&mut self, fault: &Fault, path: &str) -> usize {
+    /// The id of the fault at `path`. All rounds of a loop share one id.
+    fn fault_id_of(&mut self, fault: &Fault, path: &str) -> usize {
         let place = without_rounds(path);
-        let add = || self.driver.director.add_script_leaf(fault, place.clone());
-        *self.leaves.entry(place.clone()).or_insert_with(add)
+        let add = || self.driver.director.add_script_fault(fault, place.clone());
+        *self.faults.entry(place.clone()).or_insert_with(add)
     }
 
-    /// Fires a fault; false if it found nobody to strike.
-    fn fire(&mut self, leaf: usize) -> bool {
-        // No fault fires after heal.
+    /// Fires a fault. Returns false if a selector matches no host.
+    fn fire(&mut self, fault_id: usize) -> bool {
+        // No fault fires after the final heal.
         let driver = &mut *self.driver;
-        driver.director.healed || driver.director.fire(leaf, driver.world)
+        driver.director.healed || driver.director.fire(fault_id, driver.world)
     }
 }
 

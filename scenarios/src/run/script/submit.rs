@@ -1,29 +1,28 @@
-//! `submit`: hands operations to hosts.
+//! The `submit` step, which passes operations to hosts.
 
 use std::time::Duration;
 
 use seedbed_sim::{NodeId, VecSet};
 use serde_json::Value;
 
-use super::program::{Done, Program, Reference};
+use super::program::{Program, Reference, StepResult};
 use crate::format::{ExpectReply, Submit};
 use crate::run::build::duration;
 use crate::run::director::POLL;
 use crate::run::world::Reply;
 
-/// How long a script waits for a host to say whether it takes an operation: no time at all, unless
-/// the host is busy.
-const TAKING_MAX: Duration = Duration::from_millis(10);
-/// How long it waits for what an operation returns, if it expects something.
+/// The timeout for a host to accept or refuse an operation. Only a busy host needs any time.
+const ACCEPT_TIMEOUT: Duration = Duration::from_millis(10);
+/// The timeout for an expected return value.
 const RETURN_MAX: Duration = Duration::from_secs(2);
 
-/// What a host has taken up, and where.
-pub(super) type Taken = (NodeId, u64, Value);
+/// The accepting host, the log index and the operation.
+pub(super) type Acceptance = (NodeId, u64, Value);
 
 impl Program<'_, '_, '_> {
-    pub(super) async fn submit(&mut self, step: &Submit, path: &str) -> Done {
-        let Some(mut hosts) = self.resolve_patiently(&step.to).await else {
-            return self.fail("submit", path, "there was nobody to submit to for 5s");
+    pub(super) async fn submit(&mut self, step: &Submit, path: &str) -> StepResult {
+        let Some(mut hosts) = self.wait_for_match(&step.to).await else {
+            return self.fail("submit", path, "`to` matched no host for 5s");
         };
         hosts.retain(|host| !host.is_client());
         let times = self.draw_times(step.times);
@@ -34,15 +33,15 @@ impl Program<'_, '_, '_> {
                 if let Some(number) = self.hand_over(*host, &op, path) {
                     submitted.push((time, *host, number, self.canonical(&op, path)));
                 } else {
-                    // The kernel does not count this operation, but drawing it took time.
-                    self.desk().count_steps(1 + op.to_string().len() as u64 / 64)?;
+                    // The kernel does not count this operation, but generating it took real time.
+                    self.shared().count_steps(1 + op.to_string().len() as u64 / 64)?;
                 }
             }
         }
-        let mut taken: Vec<Taken> = Vec::new();
+        let mut taken: Vec<Acceptance> = Vec::new();
         let mut taken_at = VecSet::new();
         for (time, host, number, op) in &submitted {
-            if let Some(index) = self.wait_for_taking(*number).await {
+            if let Some(index) = self.wait_for_accept(*number).await {
                 taken.push((*host, index, op.clone()));
                 taken_at.insert(*time);
             }
@@ -61,59 +60,59 @@ impl Program<'_, '_, '_> {
             }
         }
         if let (Some(time), true) = (step.wait, is_taken) {
-            // Until some host has applied whatever is where the last operation was taken up.
+            // Wait until any host has applied any entry at the index of the last operation.
             let is_applied =
-                |it: &mut Self| it.desk().books.borrow().at(it.last_index).next().map(|_| ());
+                |it: &mut Self| it.shared().ledger.borrow().at(it.last_index).next().map(|_| ());
             self.poll(self.now() + duration(time), POLL, is_applied).await;
         }
         Ok(())
     }
 
-    /// Keeps what became of a submission, under its name if it has one.
+    /// Records the result of a submission, and binds it to `name`.
     pub(super) fn note_submission(
         &mut self,
         name: Option<&str>,
         submitted: Vec<(u64, Value)>,
-        taken: &[Taken],
+        taken: &[Acceptance],
     ) {
         self.accepted = !taken.is_empty();
         let Some(name) = name else { return };
-        let places = taken.iter().map(|(_, index, op)| (*index, op.clone())).collect();
+        let accepted = taken.iter().map(|(_, index, op)| (*index, op.clone())).collect();
         let (numbers, ops) = submitted.into_iter().unzip();
-        self.references.insert(name.to_owned(), Reference { numbers, ops, taken: places });
-        let mut desk = self.desk();
-        let isolated = desk.driver.director.isolated();
+        self.references.insert(name.to_owned(), Reference { numbers, ops, taken: accepted });
+        let mut shared = self.shared();
+        let isolated = shared.driver.director.isolated();
         let hosts = || taken.iter().rev().map(|(host, _, _)| *host);
         let last = hosts().find(|host| !isolated.contains(host)).or(hosts().next());
-        desk.driver.director.bound.insert(name.to_owned(), last.into_iter().collect());
+        shared.driver.director.bound.insert(name.to_owned(), last.into_iter().collect());
     }
 
-    /// Hands an operation to a host; none if it is down.
+    /// Submits an operation to a host. Returns `None` if the host is down.
     pub(super) fn hand_over(&self, host: NodeId, op: &Value, path: &str) -> Option<u64> {
         let op = self.parse_op(op, path);
-        self.desk().driver.world.submit(host, op)
+        self.shared().driver.world.submit(host, op)
     }
 
-    /// An operation as the books have it.
+    /// Normalizes an operation to the form used in the ledger.
     pub(super) fn canonical(&self, op: &Value, path: &str) -> Value {
         let op = self.parse_op(op, path);
-        self.desk().driver.world.service.op_json(&op)
+        self.shared().driver.world.service.op_json(&op)
     }
 
     pub(super) fn parse_op(&self, op: &Value, path: &str) -> seedbed_sim::Value {
-        match self.desk().driver.world.service.parse_op(op) {
+        match self.shared().driver.world.service.parse_op(op) {
             Ok(op) => op,
             Err(error) => panic!("{path}.op: {error}: scenarios are validated before they run"),
         }
     }
 
-    /// Waits until the host has taken the operation or answered it; returns where it was taken up.
-    pub(super) async fn wait_for_taking(&mut self, number: u64) -> Option<u64> {
-        self.pass(Duration::ZERO).await;
-        let deadline = self.now() + TAKING_MAX;
+    /// Waits until the host accepts or answers the operation. Returns the log index if accepted.
+    pub(super) async fn wait_for_accept(&mut self, number: u64) -> Option<u64> {
+        self.sleep(Duration::ZERO).await;
+        let deadline = self.now() + ACCEPT_TIMEOUT;
         let look = |it: &mut Self| {
-            let desk = it.desk();
-            let submitted = desk.driver.world.submission(number);
+            let shared = it.shared();
+            let submitted = shared.driver.world.submission(number);
             let is_known = submitted.accepted.is_some() || submitted.answer.is_some();
             is_known.then_some(submitted.accepted)
         };
@@ -125,9 +124,9 @@ impl Program<'_, '_, '_> {
         &self,
         expect: &ExpectReply,
         (times_taken, times): (u64, u64),
-        (taken, index_before): (&[Taken], u64),
+        (taken, index_before): (&[Acceptance], u64),
         path: &str,
-    ) -> Done {
+    ) -> StepResult {
         let as_wanted = match expect.accepted {
             Some(true) => times_taken == times,
             Some(false) => taken.is_empty(),
@@ -152,9 +151,9 @@ impl Program<'_, '_, '_> {
         self.fail("submit", path, &format!("{message}, expected {indexes}"))
     }
 
-    async fn expect_return(&mut self, wanted: &Value, numbers: &[u64], path: &str) -> Done {
+    async fn expect_return(&mut self, wanted: &Value, numbers: &[u64], path: &str) -> StepResult {
         let returned = |it: &mut Self| {
-            let replies = numbers.iter().map(|number| it.desk().driver.world.reply(*number));
+            let replies = numbers.iter().map(|number| it.shared().driver.world.reply(*number));
             let returned = replies.filter_map(|reply| match reply {
                 Some(Reply::Returned(ret)) => Some(ret),
                 _ => None,
@@ -162,9 +161,9 @@ impl Program<'_, '_, '_> {
             Some(returned.collect::<Vec<Value>>()).filter(|returned| !returned.is_empty())
         };
         let message = match self.poll(self.now() + RETURN_MAX, POLL, returned).await {
-            None => format!("it returned nothing in 2s, expected {wanted}"),
+            None => format!("the operation did not return within 2s, expected {wanted}"),
             Some(returned) => match returned.iter().find(|ret| *ret != wanted) {
-                Some(ret) => format!("it returned {ret}, expected {wanted}"),
+                Some(ret) => format!("the operation returned {ret}, expected {wanted}"),
                 None => return Ok(()),
             },
         };

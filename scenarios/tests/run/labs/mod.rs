@@ -124,7 +124,7 @@ fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
         let claim = comment.strip_prefix(ASSERTS);
         let demands = DEMANDS.contains(&verb.as_str())
             || ["expect", "ret", "not_before"].iter().any(|key| options.get(*key).is_some());
-        // Whoever asks may want the answer, or only the effect.
+        // A request may be made for its reply or only for its effect.
         let is_free = verb == "ask" && !demands;
         assert!(claim.is_some() == demands || is_free, "{place}: does it stand for an assertion?");
         if let Some(claim) = claim {

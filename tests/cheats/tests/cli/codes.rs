@@ -1,15 +1,15 @@
-//! Every exit code, by something that a user would do.
+//! Triggers each exit code with realistic commands.
 
 use std::io::Read;
 use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::Lab;
+use crate::TestDir;
 
 #[test]
 fn zero_when_all_is_as_expected() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "run fine.json");
     lab.expect(0, "sweep fine.json --seeds 5");
@@ -19,12 +19,12 @@ fn zero_when_all_is_as_expected() {
     lab.expect(0, "schema");
     lab.expect(0, "--help");
     lab.expect(0, "--version");
-    assert!(!lab.path("failures").exists(), "nothing failed, nothing is written");
+    assert!(!lab.path("failures").exists(), "passing runs must write no failure files");
 }
 
 #[test]
 fn two_for_a_wrong_command_line() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     for line in [
         "",
@@ -52,28 +52,28 @@ fn two_for_a_wrong_command_line() {
     ] {
         let said = lab.run(line);
         assert_eq!(said.code, 2, "{line}: {}{}", said.stdout, said.stderr);
-        assert!(!said.stderr.is_empty(), "{line}: something must be said");
+        assert!(!said.stderr.is_empty(), "{line}: no error message");
     }
 }
 
 #[test]
 fn a_file_of_another_kind_names_its_command() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fails.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
     lab.write("h.edn", "{:process 0, :type :invoke, :f :read}");
     lab.expect(100, "sweep fails.json --seeds 1 --out out");
     for (line, words) in [
-        ("run .", "a folder: `sweep`"),
+        ("run .", "a folder: use `sweep`"),
         ("run fials.json", "did you mean `fails.json`?"),
         ("sweep fails", "did you mean `fails.json`?"),
         ("replay out/failurs/fails-0.json", "did you mean `out/failures/fails-0.json`?"),
-        ("replay out/results.jsonl", "results: `report`"),
-        ("shrink out/summary.json", "results: `report`"),
-        ("judge fails.json --model kv", "a scenario: `run`"),
-        ("judge fails.json", "a scenario: `run`"),
-        ("report fails.json --plots p", "a scenario: `run`"),
-        ("sweep out/failures/fails-0.json", "a failure file: `replay`"),
-        ("run h.edn", "a history: `judge`"),
+        ("replay out/results.jsonl", "results: use `report`"),
+        ("shrink out/summary.json", "results: use `report`"),
+        ("judge fails.json --model kv", "a scenario: use `run`"),
+        ("judge fails.json", "a scenario: use `run`"),
+        ("report fails.json --plots p", "a scenario: use `run`"),
+        ("sweep out/failures/fails-0.json", "a failure file: use `replay`"),
+        ("run h.edn", "a history: use `judge`"),
     ] {
         lab.expect_words(3, line, words);
     }
@@ -86,7 +86,7 @@ fn a_file_of_another_kind_names_its_command() {
 
 #[test]
 fn scenarios_take_turns_and_a_time_limit_is_not_a_failure() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({}));
     lab.scenario("b.json", "tiny", json!({ "expect": expect_of("no-99", u64::MAX) }));
     let line = format!("sweep . --seeds {} --for 1s --out out", u64::MAX);
@@ -99,14 +99,14 @@ fn scenarios_take_turns_and_a_time_limit_is_not_a_failure() {
 
 #[test]
 fn check_warns_of_unusual_values() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({ "network": { "latency": "25h" } }));
     lab.expect_words(0, "check a.json", "network.latency: 25h is outside the usual range");
 }
 
 #[test]
 fn three_for_a_wrong_file() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.write("no.json", "{");
     lab.scenario("unknown-key.json", "tiny", json!({ "nodez": 3 }));
     lab.scenario("unknown-protocol.json", "tinny", json!({}));
@@ -126,7 +126,7 @@ fn three_for_a_wrong_file() {
 
 #[test]
 fn four_when_nothing_ran() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.write("empty/readme.txt", "nothing here");
     lab.expect(4, "sweep fine.json --seeds 0");
@@ -138,7 +138,7 @@ fn four_when_nothing_ran() {
 
 #[test]
 fn five_without_a_verdict_or_when_nothing_is_proven() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("short.json", "tiny", json!({ "limits": { "events": 3 } }));
     lab.expect(5, "run short.json");
     lab.expect(5, "sweep short.json --seeds 3");
@@ -157,7 +157,7 @@ fn five_without_a_verdict_or_when_nothing_is_proven() {
 
 #[test]
 fn a_hundred_when_a_property_is_violated() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fails.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
     lab.expect(100, "run fails.json");
     lab.expect(100, "sweep fails.json --seeds 3");
@@ -166,12 +166,12 @@ fn a_hundred_when_a_property_is_violated() {
     let said = lab.run("run panics.json");
     assert_eq!(said.code, 100);
     assert!(said.stdout.contains("node-panicked"), "{}", said.stdout);
-    assert!(!said.stderr.contains("panicked at"), "protocols panic in silence: {}", said.stderr);
+    assert!(!said.stderr.contains("panicked at"), "the panic reached stderr: {}", said.stderr);
 }
 
 #[test]
 fn an_expected_violation_is_judged_by_sweeps_and_not_by_runs() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let expect = json!({ "violation": { "property": "no-99", "within_seeds": 30 } });
     let fields = json!({ "params": { "say_99_in": 20 }, "expect": expect });
     lab.scenario("bug.json", "tiny", fields);
@@ -193,16 +193,16 @@ fn expect_of(property: &str, within_seeds: u64) -> Value {
 }
 
 #[test]
-fn a_violation_wins_over_what_is_not_proven() {
-    let lab = Lab::new();
+fn fail_takes_precedence_over_unknown() {
+    let lab = TestDir::new();
     lab.scenario("fails.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
     lab.scenario("short.json", "tiny", json!({ "limits": { "events": 3 } }));
     lab.expect(100, "sweep fails.json short.json --seeds 2");
 }
 
 #[test]
-fn a_reader_that_has_had_enough_is_no_panic() {
-    let lab = Lab::new();
+fn a_closed_stdout_does_not_panic() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     for line in ["list", "schema", "run fine.json", "sweep fine.json --seeds 3", "--help"] {
         let mut child =

@@ -1,16 +1,16 @@
-//! Determinism: five ways to cheat are caught, and what is honest is the same everywhere.
+//! The determinism check detects five sources of non-determinism and accepts deterministic runs.
 
 use serde_json::{Value, json};
 
-use crate::Lab;
+use crate::TestDir;
 
-/// Every cheat says what it saw in its third message, 30 ms after boot.
+/// The non-deterministic value is in the third message, 30 ms after boot.
 fn caught(looks_at: &str) {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("cheat.json", "cheat", json!({ "params": { "looks_at": looks_at } }));
     let said = lab.run("sweep cheat.json --seeds 6 --jobs 1 --check-determinism");
     assert_eq!(said.code, 110, "{looks_at}: {}{}", said.stdout, said.stderr);
-    assert!(said.stderr.contains("determinism is broken: cheat"), "{}", said.stderr);
+    assert!(said.stderr.contains("non-deterministic: cheat"), "{}", said.stderr);
     let event = named_event(&said.stderr);
     let trace = lab.path("trace.jsonl");
     lab.expect(0, "run cheat.json --seed 0 --trace trace.jsonl");
@@ -56,8 +56,8 @@ fn a_thread_local_that_outlives_a_run_is_caught() {
 }
 
 #[test]
-fn an_honest_protocol_is_not_accused() {
-    let lab = Lab::new();
+fn a_deterministic_protocol_is_accepted() {
+    let lab = TestDir::new();
     lab.failing("honest.json");
     lab.expect(100, "sweep honest.json --seeds 40 --jobs 2 --check-determinism");
     lab.scenario("fine.json", "tiny", json!({}));
@@ -66,8 +66,8 @@ fn an_honest_protocol_is_not_accused() {
 }
 
 #[test]
-fn running_twice_catches_what_changes_at_once() {
-    let lab = Lab::new();
+fn replay_detects_non_determinism() {
+    let lab = TestDir::new();
     for looks_at in ["hash-order", "static-counter", "wall-clock"] {
         lab.scenario("cheat.json", "cheat", json!({ "params": { "looks_at": looks_at } }));
         let text = lab.expect(110, "replay cheat.json --seed 1");
@@ -77,7 +77,7 @@ fn running_twice_catches_what_changes_at_once() {
 
 #[test]
 fn the_digest_does_not_depend_on_process_trace_or_history() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     for seed in [0, 1, 2] {
         let digest = |options: &str| {
@@ -94,8 +94,8 @@ fn the_digest_does_not_depend_on_process_trace_or_history() {
 }
 
 #[test]
-fn a_wrong_digest_is_said_to_be_wrong() {
-    let lab = Lab::new();
+fn a_wrong_digest_is_reported() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(110, "replay fine.json --seed 1 --digest 0123456789abcdef");
 }

@@ -1,4 +1,4 @@
-//! What people read. `UPDATE_GOLDEN=1 cargo test` writes the files anew; review the difference.
+//! Golden tests of the output. `UPDATE_GOLDEN=1 cargo test` regenerates the files; review the diff.
 
 use std::env;
 use std::fs;
@@ -6,9 +6,8 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use crate::Lab;
+use crate::TestDir;
 
-/// Compares with a file of the repository.
 pub(crate) fn assert_golden(name: &str, text: &str) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     if env::var_os("UPDATE_GOLDEN").is_some() {
@@ -20,13 +19,13 @@ pub(crate) fn assert_golden(name: &str, text: &str) {
     assert!(wanted == text, "{name} differs; it is now:\n{text}");
 }
 
-/// A page of commands with what they say and how they end.
-pub(crate) fn page(lab: &Lab, lines: &[&str]) -> String {
+/// A transcript of commands with their output and exit codes.
+pub(crate) fn page(lab: &TestDir, lines: &[&str]) -> String {
     let mut page = String::new();
     for line in lines {
         let said = lab.run(line);
         page.push_str(&format!("$ seedbed {line}\n{}", said.stdout));
-        // How fast it was is on stderr, and differs.
+        // Omit the throughput line, which varies between runs.
         for complaint in said.stderr.lines().filter(|line| !line.contains(" seeds/s")) {
             page.push_str(&format!("! {complaint}\n"));
         }
@@ -37,7 +36,7 @@ pub(crate) fn page(lab: &Lab, lines: &[&str]) -> String {
 
 #[test]
 fn runs() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.scenario(
         "fails.json",
@@ -62,7 +61,7 @@ fn runs() {
 
 #[test]
 fn sweeps() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.failing("fails.json");
     lab.scenario("panics.json", "tiny", json!({ "params": { "panic_in": 50 } }));
@@ -94,7 +93,7 @@ fn sweeps() {
 
 #[test]
 fn errors() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.write("no.json", "{ \"name\": ");
     lab.scenario("wrong.json", "tiny", json!({ "nodez": 3, "params": { "say_98_in": 3 } }));
     lab.scenario("fine.json", "tiny", json!({}));
@@ -113,7 +112,7 @@ fn errors() {
 
 #[test]
 fn lists() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let lines = [
         "list",
         "list protocols --format json",

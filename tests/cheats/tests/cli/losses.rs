@@ -1,4 +1,4 @@
-//! What has finished is kept, whatever happens to the rest.
+//! Finished results survive full disks, hangs, signals and invalid files.
 #![cfg(unix)]
 
 use std::process::{Command, Stdio};
@@ -7,12 +7,12 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::sweeps::contents;
-use crate::{Lab, said};
+use crate::{TestDir, said};
 
-/// A limit on the size of files is to whoever writes one what a full disk is, and needs no disk.
+/// Simulates a full disk with a file size limit.
 #[test]
 fn a_full_disk_leaves_whole_rows_and_resume_completes_them() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     let program = env!("CARGO_BIN_EXE_seedbed-cheats");
     let sweep = "sweep fails.json --seeds 600 --jobs 2 --out";
@@ -30,9 +30,9 @@ fn a_full_disk_leaves_whole_rows_and_resume_completes_them() {
 
 #[test]
 fn a_folder_that_cannot_be_written_is_refused_before_anything_runs() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
-    // Nobody may make a folder there, not even root.
+    // Even root cannot create a folder in `/proc`.
     let refused = lab.run("sweep fine.json --out /proc/results");
     assert!([1, 3].contains(&refused.code), "{refused:?}");
     assert!(refused.stderr.contains("/proc/results"), "{refused:?}");
@@ -41,7 +41,7 @@ fn a_folder_that_cannot_be_written_is_refused_before_anything_runs() {
 
 #[test]
 fn two_sweeps_in_one_folder_are_refused() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("hangs.json", "tiny", json!({ "params": { "hang_in": 1 } }));
     lab.scenario("fine.json", "tiny", json!({}));
     let mut first = lab.command("sweep hangs.json --seeds 1 --out out").spawn().unwrap();
@@ -53,20 +53,20 @@ fn two_sweeps_in_one_folder_are_refused() {
     assert!(second.stderr.contains("another sweep is writing to `out`"), "{}", second.stderr);
 }
 
-fn wait_for(lab: &Lab, file: &str) {
+fn wait_for(lab: &TestDir, file: &str) {
     for _ in 0..2000 {
         if lab.path(file).exists() {
             return;
         }
         std::thread::sleep(Duration::from_millis(5));
     }
-    panic!("there is no {file}");
+    panic!("timed out waiting for {file}");
 }
 
-/// Of a handler that does not return nothing else is lost, and the sweep can go on without it.
+/// The other results are kept, and `--resume` skips the seed that hung.
 #[test]
 fn a_handler_that_never_returns_costs_its_seed() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("hangs.json", "tiny", json!({ "params": { "hang_in": 300 } }));
     let mut stuck = Vec::new();
     let line = "sweep hangs.json --seeds 40 --jobs 2 --stuck-after 1s --out out --resume";
@@ -77,7 +77,7 @@ fn a_handler_that_never_returns_costs_its_seed() {
         }
         let told = said.stderr.lines().find(|line| line.starts_with("error: hangs seed"));
         stuck.push(told.unwrap_or_else(|| panic!("{}", said.stderr)).to_owned());
-        assert!(stuck.len() <= 40, "it goes on: {stuck:?}");
+        assert!(stuck.len() <= 40, "the sweep makes no progress: {stuck:?}");
     };
     assert!(!stuck.is_empty(), "no seed has hung");
     assert_eq!(last.code, 5, "{}", last.stderr);
@@ -88,13 +88,13 @@ fn a_handler_that_never_returns_costs_its_seed() {
 
 #[test]
 fn sigusr1_shows_what_is_running() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("hangs.json", "tiny", json!({ "params": { "hang_in": 1 } }));
     let mut command = lab.command("sweep hangs.json --seeds 1 --stuck-after 4s --out out");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for(&lab, "out/results.part.jsonl");
     let pid = child.id().to_string();
-    // The first may come before anything runs.
+    // Send several signals, because the first may arrive before the run starts.
     for _ in 0..5 {
         assert!(Command::new("kill").args(["-USR1", &pid]).status().unwrap().success());
         std::thread::sleep(Duration::from_millis(300));
@@ -103,10 +103,9 @@ fn sigusr1_shows_what_is_running() {
     assert!(said.stderr.contains("running hangs seed 0 for "), "{}", said.stderr);
 }
 
-/// Shrinking leaves each step beside its result, and takes it up again.
 #[test]
-fn shrinking_goes_on_from_its_last_step() {
-    let lab = Lab::new();
+fn shrink_resumes_from_its_progress_file() {
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json");
     let file = format!("failures/{}", crate::first_failure(&lab.path("failures")));
@@ -119,14 +118,14 @@ fn shrinking_goes_on_from_its_last_step() {
         lab.write(&progress, &step.to_string());
         let said = lab.run(&format!("shrink {file}"));
         assert_eq!(said.code, 0, "{}", said.stderr);
-        assert_eq!(said.stderr.contains("goes on from where"), goes_on, "{}", said.stderr);
-        assert!(!lab.path(&progress).exists(), "it is done");
+        assert_eq!(said.stderr.contains("resuming from"), goes_on, "{}", said.stderr);
+        assert!(!lab.path(&progress).exists(), "the progress file must be removed");
     }
 }
 
 #[test]
 fn torn_rows_are_run_again() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --out whole");
     let whole = lab.read("whole/results.jsonl");
@@ -141,7 +140,7 @@ fn torn_rows_are_run_again() {
 
 #[test]
 fn results_survive_the_removal_of_their_folder_and_sigterm() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fails.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
     let mut command = lab.command("sweep fails.json --for 60s --jobs 1 --out out");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -162,7 +161,7 @@ fn results_survive_the_removal_of_their_folder_and_sigterm() {
 
 #[test]
 fn a_bad_scenario_does_not_stop_the_others() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let expect = json!({ "violation": { "property": "no-99", "within_seeds": 30 } });
     lab.scenario(
         "s/a.json",

@@ -1,4 +1,4 @@
-//! The command line as a script sees it: text, files and exit codes of real processes.
+//! End-to-end tests of the command line: output, files and exit codes.
 
 mod codes;
 mod determinism;
@@ -19,21 +19,20 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::{Value, json};
 
-/// A folder of its own for a test, gone afterwards.
-pub(crate) struct Lab {
+/// A temporary working directory, removed on drop.
+pub(crate) struct TestDir {
     folder: PathBuf,
 }
 
-/// What a process said.
 #[derive(Debug)]
-pub(crate) struct Said {
+pub(crate) struct CommandOutput {
     pub(crate) code: i32,
     pub(crate) stdout: String,
     pub(crate) stderr: String,
 }
 
-/// What services set that start several jobs, and that is looked at.
-const SERVICES: [&str; 10] = [
+/// Environment variables of CI services and job schedulers that seedbed reads.
+const CI_VARIABLES: [&str; 10] = [
     "BITBUCKET_PARALLEL_STEP",
     "BUILDKITE_PARALLEL_JOB",
     "CI_NODE_INDEX",
@@ -46,16 +45,16 @@ const SERVICES: [&str; 10] = [
     "SLURM_PROCID",
 ];
 
-static LABS: AtomicU32 = AtomicU32::new(0);
+static NEXT_DIR: AtomicU32 = AtomicU32::new(0);
 
-impl Lab {
-    pub(crate) fn new() -> Lab {
-        let number = LABS.fetch_add(1, Ordering::Relaxed);
+impl TestDir {
+    pub(crate) fn new() -> TestDir {
+        let number = NEXT_DIR.fetch_add(1, Ordering::Relaxed);
         let name = format!("seedbed-cli-{}-{number}", std::process::id());
         let folder = std::env::temp_dir().join(name);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).unwrap();
-        Lab { folder }
+        TestDir { folder }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -76,7 +75,7 @@ impl Lab {
         serde_json::from_str(&self.read(name)).unwrap()
     }
 
-    /// Writes a scenario of a protocol with some fields of its own.
+    /// Writes a scenario file. `fields` override the defaults.
     pub(crate) fn scenario(&self, file: &str, protocol: &str, fields: Value) {
         let mut scenario = json!({
             "format_version": 1,
@@ -102,18 +101,19 @@ impl Lab {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed-cheats"));
         command.args(line.split_whitespace()).current_dir(&self.folder);
         command.env("NO_COLOR", "1").env_remove("RUST_BACKTRACE");
-        // The machine that runs the tests may be one of many itself.
-        for name in SERVICES {
+        // The tests may themselves run in a sharded CI job.
+        for name in CI_VARIABLES {
             command.env_remove(name);
         }
         command
     }
 
-    pub(crate) fn run(&self, line: &str) -> Said {
+    pub(crate) fn run(&self, line: &str) -> CommandOutput {
         said(self.command(line).output().unwrap())
     }
 
-    /// Runs a command that must end with a code and print some words; returns all that it printed.
+    /// Runs a command and asserts that it exits with `code` and prints `words`. Returns stdout
+    /// followed by stderr.
     pub(crate) fn expect_words(&self, code: i32, line: &str, words: &str) -> String {
         let said = self.run(line);
         let text = said.stdout + &said.stderr;
@@ -121,7 +121,7 @@ impl Lab {
         text
     }
 
-    /// Runs a command that must end with a code; returns what it wrote to stdout.
+    /// Runs a command, asserts that it exits with `code`, and returns stdout.
     pub(crate) fn expect(&self, code: i32, line: &str) -> String {
         let said = self.run(line);
         assert_eq!(said.code, code, "{line}\n{}\n{}", said.stdout, said.stderr);
@@ -129,23 +129,23 @@ impl Lab {
     }
 }
 
-impl Drop for Lab {
+impl Drop for TestDir {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
-fn said(output: Output) -> Said {
-    // A process that a signal ended has no code.
+fn said(output: Output) -> CommandOutput {
+    // A process killed by a signal has no exit code.
     let code = output.status.code().unwrap_or(-1);
     let text = |bytes: Vec<u8>| {
         let text = String::from_utf8(bytes).unwrap();
         text.replace(env!("CARGO_BIN_EXE_seedbed-cheats"), "seedbed")
     };
-    Said { code, stdout: text(output.stdout), stderr: text(output.stderr) }
+    CommandOutput { code, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
-/// The only failure file of a folder, or the first by name.
+/// The alphabetically first file name in `folder`.
 pub(crate) fn first_failure(folder: &Path) -> String {
     let mut names: Vec<String> = fs::read_dir(folder)
         .unwrap()

@@ -4,9 +4,9 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::{Lab, Said};
+use crate::{CommandOutput, TestDir};
 
-fn ends(lab: &Lab, code: i32, line: &str) -> Said {
+fn ends(lab: &TestDir, code: i32, line: &str) -> CommandOutput {
     let said = lab.run(line);
     assert_eq!(said.code, code, "{line}\n{}\n{}", said.stdout, said.stderr);
     said
@@ -14,7 +14,7 @@ fn ends(lab: &Lab, code: i32, line: &str) -> Said {
 
 #[test]
 fn results_are_drawn_and_a_filled_folder_is_refused() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 30 --series --out results");
     let said = ends(&lab, 0, "report results --plots plots");
@@ -37,8 +37,8 @@ fn results_are_drawn_and_a_filled_folder_is_refused() {
 }
 
 #[test]
-fn what_is_missing_is_said() {
-    let lab = Lab::new();
+fn missing_data_is_reported() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds 5 --out plain");
     let said = ends(&lab, 0, "report plain --plots plots");
@@ -46,7 +46,7 @@ fn what_is_missing_is_said() {
     let said = ends(&lab, 0, "report plain/summary.json --plots from-summary --format json");
     let listed: serde_json::Value = serde_json::from_str(&said.stdout).unwrap();
     assert!(listed["plots"].as_array().unwrap().len() >= 2, "{listed}");
-    lab.expect(2, "report plain --plots other --scenario nobody");
+    lab.expect(2, "report plain --plots other --scenario absent");
     lab.expect(2, "report plain");
     let said = ends(&lab, 2, "report plain plain/results.jsonl --plots twice");
     assert!(said.stderr.contains("name them once"), "{}", said.stderr);
@@ -55,7 +55,7 @@ fn what_is_missing_is_said() {
 
 #[test]
 fn broken_results_are_named_with_their_line() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds 5 --out plain");
     let text = lab.read("plain/results.jsonl").replace("\"seed\":2,\"", "\"seed\":2,,\"");

@@ -1,26 +1,26 @@
-//! Failures that are kept, and replayed first.
+//! Sweeps save failures in `seedbed-regressions` and replay them first.
 
 use std::fs;
 
 use serde_json::json;
 
-use crate::Lab;
+use crate::TestDir;
 use crate::replays::forge;
 
 #[test]
 fn a_failure_is_kept_and_fails_each_sweep_until_it_is_mended() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(100, "sweep fails.json");
-    assert!(!lab.path("seedbed-regressions").exists(), "nobody has asked for it");
+    assert!(!lab.path("seedbed-regressions").exists(), "saving regressions is opt-in");
     fs::create_dir(lab.path("seedbed-regressions")).unwrap();
     let said = lab.run("sweep fails.json");
-    assert_eq!(said.stderr.matches("kept seedbed-regressions/fails-").count(), 1, "{said:?}");
-    // The same kind again is nothing new.
+    assert_eq!(said.stderr.matches("saved seedbed-regressions/fails-").count(), 1, "{said:?}");
+    // A failure with the same signature is not saved again.
     let said = lab.run("sweep fails.json");
-    assert!(said.stderr.contains("fails again: n") && !said.stderr.contains("kept"), "{said:?}");
-    // Whatever is swept, what is kept comes first.
+    assert!(said.stderr.contains("fails again: n") && !said.stderr.contains("saved"), "{said:?}");
+    // Saved failures are replayed even when the sweep runs a different scenario.
     lab.expect(100, "sweep fine.json");
     let file = crate::first_failure(&lab.path("seedbed-regressions"));
     let file = format!("seedbed-regressions/{file}");
@@ -33,7 +33,7 @@ fn a_failure_is_kept_and_fails_each_sweep_until_it_is_mended() {
 
 #[test]
 fn a_shrunk_scenario_can_be_kept_as_well() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let expect = json!({ "violation": { "property": "no-99", "within_seeds": 30 } });
     for (say_99_in, code) in [(20, 100), (0, 0)] {

@@ -1,12 +1,11 @@
-//! Failure files: written, replayed, damaged.
+//! Writing and replaying failure files, including damaged ones.
 
 use serde_json::{Value, json};
 
-use crate::{Lab, first_failure};
+use crate::{TestDir, first_failure};
 
-/// A lab with a failure file.
-fn with_failure() -> (Lab, String) {
-    let lab = Lab::new();
+fn with_failure() -> (TestDir, String) {
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 40 --out out");
     let file = format!("out/failures/{}", first_failure(&lab.path("out/failures")));
@@ -51,7 +50,7 @@ fn a_failure_file_has_every_documented_field() {
         assert!(!failure["build"][field].is_null(), "{field}");
     }
     let tail = failure["tail"].as_array().unwrap();
-    assert_eq!(tail.len() as u64, failure["event"].as_u64().unwrap(), "it stopped right there");
+    assert_eq!(tail.len() as u64, failure["event"].as_u64().unwrap(), "the run must stop there");
 }
 
 #[test]
@@ -73,9 +72,9 @@ fn damaged_files_are_refused_with_clear_words() {
         assert!(said.stderr.contains(words), "wanted `{words}`: {}", said.stderr);
         assert!(said.stderr.contains("damaged.json"), "{}", said.stderr);
     };
-    refused(&whole[..whole.len() / 2], "cut off");
-    refused("", "cut off");
-    refused("nonsense", "no JSON");
+    refused(&whole[..whole.len() / 2], "truncated");
+    refused("", "truncated");
+    refused("nonsense", "invalid JSON");
     refused("[]", "one JSON object");
     let other_version = whole.replace("\"format_version\": 1,\n", "\"format_version\": 9,\n");
     refused(&other_version, "format_version 9; this seedbed reads 1");
@@ -84,8 +83,8 @@ fn damaged_files_are_refused_with_clear_words() {
     refused("{}", "format_version: this field is missing");
 }
 
-/// Changes fields of a failure file as somebody would who knows how to compute the checksum.
-pub(crate) fn forge(lab: &Lab, file: &str, change: impl FnOnce(&mut Value)) {
+/// Writes a modified copy of a failure file to `forged.json`, with a valid checksum.
+pub(crate) fn forge(lab: &TestDir, file: &str, change: impl FnOnce(&mut Value)) {
     let mut failure = lab.read_json(file);
     change(&mut failure);
     failure.as_object_mut().unwrap().remove("checksum");
@@ -114,7 +113,7 @@ fn the_first_differing_event_is_named_and_means_110_only_for_the_same_program() 
         failure["build"]["commit"] = json!("abcdef");
     });
     let text = lab.expect(100, "replay forged.json");
-    assert!(text.contains("not the same run"), "{text}");
+    assert!(text.contains("the run differs"), "{text}");
     assert!(text.contains("commit abcdef wrote the file"), "{text}");
     lab.expect(110, "replay forged.json --digest 0123456789abcdef");
 }
@@ -160,7 +159,7 @@ fn printed_commands_work_when_pasted() {
 }
 
 #[test]
-fn a_bisection_hears_yes_no_or_nothing() {
+fn bisect_exits_with_good_bad_or_skip() {
     let (lab, file) = with_failure();
     lab.expect(100, &format!("replay {file} --bisect"));
     lab.write("damaged.json", "{ \"format_version\": 1, ");

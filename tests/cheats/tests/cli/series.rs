@@ -4,22 +4,22 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::Lab;
+use crate::TestDir;
 
-fn rows(lab: &Lab, folder: &str) -> Vec<Value> {
+fn rows(lab: &TestDir, folder: &str) -> Vec<Value> {
     let text = lab.read(&format!("{folder}/results.jsonl"));
     text.lines().skip(1).map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 #[test]
 fn series_are_the_same_with_any_number_of_jobs_and_after_a_kill() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds 30 --series --jobs 1 --out one");
     lab.expect(0, "sweep fine.json --seeds 30 --series --jobs 2 --out two");
     let whole = lab.read("one/results.jsonl");
     assert_eq!(lab.read("two/results.jsonl"), whole);
-    // A kill leaves some whole lines and a piece of one.
+    // A killed sweep leaves complete lines followed by a partial one.
     let kept: String = whole.split_inclusive('\n').take(12).collect();
     lab.write("killed/results.part.jsonl", &format!("{kept}{{\"also\":["));
     lab.expect(2, "sweep fine.json --seeds 30 --out killed --resume");
@@ -31,25 +31,23 @@ fn series_are_the_same_with_any_number_of_jobs_and_after_a_kill() {
     assert_eq!(histograms("killed"), histograms("one"));
 }
 
-/// Bins that cannot be are refused; bins that are wider than asked for are said to be.
+/// A width of zero is rejected. A width that is too small is increased, with a hint.
 #[test]
-fn the_width_of_bins_is_taken_at_its_word() {
-    let lab = Lab::new();
+fn the_bin_width_is_validated() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(2, "sweep fine.json --seeds 2 --series --bin 0s --out zero");
     let said = lab.run("sweep fine.json --seeds 2 --series --bin 1ns --out narrow");
     assert_eq!(said.code, 0, "{}", said.stderr);
-    assert!(said.stderr.contains("hint: bins are ") && said.stderr.contains("of 1ns"));
+    assert!(said.stderr.contains("hint: using bins of ") && said.stderr.contains("because 1ns"));
     assert!(rows(&lab, "narrow")[0]["series"]["bin_ns"].as_u64() > Some(1));
     let said = lab.run("sweep fine.json --seeds 2 --series --bin 10ms --out wide");
     assert!(!said.stderr.contains("hint"), "{}", said.stderr);
 }
 
-/// Without `--series` results are what they always were: but for the field, rows are the same,
-/// and so is the header.
 #[test]
 fn series_only_add_a_field() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 30 --out plain");
     lab.expect(100, "sweep fails.json --seeds 30 --series --bin 10ms --out series");
@@ -71,10 +69,9 @@ fn series_only_add_a_field() {
     assert!(!lab.read("plain/results.jsonl").contains("series"));
 }
 
-/// The rows of a few seeds, to the byte, as they were before there were series.
 #[test]
-fn rows_without_series_are_the_bytes_that_they_were() {
-    let lab = Lab::new();
+fn rows_without_series_match_the_golden_file() {
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 12 --out out");
     let text = lab.read("out/results.jsonl");
@@ -82,9 +79,9 @@ fn rows_without_series_are_the_bytes_that_they_were() {
     crate::golden::assert_golden("rows.jsonl", body);
 }
 
-fn study(lab: &Lab, file: &str, change: impl Fn(&mut Value)) {
+fn study(lab: &TestDir, file: &str, change: impl Fn(&mut Value)) {
     let mut study = json!({
-        "format_version": 1, "name": "hosts", "about": "How many messages so many hosts send.",
+        "format_version": 1, "name": "hosts", "about": "Messages sent, by the number of hosts.",
         "scenario": "fine.json",
         "vary": [{ "path": "nodes", "values": [2, 3, 5] }],
         "seeds": 4,
@@ -99,11 +96,11 @@ fn study(lab: &Lab, file: &str, change: impl Fn(&mut Value)) {
 
 #[test]
 fn a_study_runs_its_grid_and_its_results_say_so() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     study(&lab, "study.json", |_| {});
-    assert_eq!(lab.expect(0, "check ."), "2 files fine\n");
-    // In a folder it is no scenario.
+    assert_eq!(lab.expect(0, "check ."), "2 files valid\n");
+    // Sweeping a folder skips studies.
     lab.expect(0, "sweep . --seeds 1 --out folder");
     assert_eq!(rows(&lab, "folder").len(), 1);
     lab.expect(0, "sweep study.json --out out");
@@ -119,7 +116,7 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
     assert_eq!(head["study"]["name"], json!("hosts"));
     assert_eq!(head["study"]["published"][0]["points"][0]["numbers"]["mean"], json!(30.0));
     assert_eq!(head["grid"]["vary"], json!([["nodes", [2, 3, 5]]]));
-    // By its name it is swept alone.
+    // A study cannot be combined with other files or with `--vary`.
     assert_eq!(lab.run("sweep study.json fine.json").code, 2);
     assert_eq!(lab.run("sweep study.json --vary nodes=3").code, 2);
     assert_eq!(lab.run("run study.json").code, 3);
@@ -130,8 +127,8 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
 }
 
 #[test]
-fn what_is_wrong_with_a_study_has_a_place() {
-    let lab = Lab::new();
+fn study_errors_have_a_location() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     study(&lab, "shape.json", |it| it["measurez"] = json!([]));
     study(&lab, "meaning.json", |it| {
@@ -160,7 +157,7 @@ fn what_is_wrong_with_a_study_has_a_place() {
 
 #[test]
 fn compare_says_what_a_change_did() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(100, "sweep fails.json fine.json --seeds 40 --out one");
@@ -176,10 +173,10 @@ fn compare_says_what_a_change_did() {
     crate::golden::assert_golden("compare.txt", &crate::golden::page(&lab, &lines));
 }
 
-/// What one result never reaches is said, and is no reason to compare the few that did.
+/// If one side never reaches a milestone, `compare` shows the counts but does not compare times.
 #[test]
 fn compare_counts_what_was_never_reached() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let crash = json!({ "crash": { "at": "20ms", "select": "n1", "for": "1ms" } });
     lab.scenario("fine.json", "tiny", json!({ "faults": [crash] }));
     lab.expect(0, "sweep fine.json --seeds 30 --out with");

@@ -1,4 +1,4 @@
-//! Sweeps that are divided among machines, and made one again.
+//! Sharding a sweep and merging the results.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::sweeps::contents;
-use crate::{Lab, said};
+use crate::{TestDir, said};
 
-/// Scenarios of which some seeds fail, others do not, and one is there to fail.
-fn lab() -> Lab {
-    let lab = Lab::new();
+/// Writes three scenarios: one sometimes fails, one passes, and one expects a violation.
+fn lab() -> TestDir {
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({ "seeds": 20 }));
     let expect = json!({ "violation": { "property": "no-99", "within_seeds": 60 } });
@@ -31,7 +31,7 @@ fn shards_make_the_same_bytes_however_many_there_are() {
         for part in 1..=parts {
             let out = format!("{part}-of-{parts}");
             lab.run(&format!("{SWEEP} --shard {part}/{parts} --out {out}"));
-            // Their order means nothing.
+            // List the shards in reverse: their order must not matter.
             merge.insert_str("merge".len(), &format!(" {out}"));
         }
         lab.expect(code, &format!("{merge} --out all-{parts}"));
@@ -41,8 +41,8 @@ fn shards_make_the_same_bytes_however_many_there_are() {
 
 #[cfg(unix)]
 #[test]
-fn a_killed_shard_is_missed_and_can_go_on() {
-    let lab = Lab::new();
+fn a_killed_shard_is_reported_and_can_resume() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let line = "sweep fine.json --seeds 8000";
     lab.expect(0, &format!("{line} --out whole"));
@@ -61,16 +61,16 @@ fn a_killed_shard_is_missed_and_can_go_on() {
     child.wait().unwrap();
     let merged = said(lab.command("merge one two --out early").output().unwrap());
     assert_eq!(merged.code, 5, "{}", merged.stderr);
-    assert!(merged.stderr.contains("runs are missing"), "{}", merged.stderr);
+    assert!(merged.stderr.contains("missing runs"), "{}", merged.stderr);
     lab.expect(0, &format!("{second} --resume"));
-    // Into the same folder, which has most of it.
+    // Merge into the folder that already holds the partial results.
     lab.expect(0, "merge two --out early");
     assert_eq!(contents(&lab, "early"), contents(&lab, "whole"));
 }
 
 #[test]
 fn only_shards_of_one_sweep_go_together() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds 6 --shard 1/2 --out one");
     lab.expect(0, "sweep fine.json --seeds 7 --shard 2/2 --out other");
@@ -82,14 +82,14 @@ fn only_shards_of_one_sweep_go_together() {
 }
 
 #[test]
-fn a_service_says_which_shard_it_is() {
-    let lab = Lab::new();
+fn the_shard_is_detected_from_ci_variables() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let mut auto = lab.command("sweep fine.json --seeds 10 --shard auto --out two");
     auto.env("CI_NODE_INDEX", "2").env("CI_NODE_TOTAL", "3");
     let told = said(auto.output().unwrap());
     assert_eq!(told.code, 0, "{}", told.stderr);
-    assert!(told.stderr.contains("shard 2/3, says GitLab"), "{}", told.stderr);
+    assert!(told.stderr.contains("shard 2/3 (detected from GitLab)"), "{}", told.stderr);
     lab.expect(0, "sweep fine.json --seeds 10 --shard 2/3 --out again");
     assert_eq!(contents(&lab, "two"), contents(&lab, "again"));
 }

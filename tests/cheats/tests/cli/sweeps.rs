@@ -1,4 +1,4 @@
-//! Sweeps: the same bytes however they are made, interrupted and taken up again.
+//! A sweep writes identical results regardless of thread count, interruption and resumption.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::{Lab, said};
+use crate::{TestDir, said};
 
-/// All that must not depend on how a sweep was made: everything but `summary.json`'s `host`.
-pub(crate) fn contents(lab: &Lab, folder: &str) -> BTreeMap<String, String> {
+/// The deterministic output of a sweep: everything except the `host` field of `summary.json`.
+pub(crate) fn contents(lab: &TestDir, folder: &str) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     let mut summary = lab.read_json(&format!("{folder}/summary.json"));
     summary.as_object_mut().unwrap().remove("host");
@@ -28,7 +28,7 @@ pub(crate) fn contents(lab: &Lab, folder: &str) -> BTreeMap<String, String> {
 
 #[test]
 fn one_and_two_jobs_write_the_same() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(100, "sweep fails.json fine.json --seeds 60 --jobs 1 --out one");
@@ -39,7 +39,7 @@ fn one_and_two_jobs_write_the_same() {
 
 #[test]
 fn a_junit_file_has_a_test_for_each_scenario() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({}));
     lab.scenario("seldom.json", "tiny", json!({ "sometimes": { "restarted": "50%" } }));
@@ -55,7 +55,7 @@ fn a_junit_file_has_a_test_for_each_scenario() {
 
 #[test]
 fn a_grid_runs_every_point() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(
         0,
@@ -80,7 +80,7 @@ fn a_grid_runs_every_point() {
 
 #[test]
 fn shards_share_the_seeds() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let rows = |out: &str| -> Vec<String> {
         lab.read(&format!("{out}/results.jsonl")).lines().map(str::to_owned).collect()
@@ -90,7 +90,7 @@ fn shards_share_the_seeds() {
     for part in 1..=3 {
         lab.expect(0, &format!("sweep fine.json --seeds 10 --shard {part}/3 --out part{part}"));
         let part = rows(&format!("part{part}"));
-        assert_eq!(part[0], rows("whole")[0], "headers know nothing of shards");
+        assert_eq!(part[0], rows("whole")[0], "the header must not depend on the shard");
         all.extend(part.into_iter().skip(1));
     }
     all.sort();
@@ -101,7 +101,7 @@ fn shards_share_the_seeds() {
 
 #[test]
 fn seeds_are_counted_from_a_text() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let seeds = |out: &str| -> Vec<u64> {
         let rows = lab.read(&format!("{out}/results.jsonl"));
@@ -123,8 +123,8 @@ fn seeds_are_counted_from_a_text() {
 }
 
 #[test]
-fn random_seeds_can_be_taken_up_again() {
-    let lab = Lab::new();
+fn random_seeds_can_be_resumed() {
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds random:5 --out one");
     lab.expect(0, "sweep fine.json --seeds random:5 --out two");
@@ -137,7 +137,7 @@ fn random_seeds_can_be_taken_up_again() {
 
 #[test]
 fn the_failed_seeds_run_again_on_request() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 50 --out out");
     let failed = lab.read_json("out/summary.json")["fail"].as_u64().unwrap();
@@ -153,7 +153,7 @@ fn the_failed_seeds_run_again_on_request() {
 
 #[test]
 fn time_ends_a_sweep_without_being_a_failure() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("a.json", "tiny", json!({}));
     lab.scenario("b.json", "tiny", json!({}));
     lab.expect(0, "sweep a.json b.json --for 300ms --out out");
@@ -164,12 +164,13 @@ fn time_ends_a_sweep_without_being_a_failure() {
 
 #[test]
 fn results_are_refused_or_resumed() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     lab.expect(0, "sweep fine.json --seeds 5 --out out");
     let before = contents(&lab, "out");
     lab.expect(2, "sweep fine.json --seeds 5 --out out");
     lab.expect(2, "sweep fine.json --seeds 6 --out out --resume");
+    lab.expect(2, "sweep fine.json --seeds 5 --strategy novelty --out out --resume");
     lab.expect(2, "sweep fine.json --seeds 5 --set nodes=4 --out out --resume");
     lab.expect(2, "sweep fine.json --seeds 5 --vary nodes=3,4 --out out --resume");
     lab.expect(0, "sweep fine.json --seeds 5 --out out --resume");
@@ -180,9 +181,9 @@ fn results_are_refused_or_resumed() {
     lab.expect(2, "sweep fine.json --seeds 5 --out out --resume");
 }
 
-/// Sends a real Ctrl-C to a sweep that has begun, and waits for it.
+/// Starts a sweep, sends SIGINT once it has written some rows, and waits for it to exit.
 #[cfg(unix)]
-fn interrupt(lab: &Lab, line: &str, out: &str) -> crate::Said {
+fn interrupt(lab: &TestDir, line: &str, out: &str) -> crate::CommandOutput {
     let child = lab.command(line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let part = lab.path(&format!("{out}/results.part.jsonl"));
     let rows = || std::fs::read_to_string(&part).map_or(0, |text| text.lines().count());
@@ -192,7 +193,7 @@ fn interrupt(lab: &Lab, line: &str, out: &str) -> crate::Said {
         }
         std::thread::sleep(Duration::from_millis(5));
     }
-    assert!(rows() > 20, "the sweep has begun");
+    assert!(rows() > 20, "the sweep did not start");
     let pid = child.id().to_string();
     assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
     said(child.wait_with_output().unwrap())
@@ -201,7 +202,7 @@ fn interrupt(lab: &Lab, line: &str, out: &str) -> crate::Said {
 #[cfg(unix)]
 #[test]
 fn ctrl_c_finishes_what_runs_and_resume_completes_it() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.failing("fails.json");
     let line = "sweep fails.json --seeds 6000 --jobs 2";
     let said = interrupt(&lab, &format!("{line} --out out"), "out");

@@ -1,4 +1,4 @@
-//! A file from elsewhere cannot read other files, block the program, or control the terminal.
+//! An untrusted file cannot read other files, block the program, or control the terminal.
 #![cfg(unix)]
 
 use std::os::unix::fs::symlink;
@@ -6,12 +6,12 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::Lab;
+use crate::TestDir;
 use crate::replays::forge;
 
 #[test]
 fn errors_quote_only_scenarios() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.write("extends.json", r#"{ "extends": "private" }"#);
     let study = json!({ "format_version": 1, "name": "s", "scenario": "private", "measures": [] });
     lab.write("study.json", &study.to_string());
@@ -37,7 +37,7 @@ fn errors_quote_only_scenarios() {
 
 #[test]
 fn devices_pipes_and_endless_links_are_refused() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     assert!(Command::new("mkfifo").arg(lab.path("pipe")).status().unwrap().success());
     symlink("endless", lab.path("endless")).unwrap();
     for file in ["pipe", "endless", "/dev/zero"] {
@@ -53,12 +53,12 @@ fn devices_pipes_and_endless_links_are_refused() {
     for name in ["loop/a", "loop/b"] {
         symlink(".", lab.path(name)).unwrap();
     }
-    lab.expect_words(0, "check loop", "1 scenario file fine");
+    lab.expect_words(0, "check loop", "1 scenario file valid");
 }
 
 #[test]
 fn inputs_lie_below_the_scenario_unless_allowed() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     lab.write("private/key", "secret");
     lab.write("s/own/text", "words");
     lab.write("s/linked/text", "words");
@@ -79,7 +79,7 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     for command in ["replay", "shrink", "explain"] {
         lab.expect_words(3, &format!("{command} failures/s-a-0.json"), "--allow-read");
     }
-    // A file beside the failure must not make `shrink` read one of that name elsewhere.
+    // `shrink` must read the input next to the failure file, not the private file of the same name.
     lab.write("failures/private/key", "decoy");
     forge(&lab, "failures/s-a-0.json", |failure| {
         (failure["inputs"], failure["scenario"]["inputs"]) =
@@ -88,7 +88,7 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     lab.write("failures/forged.json", &lab.read("forged.json"));
     lab.expect_words(0, "shrink failures/forged.json --for 0s", "failures/private");
     let set = json!({ "inputs[0].files": "linked/text" });
-    let study = json!({ "format_version": 1, "name": "t", "scenario": "../s/a.json",
+    let study = json!({ "format_version": 1, "name": "t", "about": "", "scenario": "../s/a.json",
         "set": set, "measures": [] });
     lab.write("t/study.json", &study.to_string());
     lab.expect_words(3, "check t", "paths of input files");
@@ -98,7 +98,7 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
 
 #[test]
 fn a_forged_failure_is_escaped_or_refused() {
-    let (lab, file) = (Lab::new(), "failures/a-0.json");
+    let (lab, file) = (TestDir::new(), "failures/a-0.json");
     lab.scenario("a.json", "tiny", json!({ "params": { "say_99_in": 1 } }));
     lab.expect(100, "run a.json");
     forge(&lab, file, |failure| failure["build"]["commit"] = json!("\x1b[31m\u{9b}\r\n::error"));
@@ -115,7 +115,7 @@ fn a_forged_failure_is_escaped_or_refused() {
 
 #[test]
 fn a_long_line_is_quoted_near_its_error() {
-    let lab = Lab::new();
+    let lab = TestDir::new();
     let scenario = json!({ "about": "a".repeat(70_000), "format_version": 1, "nodez": 3 });
     lab.write("a.json", &scenario.to_string());
     assert!(lab.expect_words(3, "check a.json", r#""nodez":3"#).len() < 5_000);

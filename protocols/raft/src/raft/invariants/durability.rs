@@ -1,50 +1,52 @@
-//! About disks: `persist-before-send` and `quorum-log`.
+//! Invariants of acknowledged state: it is durable and never regresses.
 
 use std::mem::replace;
 
-use seedbed_sim::{Check, Invariant, NodeId, Observation, View, Watch, ensure, invariant};
+use seedbed_sim::{
+    Broken, Check, Invariant, NodeId, Observation, View, Watch, broken, ensure, invariant,
+};
 
 use super::history::History;
-use super::{Shared, of};
+use super::{SharedHistory, slot_for};
+use crate::raft::basics::{Leader, Raft};
 use crate::raft::log::{Index, Term};
-use crate::raft::members::Members;
+use crate::raft::membership::Members;
 use crate::raft::message::{AppendOutcome, Message};
-use crate::raft::node::Raft;
 
 /// Persist before you send (figure 2: persistent state is "updated on stable storage before
 /// responding to RPCs").
 ///
-/// Observes promises, when they leave their host, against the durable disk, never the node's word:
+/// Checks each message against the sender's durable disk when the message leaves:
 ///
 /// - a granted vote: term and vote are durable;
-/// - an acknowledgement of entries up to n: the durable log has 1 to n, as the leader has them; the
-///   same for what a leader tells itself before it counts itself;
+/// - an acknowledgement up to index n, including a leader's `Persisted`: the durable log matches
+///   the leader's up to n;
 /// - no message carries a term above its sender's.
 ///
 /// A host whose disk lost acknowledged writes is not checked any further.
-pub(super) fn persist_before_send(shared: Shared) -> Box<dyn Invariant<Raft>> {
-    let mut promises = Promises { shared, verified: Vec::new() };
+pub(super) fn persist_before_send(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
+    let mut checker = AckChecker { shared, verified: Vec::new() };
     let watches = Watch::LEFT.and(Watch::DURABLE).and(Watch::CRASHED);
-    let about = "what a host promises is on its disk before the promise leaves";
+    let about = "a host persists votes and entries before it acknowledges them";
     invariant::<Raft>("persist-before-send", about, watches, move |seen, world| match *seen {
-        Observation::Left { from, to, message } => promises.check((from, to), message, world),
+        Observation::Left { from, to, message } => checker.check((from, to), message, world),
         Observation::Durable { host } | Observation::Crashed { host } => {
-            promises.shared.borrow_mut().disk_changed(host);
-            *of(&mut promises.verified, host) = None;
+            checker.shared.borrow_mut().disk_changed(host);
+            *slot_for(&mut checker.verified, host) = None;
             Ok(())
         }
         _ => Ok(()),
     })
 }
 
-/// The durable state with which [`persist_before_send`] compares promises.
-struct Promises {
-    shared: Shared,
-    /// The last acknowledgement of each host that was found true, while its disk is as it was.
+/// The state of [`persist_before_send`].
+struct AckChecker {
+    shared: SharedHistory,
+    /// Each host's last verified acknowledgement. Cleared when the host's disk changes.
     verified: Vec<Option<(Term, Index)>>,
 }
 
-impl Promises {
+impl AckChecker {
     fn check(
         &mut self,
         (from, to): (NodeId, NodeId),
@@ -53,7 +55,9 @@ impl Promises {
     ) -> Check {
         let term = message.term();
         ensure(world.node(from).is_none_or(|node| node.term() >= term), || {
-            format!("{from} sends a message of term {term} before it is there")
+            let message =
+                format!("{from} sends a message with term {term} before reaching that term");
+            Broken::new(message).item(format!("term {term}"))
         })?;
         let found = match *message {
             Message::VoteReply { granted: true, .. } => self.check_vote((from, to), term, world),
@@ -73,10 +77,9 @@ impl Promises {
             | Message::ReadIndex { .. }
             | Message::ReadIndexReply { .. } => Ok(()),
         };
-        if world.disk_has_lied(from) { Ok(()) } else { found }
+        if world.disk_has_lost_writes(from) { Ok(()) } else { found }
     }
 
-    /// `host` says to `candidate` that it votes for it.
     fn check_vote(
         &self,
         (host, candidate): (NodeId, NodeId),
@@ -88,41 +91,48 @@ impl Promises {
             state.term > term || (state.term == term && state.voted_for == Some(candidate))
         });
         ensure(kept, || {
-            format!("{host} votes for {candidate} in term {term}, but its disk does not say so")
+            let message = format!(
+                "{host} votes for {candidate} in term {term}, but has not persisted the vote"
+            );
+            Broken::new(message).item(format!("term {term}"))
         })
     }
 
-    /// `host` says to `leader` that it has entries 1 to `index`.
     fn check_ack(
         &mut self,
         (host, leader): (NodeId, NodeId),
         (term, index): (Term, Index),
         world: &View<'_, Raft>,
     ) -> Check {
-        let verified = of(&mut self.verified, host);
+        let verified = slot_for(&mut self.verified, host);
         if *verified == Some((term, index)) {
             return Ok(());
         }
         let mut history = self.shared.borrow_mut();
         let durable_term = history.durable_state(host, world).map_or(0, |state| state.term);
         ensure(durable_term >= term, || {
-            format!(
+            let message = format!(
                 "{host} acknowledges entries in term {term}, but only term {durable_term} is on \
                  its disk"
-            )
+            );
+            Broken::new(message).item(format!("term {term}"))
         })?;
         let len = history.durable(host, world).len();
         ensure(len >= index, || {
-            format!("{host} acknowledges entries up to {index}, but its disk has them up to {len}")
+            let message = format!(
+                "{host} acknowledges entries up to {index}, but its durable log ends at {len}"
+            );
+            Broken::new(message).item(format!("index {index}"))
         })?;
         let leading = world.node(leader).filter(|node| node.is_leader() && node.term() == term);
         if let Some(node) = leading {
             let (memory, durable) = history.both((leader, node), host, world);
             ensure(memory.agrees(durable, index), || {
-                format!(
-                    "{host} acknowledges entries up to {index}, but its disk has others than \
-                     {leader}"
-                )
+                let message = format!(
+                    "{host} acknowledges entries up to {index}, but its durable log differs from \
+                     the log of {leader}"
+                );
+                Broken::new(message).item(format!("index {index}"))
             })?;
         }
         *verified = Some((term, index));
@@ -130,14 +140,13 @@ impl Promises {
     }
 }
 
-/// Quorum log (section 5.4.3): a committed entry is on a majority of disks, so that any majority
-/// that elects a leader includes one that has it.
+/// Quorum log (section 5.4.3): a committed entry is on a majority of disks, so every election
+/// quorum includes a host that has it.
 ///
-/// Observes disks: the durable log of every host, up or down. Whenever a leader commits something,
-/// enough hosts to decide must have all of it; whenever a disk loses a part of it, the hosts
-/// without it must still be too few to decide.
-pub(super) fn quorum_log(shared: Shared) -> Box<dyn Invariant<Raft>> {
-    let mut copies = Copies::default();
+/// Checks the durable log of every host, up or down. When a leader commits, a quorum must have all
+/// committed entries. When a disk loses some, the hosts that lack them must not form a quorum.
+pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
+    let mut copies = DurableCopies::default();
     // The index of each host's configuration at the end of its last step.
     let mut used: Vec<Index> = Vec::new();
     let watches = Watch::HANDLED.and(Watch::DURABLE).and(Watch::CRASHED);
@@ -146,17 +155,18 @@ pub(super) fn quorum_log(shared: Shared) -> Box<dyn Invariant<Raft>> {
         let mut history = shared.borrow_mut();
         match *seen {
             Observation::Handled { host, node } => {
-                // A step that commits and changes the members does so in this order.
-                let used = replace(of(&mut used, host), node.roster().latest_index());
+                // A step commits before it changes the members, so the previous configuration
+                // applies.
+                let used = replace(slot_for(&mut used, host), node.roster().latest_index());
                 if node.commit() > copies.counted {
-                    history.enter_commits(host, node);
+                    history.record_commits(host, node);
                     copies.members = node.roster().at(used).clone();
                     return copies.count(&mut history, world, node.is_leader());
                 }
             }
             Observation::Durable { host } | Observation::Crashed { host } => {
                 history.disk_changed(host);
-                if *of(&mut copies.holders, host) && !holds_all(&mut history, host, world) {
+                if *slot_for(&mut copies.holders, host) && !holds_all(&mut history, host, world) {
                     return copies.count(&mut history, world, false);
                 }
             }
@@ -166,43 +176,173 @@ pub(super) fn quorum_log(shared: Shared) -> Box<dyn Invariant<Raft>> {
     })
 }
 
-/// Which disks have what is committed.
+/// Tracks which disks hold all committed entries.
 #[derive(Default)]
-struct Copies {
-    /// The hosts that had all that was committed at the last count.
+struct DurableCopies {
+    /// By host: whether it had all committed entries at the last count.
     holders: Vec<bool>,
     counted: Index,
-    /// The hosts whose disks count.
+    /// The configuration that defines the quorum.
     members: Members,
 }
 
-impl Copies {
+impl DurableCopies {
     fn count(&mut self, history: &mut History, world: &View<'_, Raft>, commits: bool) -> Check {
         self.counted = history.committed();
         for host in self.members.hosts() {
-            *of(&mut self.holders, host) = holds_all(history, host, world);
+            *slot_for(&mut self.holders, host) = holds_all(history, host, world);
         }
         let holds = |host: NodeId| self.holders[host.index()];
         let is_safe = if commits {
-            self.members.decide(holds)
+            self.members.is_quorum(holds)
         } else {
-            !self.members.decide(|host| !holds(host))
+            !self.members.is_quorum(|host| !holds(host))
         };
         ensure(is_safe, || {
             let (index, members) = (self.counted, &self.members);
             let holding = members.hosts().into_iter().filter(|host| holds(*host)).count();
-            format!(
-                "index {index} is committed, but on the disks of {holding} hosts only; the members \
-                 are {members}"
-            )
+            let message = format!(
+                "index {index} is committed, but is durable on only {holding} of the members \
+                 {members}"
+            );
+            Broken::new(message).item(format!("index {index}"))
         })
     }
 }
 
-/// Whether the durable log of `host` has everything that was ever committed, or would have, had its
-/// disk not lied to it.
+/// Whether the durable log of `host` has every committed entry. A host whose disk lost acknowledged
+/// writes counts as having them.
 fn holds_all(history: &mut History, host: NodeId, world: &View<'_, Raft>) -> bool {
     let index = history.committed();
     let committed = history.ledger(index).map(|committed| committed.entry);
-    history.durable(host, world).get(index) == committed || world.disk_has_lied(host)
+    history.durable(host, world).get(index) == committed || world.disk_has_lost_writes(host)
+}
+
+/// Monotone (figure 2): the term and the commit index never decrease within an incarnation. A match
+/// index never decreases within a term.
+///
+/// A crash may roll back a term in which the host acknowledged nothing. `persist-before-send`
+/// covers the other cases.
+pub(super) fn monotone() -> Box<dyn Invariant<Raft>> {
+    let mut table: Vec<LastSeen> = Vec::new();
+    let about = "terms, commit indices and match indices never decrease";
+    invariant::<Raft>("monotone", about, Watch::HANDLED.and(Watch::CRASHED), move |seen, _| {
+        let (host, node) = match *seen {
+            Observation::Handled { host, node } => (host, node),
+            Observation::Crashed { host } => {
+                *slot_for(&mut table, host) = LastSeen::default();
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        let known = slot_for(&mut table, host);
+        let term = replace(&mut known.term, node.term());
+        let commit = replace(&mut known.commit, node.commit());
+        ensure(node.term() >= term, || {
+            format!("the term of {host} fell from {term} to {}", node.term())
+        })?;
+        ensure(node.commit() >= commit, || {
+            format!("the commit index of {host} fell from {commit} to {}", node.commit())
+        })?;
+        match node.as_leader().map(|leader| known.check_matches(leader, node.term())) {
+            Some(Err(what)) => broken(format!("{host} leads term {term}, and {what}")),
+            Some(Ok(())) | None => Ok(()),
+        }
+    })
+}
+
+/// The values that [`monotone`] last saw on a host.
+#[derive(Debug, Default)]
+struct LastSeen {
+    term: Term,
+    commit: Index,
+    /// The last term in which the host was leader.
+    led: Term,
+    /// Its match indices in that term, by follower.
+    matched: Vec<Index>,
+}
+
+impl LastSeen {
+    fn check_matches(&mut self, leader: &Leader, term: Term) -> Result<(), String> {
+        if replace(&mut self.led, term) != term {
+            self.matched.clear();
+        }
+        // A member that is removed and added again restarts at 0.
+        for (host, known) in self.matched.iter_mut().enumerate().filter(|(_, known)| **known > 0) {
+            if leader.progress.iter().all(|progress| progress.host.index() != host) {
+                *known = 0;
+            }
+        }
+        for progress in &leader.progress {
+            let known = slot_for(&mut self.matched, progress.host);
+            let before = replace(known, progress.matched);
+            if before > progress.matched {
+                let (host, now) = (progress.host, progress.matched);
+                return Err(format!("its match index for {host} fell from {before} to {now}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Progress truth (section 5.3):
+///
+/// - each follower's disk has the leader's log up to `matchIndex`;
+/// - the leader's disk has its log up to `persisted`;
+/// - `nextIndex` is greater than `matchIndex`;
+/// - the leader's commit index is within its log.
+///
+/// Checks only the newest leader, because it may overwrite entries that an older leader replicated.
+pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
+    let mut newest: Term = 0;
+    // Each host's last verified match index.
+    let mut verified: Vec<Index> = Vec::new();
+    let watches = Watch::HANDLED.and(Watch::DURABLE).and(Watch::CRASHED);
+    let about = "a follower's disk has the leader's log up to its match index";
+    invariant::<Raft>("progress-truth", about, watches, move |seen, world| {
+        let (host, node) = match *seen {
+            Observation::Handled { host, node } => (host, node),
+            Observation::Durable { host } | Observation::Crashed { host } => {
+                shared.borrow_mut().disk_changed(host);
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        let Some(leader) = node.as_leader().filter(|_| node.term() >= newest) else {
+            return Ok(());
+        };
+        if replace(&mut newest, node.term()) != node.term() {
+            verified.clear();
+        }
+        ensure(node.commit() <= node.log().last_index(), || {
+            format!("{host} committed beyond its log")
+        })?;
+        for progress in &leader.progress {
+            let (follower, matched, next) = (progress.host, progress.matched, progress.next);
+            ensure(next > matched, || {
+                format!(
+                    "{host} has next index {next} for {follower}, which is not above the match \
+                     index {matched}"
+                )
+            })?;
+        }
+        let mut history = shared.borrow_mut();
+        let others = leader.progress.iter().map(|progress| (progress.host, progress.matched));
+        for (follower, matched) in others.chain([(host, leader.persisted)]) {
+            if replace(slot_for(&mut verified, follower), matched) == matched {
+                continue;
+            }
+            let (memory, durable) = history.both((host, node), follower, world);
+            ensure(
+                memory.agrees(durable, matched) || world.disk_has_lost_writes(follower),
+                || {
+                    format!(
+                        "{host} has match index {matched} for {follower}, whose durable log does \
+                         not match up to that index"
+                    )
+                },
+            )?;
+        }
+        Ok(())
+    })
 }

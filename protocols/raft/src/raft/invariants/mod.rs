@@ -1,106 +1,98 @@
-//! What must hold at every moment of a run of Raft.
+//! Raft's invariants.
 //!
-//! The order below is the order in which violations of one event are named: those that tell early
-//! what went wrong come before those that show the damage.
+//! Violations at the same event are reported in the order below: causes come before their effects.
 //!
-//! | name | about | source |
+//! | name | checks | source |
 //! |---|---|---|
-//! | `persist-before-send` | promises | figure 2: "updated on stable storage" first |
-//! | `one-vote` | promises | section 5.2: one vote a term |
-//! | `monotone` | belief | figure 2: "increases monotonically" |
-//! | `election-safety` | belief | figure 3 |
-//! | `lease-disjoint` | belief, in true time | thesis, section 6.4.1 |
-//! | `leader-append-only` | belief | figure 3 |
-//! | `log-matching` | belief | figure 3 |
-//! | `members-from-log` | belief | section 6: the latest configuration in the log |
-//! | `members-change-in-order` | belief | thesis, section 4.1, and Ongaro, July 2015 |
-//! | `snapshot-truth` | belief | section 7: "just the committed entries" |
-//! | `commit-rule` | belief | section 5.4.2 |
-//! | `progress-truth` | belief, against disks | section 5.3: `matchIndex` |
-//! | `leader-completeness` | belief | figure 3 |
-//! | `committed-prefix` | belief | section 5.4: committed entries are durable for ever |
-//! | `electable` | disks | section 5.4.1: who can be elected has it all |
+//! | `persist-before-send` | messages | figure 2: "updated on stable storage" first |
+//! | `one-vote` | messages | section 5.2: one vote per term |
+//! | `monotone` | memory | figure 2: "increases monotonically" |
+//! | `election-safety` | memory | figure 3 |
+//! | `lease-disjoint` | memory and clocks | thesis, section 6.4.1 |
+//! | `leader-append-only` | memory | figure 3 |
+//! | `log-matching` | memory | figure 3 |
+//! | `members-from-log` | memory | section 6: the latest configuration in the log |
+//! | `members-change-in-order` | memory | thesis, section 4.1, and Ongaro, July 2015 |
+//! | `snapshot-truth` | memory | section 7: "just the committed entries" |
+//! | `commit-rule` | memory | section 5.4.2 |
+//! | `progress-truth` | memory, against disks | section 5.3: `matchIndex` |
+//! | `leader-completeness` | memory | figure 3 |
+//! | `committed-prefix` | memory | section 5.4: committed entries are never lost |
+//! | `electable` | disks | section 5.4.1: the election restriction |
 //! | `quorum-log` | disks | section 5.4.3: any two majorities overlap |
-//! | `state-machine-safety` | what was applied | figure 3 |
+//! | `state-machine-safety` | applied entries | figure 3 |
 //!
-//! Those that are about *belief* of what others have, and `electable`, tell early: many events
-//! before anything is lost. `{"without": ["electable"]}` among the `checks` of a scenario takes one
-//! out.
+//! `progress-truth` and `electable` fail many events before any data is lost. To disable an
+//! invariant, add `{"without": ["electable"]}` to the `checks` of a scenario.
 //!
-//! What must hold of acknowledged operations is for the history checker (`log-consistent`). What
-//! must come about after a heal are milestones that scenarios ask for, and `clients-finished`:
+//! The history checker (`log-consistent`) verifies acknowledged operations. Milestones and
+//! `clients-finished` verify liveness after a heal:
 //!
-//! | what comes about | where |
+//! | liveness property | checked by |
 //! |---|---|
-//! | a leader is elected, and stays | `leader-elected`; scenarios of hosts that return |
+//! | a stable leader is elected | `leader-elected`; scenarios with rejoining hosts |
 //! | every operation is answered, on every member | `clients-finished` |
-//! | all members have the same log, all of it committed | milestone `logs-agree` |
+//! | all members have the same log, all of it committed | milestone `logs-record_match` |
 //! | a change of members is completed | `clients-finished`, with the workload `operator` |
-//! | a leader finds where logs agree, a snapshot arrives | `clients-finished` |
-//! | a handover comes about or is given up | scenario `raft/handover` |
+//! | a lagging follower catches up, by entries or snapshot | `clients-finished` |
+//! | a leadership transfer completes or is aborted | scenario `raft/handover` |
 //! | a connected majority makes progress | scenarios with `core_only` |
 //!
-//! All of them hold while crashed hosts come back with their disks and disks keep what they
-//! synced; none promises anything beyond that contract. Of the disk of a host to which its device
-//! has lied, those that look at disks demand nothing; the others show what comes of it.
+//! All properties assume that crashed hosts restart with their disks and that disks keep synced
+//! data. Disk invariants are suspended on hosts whose disk lost acknowledged writes. The other
+//! invariants then show the consequences.
 //!
-//! Two statements that look like invariants are not. *A voter's committed entries are in its
-//! candidate's log*: the vote may be too old to matter. *The more up-to-date of two logs holds what
-//! the other has committed*: let an isolated leader of term 2 append an entry that nobody gets,
-//! while the leader of term 3, which never heard of it, spreads entries of term 1 and commits them
-//! with one of its own. A follower that has only got the old entries, and knows them committed,
-//! ends in term 1; the log of the old leader ends in term 2 and lacks them. It cannot be elected (a
-//! majority ends in term 3), but it is the more up-to-date of the two.
+//! Two statements look like invariants but are false:
+//!
+//! - *A candidate has all committed entries of its voters.* The vote may be too old to matter.
+//! - *The more up-to-date of two logs has the other's committed entries.* Suppose that an isolated
+//!   leader of term 2 appends an entry that reaches no other host. The leader of term 3 replicates
+//!   entries of term 1 and commits them with an entry of its own. A follower may have only the term
+//!   1 entries and know that they are committed. The old leader lacks them, yet its log ends in
+//!   term 2 and is more up-to-date. It still cannot be elected, because a majority of logs end in
+//!   term 3.
 
-mod commit;
-mod disk;
 mod durability;
-mod election;
 mod history;
-mod leases;
-mod logs;
-mod members;
-mod progress;
-mod snapshots;
+mod safety;
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::Invariant;
 
-use super::node::Raft;
+use super::basics::Raft;
 use history::History;
 
-/// What several invariants look at together.
-type Shared = Rc<RefCell<History>>;
+type SharedHistory = Rc<RefCell<History>>;
 
 /// All invariants, in declared order.
 pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
-    let shared = Shared::default();
+    let shared = SharedHistory::default();
     vec![
         durability::persist_before_send(shared.clone()),
-        election::one_vote(),
-        progress::monotone(),
-        election::election_safety(),
-        leases::lease_disjoint(),
-        logs::leader_append_only(),
-        logs::log_matching(shared.clone()),
-        members::members_from_log(),
-        members::members_change_in_order(),
-        snapshots::snapshot_truth(shared.clone()),
-        commit::commit_rule(),
-        progress::progress_truth(shared.clone()),
-        commit::leader_completeness(shared.clone()),
-        commit::committed_prefix(shared.clone()),
-        commit::electable(shared.clone()),
+        safety::one_vote(),
+        durability::monotone(),
+        safety::election_safety(),
+        safety::lease_disjoint(),
+        safety::leader_append_only(),
+        safety::log_matching(shared.clone()),
+        safety::members_from_log(),
+        safety::members_change_in_order(),
+        safety::snapshot_truth(shared.clone()),
+        safety::commit_rule(),
+        durability::progress_truth(shared.clone()),
+        safety::leader_completeness(shared.clone()),
+        safety::committed_prefix(shared.clone()),
+        safety::electable(shared.clone()),
         durability::quorum_log(shared),
-        commit::state_machine_safety(),
+        safety::state_machine_safety(),
     ]
 }
 
-/// The entry of `host` in a table by host, which grows as hosts turn up.
+/// The slot of `host` in a per-host table that grows on demand.
 #[inline(always)]
-fn of<T: Default>(table: &mut Vec<T>, host: seedbed_sim::NodeId) -> &mut T {
+fn slot_for<T: Default>(table: &mut Vec<T>, host: seedbed_sim::NodeId) -> &mut T {
     if table.len() <= host.index() {
         grow(table, host.index() + 1);
     }

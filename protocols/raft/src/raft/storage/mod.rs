@@ -1,51 +1,55 @@
-//! What a node keeps on its disk: term and vote, the log, and the latest snapshot.
+//! A node's files: term and vote, the log, and the latest snapshot.
 //!
 //! | file | holds |
 //! |---|---|
 //! | `state` | term and vote ([`state`]) |
 //! | `log-<index>` | entries from that index on ([`segment`]) |
-//! | `snapshot-<index>` | the state after that entry ([`snapshots`]) |
+//! | `snapshot-<index>` | a checksum, then the state after that entry |
 //!
 //! # Compaction
 //!
-//! A snapshot makes the entries before it superfluous, and they must not go before it is safe. So
-//! it is written under another name (`snapshot-<index>.part`), and the log goes on in a new
-//! segment. When the snapshot is durable, the node comes back with it: it gets its name, and older
-//! snapshots and the segments that it covers are removed. Each of these steps may be lost or kept
-//! by a crash without the others: a whole `.part` is as good as a snapshot, and a segment that
-//! should have gone does no harm.
+//! Entries must not be deleted before the snapshot that covers them is durable. The node writes the
+//! snapshot as `snapshot-<index>.part` and continues the log in a new segment. After the sync, it
+//! renames the file and deletes older snapshots and covered segments. A crash may lose any of these
+//! steps independently. That is safe: recovery accepts a complete `.part` file and ignores leftover
+//! segments.
 //!
-//! # Damage
+//! # Corruption
 //!
-//! A crash, or a write that failed half-way, leaves a slot of `state` that is half old and half
-//! new, a snapshot that has not got its name, and of the log a tail behind which nothing is good.
-//! Anything else has rotted: a slot or a record that a single bit makes good, a record that others
-//! were written behind, a snapshot with its name. To fall back on what is older, or to cut the log
-//! there, would take back what this host has promised, so it takes no part: recovery fails, and the
-//! host is down until its disk reads well again. (Alagappan et al., "Protocol-Aware Recovery for
-//! Consensus-Based Storage", FAST 2018, sections 2 and 3.3, for why neither cutting nor crashing on
-//! every bad record will do. They also mend the copy from other hosts, which we leave out.)
+//! A crash or a partial write can leave a half-written slot in `state`, an incomplete `.part` file,
+//! or a torn log tail. Recovery discards these. It treats the following as corruption:
 //!
-//! More than one wrong bit in the very last record look like what a crash may leave. No single log
-//! can tell one from the other; nor can it see what a device acknowledged and never wrote.
+//! - a slot or record that becomes valid when one bit is flipped;
+//! - an invalid record followed by a valid one;
+//! - an invalid snapshot under its final name.
+//!
+//! Falling back to older data could undo a vote or an acknowledgement. Recovery therefore fails,
+//! and the host stays down until its disk is readable again. Alagappan et al. explain why neither
+//! always truncating nor always crashing works ("Protocol-Aware Recovery for Consensus-Based
+//! Storage", FAST 2018, sections 2 and 3.3). Their repair from other replicas is not implemented.
+//!
+//! Two cases cannot be detected locally. Several flipped bits in the last record look like a torn
+//! write. A write that the disk acknowledged but dropped leaves no trace.
 
-mod segment;
-mod snapshots;
-mod state;
-
+use seedbed_services::protocol::FileRange;
+use seedbed_sim::digest::Digest;
 use seedbed_sim::{Context, DiskError, DiskHandle, DiskResult, DiskView, Node, NodeId};
 
-use super::bugs::Bug;
-use super::log::{Entry, Index, Term};
-use super::snapshot::Snapshot;
-use seedbed_services::protocol::FileRange;
+use crate::planted;
+use crate::raft::bugs::{self, Bug};
+use crate::raft::compaction::Snapshot;
+use crate::raft::log::{Entry, Index, Term};
 use segment::Segment;
 
-pub(super) use segment::{LOG, Record, first_index_of, next_payload, read_start};
-pub(super) use snapshots::{SNAPSHOT, read_snapshot};
+mod segment;
+mod state;
+
+pub(super) use segment::{
+    LOG, Record, RecoveredLog, first_index_of, next_payload, read_segment_header, wipe,
+};
 pub(super) use state::{STATE, State, read_state};
 
-/// Where the node's files stand.
+/// The write positions in the node's files.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Storage {
     /// The sequence number of the newest slot of `state`.
@@ -54,11 +58,11 @@ pub(super) struct Storage {
     segments: Vec<Segment>,
     /// Whether the next entry begins a new segment.
     rolls: bool,
-    /// Where the last snapshot ends that was begun.
+    /// The last index of the most recently started snapshot.
     begun: Index,
 }
 
-/// What a boot finds.
+/// The state read at boot.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
     pub(super) storage: Storage,
@@ -70,43 +74,40 @@ pub(super) struct Recovered {
     pub(super) entries: Vec<Entry>,
 }
 
-/// Why a disk yields nothing to boot from.
+/// The reason why recovery failed.
 #[derive(Debug)]
-pub(super) enum Unreadable {
-    /// An operation failed.
+pub(super) enum RecoveryError {
+    /// A disk operation failed.
     Failed(DiskError),
-    /// The bytes of this file are not what was written.
-    Damaged(String),
+    /// The named file is corrupt.
+    Corrupt(String),
 }
 
-impl From<DiskError> for Unreadable {
+impl From<DiskError> for RecoveryError {
     fn from(error: DiskError) -> Self {
-        Unreadable::Failed(error)
+        RecoveryError::Failed(error)
     }
 }
 
-/// Reads what the last life left, and removes what is no good behind the log's last good record.
+/// Reads the persistent state and truncates a torn log tail.
 pub(super) fn recover<N: Node>(
     ctx: &mut Context<'_, N>,
     bug: Option<Bug>,
-) -> Result<Recovered, Unreadable> {
+) -> Result<Recovered, RecoveryError> {
     let mut found = Recovered::default();
     if let Some(state) = state::recover(&mut ctx.disk())? {
         (found.term, found.voted_for) = (state.term, state.voted_for);
         found.storage.sequence = state.sequence;
     }
-    found.snapshot = snapshots::recover(&mut ctx.disk())?;
+    found.snapshot = recover_snapshot(&mut ctx.disk())?;
     let snapshot = found.snapshot.as_ref().map_or((0, 0), |it| (it.index, it.term));
-    let log = match segment::recover(&mut ctx.disk(), snapshot, bug) {
-        // planted bug damaged-log-starts-empty: a fresh start.
-        Err(Unreadable::Damaged(_)) if bug == Some(Bug::DamagedLogStartsEmpty) => {
-            segment::wipe(&mut ctx.disk(), snapshot)?
-        }
-        log => log?,
-    };
+    let log = segment::recover(&mut ctx.disk(), snapshot, bug);
+    planted!(in bug, DamagedLogStartsEmpty => let log = bugs::wipe_if_corrupt(ctx, log, snapshot));
+    let log = log?;
     found.storage.segments = log.segments;
-    // What was cut from the last one may come back with the next crash.
-    found.storage.rolls = bug != Some(Bug::TornTailNotCut);
+    // Start a new segment, because the next crash may undo the truncation of the last one.
+    found.storage.rolls = true;
+    planted!(in bug, TornTailNotCut => found.storage.rolls = false);
     found.storage.begun = snapshot.0;
     (found.base, found.entries) = (log.base, log.entries);
     Ok(found)
@@ -125,7 +126,6 @@ fn with_one_bit_flipped<T>(bytes: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> O
 
 /// Term and vote.
 impl Storage {
-    /// Writes term and vote.
     pub(super) fn save_state(
         &mut self,
         disk: DiskHandle<'_>,
@@ -137,13 +137,12 @@ impl Storage {
     }
 }
 
-/// Most of what is appended at a time is shorter than this.
+/// The initial buffer capacity, enough for most appends.
 const APPENDED_BYTES: usize = 128;
 
 /// The log.
 impl Storage {
-    /// Writes entries at the end of the log, whose last entry has had `last` for its index and
-    /// term.
+    /// Appends entries. `last` is the index and term of the log's current last entry.
     pub(super) fn append<'a>(
         &mut self,
         mut disk: DiskHandle<'_>,
@@ -153,15 +152,15 @@ impl Storage {
         let mut bytes = Vec::with_capacity(APPENDED_BYTES);
         if self.rolls || self.segments.is_empty() {
             let before = self.segments.last().map(Segment::end);
-            // It would have the same name.
+            // An empty last segment would have the same name as the new one.
             if let Some(empty) = self.segments.pop_if(|segment| segment.records.is_empty()) {
                 disk.remove(empty.name())?;
             }
             self.segments.push(Segment::begin(last, before, &mut bytes));
         }
         self.rolls = false;
-        let place = self.segments.len() - 1;
-        let segment = &mut self.segments[place];
+        let slot = self.segments.len() - 1;
+        let segment = &mut self.segments[slot];
         segment.encode(entries, &mut bytes);
         disk.append(segment.name(), &bytes)
     }
@@ -177,13 +176,13 @@ impl Storage {
         disk.truncate(last.name(), last.end().end)
     }
 
-    /// How many bytes the log has taken since the last snapshot was begun.
+    /// The bytes appended since the last snapshot was started.
     pub(super) fn newest_bytes(&self) -> u64 {
         let newest = self.segments.iter().filter(|segment| segment.first > self.begun);
         newest.map(|segment| segment.end().end).sum()
     }
 
-    /// The file that the log ends in.
+    /// The file name of the last segment.
     pub(super) fn newest_name(&self) -> String {
         self.segments.last().map_or_else(String::new, |last| last.name().to_owned())
     }
@@ -199,7 +198,7 @@ impl Storage {
 
 /// Snapshots.
 impl Storage {
-    /// Begins to write a snapshot, beside what it will replace. The log goes on in a new segment.
+    /// Writes a snapshot to its temporary file. The log continues in a new segment.
     pub(super) fn write_snapshot(
         &mut self,
         disk: DiskHandle<'_>,
@@ -208,16 +207,15 @@ impl Storage {
     ) -> DiskResult {
         self.rolls = true;
         self.begun = index;
-        snapshots::write(disk, index, bytes)
+        write_part(disk, index, bytes)
     }
 
-    /// The snapshot that ends at `index` is durable: all others go.
+    /// Finalizes the durable snapshot at `index` and deletes all others.
     pub(super) fn keep_snapshot(&mut self, mut disk: DiskHandle<'_>, index: Index) -> DiskResult {
-        snapshots::keep(&mut disk, index)
+        finalize_snapshot(&mut disk, index)
     }
 
-    /// Removes the segments that a snapshot covers which ends at `index`. Returns the last index
-    /// that is gone.
+    /// Deletes the segments covered by the snapshot at `index`. Returns the log's new base.
     pub(super) fn compact(&mut self, mut disk: DiskHandle<'_>, index: Index) -> DiskResult<Index> {
         let covered = self.segments.partition_point(|segment| segment.first <= index + 1);
         for gone in self.segments.drain(..covered.saturating_sub(1)) {
@@ -227,14 +225,14 @@ impl Storage {
     }
 }
 
-/// The parts of a durable disk in each of which one bit may rot and will be noticed.
+/// The byte ranges in which recovery detects a single flipped bit.
 pub(super) fn checked_ranges(disk: &DiskView<'_>) -> Vec<FileRange> {
     let mut checked = Vec::new();
     if let Ok(bytes) = disk.read(STATE) {
         checked.extend(state::checked_range(&bytes));
     }
     for name in disk.list(SNAPSHOT) {
-        if let (Some(_), Some(len)) = (snapshots::index_of(name), disk.len(name)) {
+        if let (Some(_), Some(len)) = (snapshot_index_of(name), disk.len(name)) {
             checked.push((name.to_owned(), 0..len));
         }
     }
@@ -244,4 +242,75 @@ pub(super) fn checked_ranges(disk: &DiskView<'_>) -> Vec<FileRange> {
         }
     }
     checked
+}
+
+/// The file name prefix of snapshots.
+pub(super) const SNAPSHOT: &str = "snapshot-";
+/// The suffix of a snapshot file that may be incomplete.
+const PART: &str = ".part";
+/// The seed of snapshot checksums.
+const SEED: u64 = 0x736e_6170_7368_6f74;
+
+fn snapshot_name(index: Index) -> String {
+    format!("{SNAPSHOT}{index}")
+}
+
+/// The index in a final snapshot name. `None` for a `.part` file.
+fn snapshot_index_of(name: &str) -> Option<Index> {
+    name.strip_prefix(SNAPSHOT)?.parse().ok()
+}
+
+/// Decodes a snapshot file if its checksum is valid.
+pub(super) fn read_snapshot(bytes: &[u8]) -> Option<Snapshot> {
+    let (checksum, content) = bytes.split_at_checked(8)?;
+    let valid = u64::from_le_bytes(checksum.try_into().ok()?) == snapshot_checksum(content);
+    valid.then(|| Snapshot::decode(content))?
+}
+
+fn write_part(mut disk: DiskHandle<'_>, index: Index, content: &[u8]) -> DiskResult {
+    let part = [&snapshot_name(index), PART].concat();
+    if disk.exists(&part) {
+        disk.remove(&part)?;
+    }
+    let bytes = [&snapshot_checksum(content).to_le_bytes(), content].concat();
+    disk.append(&part, &bytes)
+}
+
+fn finalize_snapshot(disk: &mut DiskHandle<'_>, index: Index) -> DiskResult {
+    let (name, part) = (snapshot_name(index), [&snapshot_name(index), PART].concat());
+    if disk.exists(&part) {
+        disk.rename(&part, &name)?;
+    }
+    for other in disk.list(SNAPSHOT) {
+        if other != name {
+            disk.remove(&other)?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads the latest complete snapshot and deletes the others.
+fn recover_snapshot(disk: &mut DiskHandle<'_>) -> Result<Option<Snapshot>, RecoveryError> {
+    let mut latest: Option<Snapshot> = None;
+    for name in disk.list(SNAPSHOT) {
+        match read_snapshot(&disk.read(&name)?) {
+            Some(found) if latest.as_ref().is_none_or(|known| known.index < found.index) => {
+                latest = Some(found);
+            }
+            Some(_) => {}
+            // The file was renamed only after it was durable, so it cannot be torn.
+            None if snapshot_index_of(&name).is_some() => return Err(RecoveryError::Corrupt(name)),
+            None => disk.remove(&name)?,
+        }
+    }
+    if let Some(latest) = &latest {
+        finalize_snapshot(disk, latest.index)?;
+    }
+    Ok(latest)
+}
+
+fn snapshot_checksum(content: &[u8]) -> u64 {
+    let mut digest = Digest::from_value(SEED);
+    digest.fold_bytes(content);
+    digest.value()
 }

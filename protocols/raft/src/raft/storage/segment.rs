@@ -1,32 +1,32 @@
-//! The log on disk: files of records, each file from one index on.
+//! The log on disk: segment files, each named after its first index.
 //!
-//! A segment begins with the term of the entry before it and a checksum seed. Then comes one record
-//! an entry ([`seedbed_services::journal`]). The records are chained, across segments, so a record
-//! is valid only behind the very records that it was written behind.
+//! A segment starts with the term of the preceding entry and a checksum seed. One record per entry
+//! follows ([`seedbed_services::journal`]). Checksums are chained across records and segments, so a
+//! record is valid only after its original predecessors.
 //!
-//! No byte is written twice. Where the log loses entries, it goes on in a new segment, which says
-//! by its seed what it was written behind. So every crash is survivable, whatever it loses or
-//! keeps: a truncation that was lost leaves entries which the next segment overrides, and recovery
-//! reads up to the first record that is no good, and cuts the log there. And what is no good is
-//! damage, not the trace of a crash, if another record or segment was written behind it.
+//! No byte is overwritten. After a truncation, the log continues in a new segment whose seed
+//! identifies the preceding record. If a crash undoes the truncation, the new segment supersedes
+//! the stale entries. Recovery truncates the log at the first invalid record. If another record or
+//! segment chains to that record, recovery reports corruption instead.
 
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, codec};
 
-use super::{Unreadable, with_one_bit_flipped};
+use super::{RecoveryError, with_one_bit_flipped};
+use crate::planted;
 use crate::raft::bugs::Bug;
 use crate::raft::log::{Entry, Index, Term};
 use seedbed_services::journal::{self, HEADER_BYTES, checksum_of, read_header};
 use seedbed_services::protocol::FileRange;
 
-/// What the names of segments begin with.
+/// The file name prefix of segments.
 pub(in crate::raft) const LOG: &str = "log-";
 
-/// Term before the segment, seed, checksum of both and of the first index.
+/// The header: the preceding term, the seed, and a checksum of both and the first index.
 const START_BYTES: usize = 24;
-/// In a longer entry nobody looks for the one wrong bit: that takes the square of its length.
+/// The largest entry that is searched for a flipped bit. The search takes quadratic time.
 const SEARCHED_BYTES_MAX: usize = 4096;
-/// What checksums begin with where nothing comes before.
+/// The initial value of a checksum chain.
 const SEED: u64 = 0x6c6f_6721_6c6f_6721;
 
 /// A file of the log.
@@ -48,8 +48,8 @@ pub(in crate::raft) struct Record {
 }
 
 impl Segment {
-    /// A new segment behind an entry with this index and term; `before` is the record of that
-    /// entry, if there still is one. Its first bytes go to `bytes`.
+    /// Starts a segment after the entry `last`, and appends its header to `bytes`. `before` is that
+    /// entry's record, if it still exists.
     pub(super) fn begin(
         last: (Index, Term),
         before: Option<Record>,
@@ -70,22 +70,21 @@ impl Segment {
         Segment { name: format!("{LOG}{first}"), first, start, records: Vec::new() }
     }
 
-    /// The name of its file.
     pub(super) fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its last record, or where the first one will begin.
+    /// The last record, or the header if the segment is empty.
     pub(super) fn end(&self) -> Record {
         self.records.last().copied().unwrap_or(self.start)
     }
 
-    /// The index behind its last entry.
+    /// The index after the last entry.
     fn next(&self) -> Index {
         self.first + self.records.len() as u64
     }
 
-    /// Adds records, whose bytes go to `bytes`.
+    /// Adds a record for each entry and appends the encoding to `bytes`.
     pub(super) fn encode<'a>(
         &mut self,
         entries: impl IntoIterator<Item = &'a Entry>,
@@ -101,36 +100,35 @@ impl Segment {
     }
 }
 
-/// The log as a boot finds it.
 #[derive(Debug)]
-pub(super) struct RecoveredLog {
+pub(in crate::raft) struct RecoveredLog {
     pub(super) segments: Vec<Segment>,
     /// The index and term before the first entry.
     pub(super) base: (Index, Term),
     pub(super) entries: Vec<Entry>,
 }
 
-/// Reads the log behind `snapshot`, the index and term at which the snapshot ends. Afterwards it
-/// ends with its last good record.
+/// Reads the log that continues `snapshot` (its last index and term), and truncates it after the
+/// last valid record.
 pub(super) fn recover(
     disk: &mut DiskHandle<'_>,
     snapshot: (Index, Term),
     bug: Option<Bug>,
-) -> Result<RecoveredLog, Unreadable> {
+) -> Result<RecoveredLog, RecoveryError> {
     let mut firsts: Vec<Index> =
         disk.list(LOG).iter().filter_map(|it| first_index_of(it)).collect();
     firsts.sort_unstable();
-    // What a snapshot has covered may not have been removed for good.
+    // A crash may have undone the deletion of compacted segments.
     let covered = firsts.partition_point(|first| *first <= snapshot.0 + 1);
     if covered == 0 && !firsts.is_empty() {
-        return Err(Unreadable::Damaged(format!("{LOG}{}", firsts[0])));
+        return Err(RecoveryError::Corrupt(format!("{LOG}{}", firsts[0])));
     }
     let mut log = RecoveredLog { segments: Vec::new(), base: snapshot, entries: Vec::new() };
     let mut next = covered.saturating_sub(1);
     while next < firsts.len() && log.read(disk, firsts[next], firsts.get(next + 1).copied(), bug)? {
         next += 1;
     }
-    // What does not chain was removed, or written behind what is gone.
+    // Segments outside the chain were deleted earlier, or follow lost records.
     let kept = |first: &Index| log.segments.iter().any(|segment| segment.first == *first);
     for gone in firsts.iter().filter(|first| !kept(first)) {
         disk.remove(&format!("{LOG}{gone}"))?;
@@ -138,15 +136,15 @@ pub(super) fn recover(
     if log.continues(snapshot) {
         return Ok(log);
     }
-    // It is from before a snapshot that came from the leader, and replaced it.
+    // The log predates a snapshot from the leader that replaced it.
     wipe(disk, snapshot)
 }
 
-/// Removes whatever there is of a log behind `snapshot`.
-pub(super) fn wipe(
+/// Deletes all segments and returns an empty log based at `snapshot`.
+pub(in crate::raft) fn wipe(
     disk: &mut DiskHandle<'_>,
     snapshot: (Index, Term),
-) -> Result<RecoveredLog, Unreadable> {
+) -> Result<RecoveredLog, RecoveryError> {
     for gone in disk.list(LOG) {
         disk.remove(&gone)?;
     }
@@ -154,19 +152,19 @@ pub(super) fn wipe(
 }
 
 impl RecoveredLog {
-    /// Reads the segment from `first` on, if it continues what was read; says whether it does.
+    /// Reads the segment that starts at `first`. Returns false if it does not continue the log.
     fn read(
         &mut self,
         disk: &mut DiskHandle<'_>,
         first: Index,
         following: Option<Index>,
         bug: Option<Bug>,
-    ) -> Result<bool, Unreadable> {
+    ) -> Result<bool, RecoveryError> {
         let name = format!("{LOG}{first}");
         let bytes = disk.read(&name)?.into_owned();
-        let Some((prev_term, start)) = read_start(first, &bytes) else {
-            return if start_has_rotted(first, &bytes) {
-                Err(Unreadable::Damaged(name))
+        let Some((prev_term, start)) = read_segment_header(first, &bytes) else {
+            return if header_has_bit_flip(first, &bytes) {
+                Err(RecoveryError::Corrupt(name))
             } else {
                 Ok(false)
             };
@@ -182,33 +180,21 @@ impl RecoveredLog {
             self.entries.push(entry);
             segment.records.push(record);
         }
-        let (end, len) = (segment.end(), bytes.len() as u64);
-        let bad = claimed(&bytes, end);
-        let followed = bad.is_some_and(|bad| next_record(&bytes, 0, bad).is_some());
-        let damaged = followed || has_rotted(&bytes, end);
-        // planted bug damage-is-end-of-log: what is bad is the end.
-        // planted bug torn-tail-is-damage: what is bad is bad.
-        let damaged = match bug {
-            Some(Bug::DamageIsEndOfLog) => false,
-            Some(Bug::TornTailIsDamage) => end.end < len,
-            _ => {
-                damaged
-                    || bad.is_some_and(|bad| is_chained(disk, following, bad, segment.next() + 1))
-            }
-        };
-        if damaged {
-            return Err(Unreadable::Damaged(name));
+        if is_corrupt(disk, &bytes, &segment, following, bug) {
+            return Err(RecoveryError::Corrupt(name));
         }
-        // planted bug torn-tail-not-cut: what follows the last good record stays in the file.
-        if end.end < len && bug != Some(Bug::TornTailNotCut) {
-            disk.truncate(&name, end.end)?;
+        let end = segment.end().end;
+        let is_torn = end < bytes.len() as u64;
+        planted!(in bug, TornTailNotCut => let is_torn = false);
+        if is_torn {
+            disk.truncate(&name, end)?;
         }
         self.segments.push(segment);
         Ok(true)
     }
 
-    /// Whether a segment that begins at `first` was written behind what was read. Entries that it
-    /// overrides go: a crash has kept it, and lost their removal.
+    /// Returns whether the segment at `first` chains to the log read so far. Removes any entries
+    /// that it supersedes; they remain when a crash undoes a truncation.
     fn cut_before(
         &mut self,
         disk: &mut DiskHandle<'_>,
@@ -228,14 +214,14 @@ impl RecoveredLog {
         Ok(true)
     }
 
-    /// Whether the log has the last entry of the snapshot, so that what follows it counts.
+    /// Whether the log contains the snapshot's last entry, so that later entries are valid.
     fn continues(&self, (index, term): (Index, Term)) -> bool {
         let (base, base_term) = self.base;
         if index == base {
             return term == base_term;
         }
-        let place = index.checked_sub(base + 1).and_then(|place| usize::try_from(place).ok());
-        place.and_then(|place| self.entries.get(place)).is_some_and(|entry| entry.term == term)
+        let slot = index.checked_sub(base + 1).and_then(|slot| usize::try_from(slot).ok());
+        slot.and_then(|slot| self.entries.get(slot)).is_some_and(|entry| entry.term == term)
     }
 }
 
@@ -244,8 +230,8 @@ pub(in crate::raft) fn first_index_of(name: &str) -> Option<Index> {
     name.strip_prefix(LOG)?.parse().ok()
 }
 
-/// The term before a segment, and where its records begin.
-pub(in crate::raft) fn read_start(first: Index, bytes: &[u8]) -> Option<(Term, Record)> {
+/// Parses a segment header: the preceding term and the start of the records.
+pub(in crate::raft) fn read_segment_header(first: Index, bytes: &[u8]) -> Option<(Term, Record)> {
     let mut words = [0; 3];
     for (word, chunk) in words.iter_mut().zip(bytes.get(..START_BYTES)?.chunks_exact(8)) {
         *word = u64::from_le_bytes(chunk.try_into().ok()?);
@@ -255,7 +241,7 @@ pub(in crate::raft) fn read_start(first: Index, bytes: &[u8]) -> Option<(Term, R
     (checksum == start_checksum(first, prev_term, seed)).then_some((prev_term, start))
 }
 
-/// The record behind `last`, if there is a valid one; `bytes` are the file's from `base` on.
+/// The record after `last`, if it is valid. `bytes` is the file's content from offset `base`.
 pub(in crate::raft) fn next_record(
     bytes: &[u8],
     base: u64,
@@ -265,7 +251,7 @@ pub(in crate::raft) fn next_record(
     Some((codec::decode(payload).ok()?, record))
 }
 
-/// The same, with the entry as it is encoded.
+/// Like [`next_record`], without decoding the entry.
 pub(in crate::raft) fn next_payload(
     bytes: &[u8],
     base: u64,
@@ -276,9 +262,25 @@ pub(in crate::raft) fn next_payload(
     Some((payload, Record { end: last.end + (HEADER_BYTES + payload.len()) as u64, checksum }))
 }
 
-/// Whether the bytes behind `last` are a good record but for one bit. No crash leaves that: it cuts
-/// a record, or leaves another one.
-fn has_rotted(bytes: &[u8], last: Record) -> bool {
+/// Whether the bytes after the segment's last valid record are corrupt rather than torn.
+fn is_corrupt(
+    disk: &mut DiskHandle<'_>,
+    bytes: &[u8],
+    segment: &Segment,
+    following: Option<Index>,
+    bug: Option<Bug>,
+) -> bool {
+    let last = segment.end();
+    planted!(in bug, DamageIsEndOfLog => return false);
+    planted!(in bug, TornTailIsDamage => return last.end < bytes.len() as u64);
+    let bad = unverified_record(bytes, last);
+    bad.is_some_and(|bad| next_record(bytes, 0, bad).is_some())
+        || has_bit_flip(bytes, last)
+        || bad.is_some_and(|bad| is_chained(disk, following, bad, segment.next() + 1))
+}
+
+/// Whether the record after `last` is valid except for one bit. A crash cannot cause that.
+fn has_bit_flip(bytes: &[u8], last: Record) -> bool {
     let rest = &bytes[last.end as usize..];
     let Some((len, stored)) = read_header(rest) else { return false };
     let payload = &rest[HEADER_BYTES..];
@@ -295,15 +297,15 @@ fn has_rotted(bytes: &[u8], last: Record) -> bool {
         || payload.len() <= SEARCHED_BYTES_MAX && with_one_bit_flipped(payload, is_good).is_some()
 }
 
-/// The bad record behind `last` as it says of itself. If another record or segment was written
-/// behind it, it was whole once, however much of it is wrong now.
-fn claimed(bytes: &[u8], last: Record) -> Option<Record> {
+/// The end and checksum in the header of the invalid record after `last`. If later data chains to
+/// that checksum, the record was once complete.
+fn unverified_record(bytes: &[u8], last: Record) -> Option<Record> {
     let (len, checksum) = read_header(bytes.get(last.end as usize..)?)?;
     let end = last.end + (HEADER_BYTES + len) as u64;
     (len > 0 && end <= bytes.len() as u64).then_some(Record { end, checksum })
 }
 
-/// Whether the segment `following` was written behind `bad`, and begins at `next`.
+/// Whether the segment `following` starts at `next` and chains to `bad`.
 fn is_chained(
     disk: &mut DiskHandle<'_>,
     following: Option<Index>,
@@ -312,18 +314,20 @@ fn is_chained(
 ) -> bool {
     let Some(first) = following.filter(|first| *first == next) else { return false };
     let bytes = disk.read(&format!("{LOG}{first}"));
-    let start = bytes.ok().and_then(|bytes| read_start(first, &bytes));
+    let start = bytes.ok().and_then(|bytes| read_segment_header(first, &bytes));
     start.is_some_and(|(_, start)| start.checksum == bad.checksum)
 }
 
-fn start_has_rotted(first: Index, bytes: &[u8]) -> bool {
+fn header_has_bit_flip(first: Index, bytes: &[u8]) -> bool {
     let start = bytes.get(..START_BYTES);
-    start.is_some_and(|start| with_one_bit_flipped(start, |it| read_start(first, it)).is_some())
+    start.is_some_and(|start| {
+        with_one_bit_flipped(start, |it| read_segment_header(first, it)).is_some()
+    })
 }
 
-/// The parts of a segment in each of which a wrong bit will be noticed.
+/// The byte ranges of a segment in which recovery detects a single flipped bit.
 pub(super) fn checked_ranges(name: &str, first: Index, bytes: &[u8]) -> Vec<FileRange> {
-    let Some((_, mut last)) = read_start(first, bytes) else { return Vec::new() };
+    let Some((_, mut last)) = read_segment_header(first, bytes) else { return Vec::new() };
     let mut checked = vec![(name.to_owned(), 0..last.end)];
     while let Some((_, next)) = next_record(bytes, 0, last) {
         if next.end - last.end <= SEARCHED_BYTES_MAX as u64 {

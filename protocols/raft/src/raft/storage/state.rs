@@ -1,27 +1,26 @@
 //! The file `state`: term and vote.
 //!
-//! Two slots, each in a sector of its own, written in turn. A slot holds a sequence number, the
-//! term, the vote and a checksum; the valid slot with the higher number counts. So an update never
-//! touches the newest durable copy but by a single sector, which a crash leaves old or new.
+//! Writes alternate between two slots in separate sectors. A slot holds a sequence number, the
+//! term, the vote and a checksum. Recovery uses the valid slot with the higher number. Each update
+//! touches a single sector, which a crash leaves either old or new.
 
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, NodeId};
 
-use super::{Unreadable, with_one_bit_flipped};
+use super::{RecoveryError, with_one_bit_flipped};
 use crate::raft::log::Term;
 use seedbed_services::protocol::FileRange;
 
-/// The file of term and vote.
 pub(in crate::raft) const STATE: &str = "state";
 
-/// Where the second slot begins: in another sector than the first.
+/// The offset of the second slot: one sector after the first.
 const SLOT_BYTES: u64 = 512;
 /// Sequence number, term, vote, checksum.
 const STATE_BYTES: usize = 32;
-/// What checksums begin with.
+/// The checksum seed.
 const SEED: u64 = 0x7365_6564_6265_6421;
 
-/// Term and vote as a slot holds them.
+/// The content of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::raft) struct State {
     pub(super) sequence: u64,
@@ -29,19 +28,18 @@ pub(in crate::raft) struct State {
     pub(in crate::raft) voted_for: Option<NodeId>,
 }
 
-/// Reads what the last life left, if it left anything.
-pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<State>, Unreadable> {
+pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<State>, RecoveryError> {
     if !disk.exists(STATE) {
         return Ok(None);
     }
     let bytes = disk.read(STATE)?;
-    if has_rotted(&bytes) {
-        return Err(Unreadable::Damaged(STATE.to_owned()));
+    if has_bit_flip(&bytes) {
+        return Err(RecoveryError::Corrupt(STATE.to_owned()));
     }
     Ok(read_state(&bytes))
 }
 
-/// Writes a slot: the one that does not hold the newest state.
+/// Overwrites the older slot.
 pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
     let State { sequence, term, voted_for } = state;
     let vote = voted_for.map_or(0, |host| u64::from(host.number()) + 1);
@@ -58,7 +56,7 @@ pub(in crate::raft) fn read_state(bytes: &[u8]) -> Option<State> {
     slots(bytes).filter_map(read_slot).max_by_key(|state| state.sequence)
 }
 
-/// Where a wrong bit will be noticed: in the newest slot.
+/// The range in which recovery detects a flipped bit: the newest slot.
 pub(super) fn checked_range(bytes: &[u8]) -> Option<FileRange> {
     let numbered = (0..).zip(slots(bytes).map(read_slot));
     let newest = numbered.max_by_key(|(_, state)| state.map_or(0, |state| state.sequence));
@@ -71,14 +69,14 @@ fn slots(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     bytes.chunks(SLOT_BYTES as usize).take(2)
 }
 
-/// Whether the newest slot has rotted: one that a single bit makes valid, and newer than the valid
-/// one. What has become of an older one does not matter.
-fn has_rotted(bytes: &[u8]) -> bool {
+/// Whether flipping one bit yields a slot newer than any valid one. Corruption of the older slot is
+/// harmless.
+fn has_bit_flip(bytes: &[u8]) -> bool {
     let newest = read_state(bytes).map_or(0, |state| state.sequence);
     slots(bytes).filter_map(corrected).any(|state| state.sequence > newest)
 }
 
-/// An invalid slot as it was before one of its bits flipped, if that is what happened to it.
+/// Repairs an invalid slot that has exactly one flipped bit.
 fn corrected(slot: &[u8]) -> Option<State> {
     let bytes = slot.get(..STATE_BYTES).filter(|_| read_slot(slot).is_none())?;
     with_one_bit_flipped(bytes, read_slot)

@@ -1,41 +1,37 @@
-//! A chunkserver: keeps replicas of chunks as files, and orders the changes of those that it has a
-//! lease for.
+//! The chunkserver: stores replicas as files and orders mutations while it holds a lease.
 
-mod changes;
-mod copies;
+mod cloning;
+mod mutations;
 
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
+use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 use serde::Serialize;
 
-use self::changes::{Pushed, UnderWay};
-use self::copies::Copying;
+use self::cloning::IncomingClone;
+use self::mutations::{PendingMutation, PushBuffer};
 use super::bugs::Bug;
-use super::message::{Beat, CallId, Message, Origin, Outcome};
-use super::names::ChunkId;
-use super::node::{Gfs, Timer};
+use super::message::{CallId, GfsMessage, Origin, Outcome, ServerHeartbeat};
+use super::namespace::ChunkId;
+use super::node::{Ctx, GfsTimer};
 use super::params::Params;
-use crate::extents::{Extents, Health, Rotten};
+use crate::extents::{ChecksumError, Extents, Integrity};
 use seedbed_services::Content;
 
-pub(super) type Ctx<'a> = Context<'a, Gfs>;
-
-/// Where replicas are on the disk.
+/// The path prefix of the replicas on disk.
 pub(super) const CHUNKS: &str = "chunks/";
 
-/// How many changes may wait for their order, and how many are remembered when they are done.
-const PUSHED: usize = 1_000;
+/// The capacity of the push buffer and of the reply cache, in mutations.
+const BUFFERED_MUTATIONS: usize = 1_000;
 
-/// In how many bits the changes of one lease are counted.
-const CHANGES: u32 = 24;
+/// The low bits of a serial number, which count the mutations under one lease.
+const SERIAL_BITS: u32 = 24;
 
-/// How many chunks a heartbeat names: the master compares them with what it knows (section 4.4).
-const NAMED: usize = 20;
+/// The number of chunks that each heartbeat reports for the master to check (section 4.4).
+const CHUNKS_PER_REPORT: usize = 20;
 
-/// A chunkserver.
 #[derive(Debug, Serialize)]
 pub(super) struct Chunkserver {
     #[serde(skip)]
@@ -44,29 +40,29 @@ pub(super) struct Chunkserver {
     #[serde(skip)]
     masters: Vec<NodeId>,
     pub(super) replicas: VecMap<ChunkId, Replica>,
-    /// Those that have a lease, and perhaps some whose lease is over: few of many.
+    /// The leased chunks, to avoid scanning all replicas. May include expired leases.
     #[serde(skip)]
     leased: VecSet<ChunkId>,
-    /// What clients have sent ahead, and the order in which it came.
+    /// The buffer of pushed data. `pushed_in_order` gives the eviction order.
     #[serde(skip)]
-    pushed: VecMap<CallId, Pushed>,
+    pushed: VecMap<CallId, PushBuffer>,
     #[serde(skip)]
     pushed_in_order: VecDeque<CallId>,
-    /// As a primary: changes that some replica has not confirmed.
-    under_way: VecMap<CallId, UnderWay>,
-    /// And what has come of the others, for clients that ask again.
+    /// On a primary: mutations that some replica has not confirmed.
+    under_way: VecMap<CallId, PendingMutation>,
+    /// The outcomes of finished mutations, for answering retries.
     #[serde(skip)]
     settled: VecMap<CallId, Outcome>,
     #[serde(skip)]
     settled_in_order: VecDeque<CallId>,
-    /// Chunks that it copies from others.
-    copying: VecMap<ChunkId, Copying>,
-    /// The last chunk that a heartbeat has named.
+    /// The clones in progress.
+    copying: VecMap<ChunkId, IncomingClone>,
+    /// The last chunk reported in a heartbeat.
     #[serde(skip)]
     named: ChunkId,
     #[serde(skip)]
     has_told_all: bool,
-    /// The last chunk that was read to see whether it has rotted.
+    /// The last chunk checked for corruption.
     #[serde(skip)]
     scanned: ChunkId,
 }
@@ -75,10 +71,10 @@ pub(super) struct Chunkserver {
 #[derive(Debug, Serialize)]
 pub(super) struct Replica {
     pub(super) extents: Extents,
-    /// Whether its end may be missing since a crash.
+    /// Whether a crash may have truncated the replica.
     torn: bool,
     pub(super) lease: Option<Lease>,
-    /// Leases of this version and older ones are over, also those that it has not heard of yet.
+    /// Leases up to this version are revoked, even if their grant has not arrived yet.
     revoked: u64,
 }
 
@@ -88,15 +84,15 @@ impl Replica {
     }
 }
 
-/// The right to order the changes of a chunk.
+/// The right to order a chunk's mutations.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Lease {
-    /// On this host's own clock.
+    /// The expiry time on this host's monotonic clock.
     pub(super) until: Duration,
     secondaries: Vec<NodeId>,
-    /// The number of the last change.
+    /// The serial number of the last mutation.
     serial: u64,
-    /// Whether there was any change since it was last extended.
+    /// Whether there was a mutation since the last request for an extension.
     used: bool,
 }
 
@@ -111,7 +107,7 @@ pub(super) fn path_of(chunk: ChunkId) -> String {
 }
 
 impl Chunkserver {
-    /// How many replicas it has, how many it is getting, and how many changes it sees through.
+    /// The numbers of replicas, running clones and pending mutations.
     pub(super) fn counts(&self) -> Vec<u64> {
         [self.replicas.len(), self.copying.len(), self.under_way.len()].map(|it| it as u64).to_vec()
     }
@@ -140,29 +136,29 @@ impl Chunkserver {
         for path in disk.list(CHUNKS) {
             let Ok(chunk) = path[CHUNKS.len()..].parse() else { continue };
             let (extents, health) = Extents::open(&mut disk, &path)?;
-            // A version of zero was never whole: a copy that was not finished.
-            if health == Health::Rotten || extents.mark() == 0 {
+            // Version 0 marks an unfinished clone.
+            if health == Integrity::Corrupt || extents.mark() == 0 {
                 disk.remove(&path)?;
                 continue;
             }
-            let torn = health == Health::Torn;
+            let torn = health == Integrity::Torn;
             server.replicas.insert(chunk, Replica::new(extents, torn));
         }
         Ok(server)
     }
 
-    /// Whether it has a lease at this time of its clock.
+    /// Whether this host holds any lease at local time `now`.
     pub(super) fn leads_at(&self, now: Duration) -> bool {
         let lease = |chunk| self.replicas.get(chunk)?.lease.as_ref();
         self.leased.iter().filter_map(lease).any(|lease| lease.until > now)
     }
 
-    /// Says that it is there, and names some of what it has.
+    /// Sends a heartbeat with a full or partial report of the replicas.
     pub(super) fn beat(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.elapsed();
         let holds: Vec<(ChunkId, u64, bool)> = if self.has_told_all {
             let rest = self.replicas.range(self.named + 1..).chain(self.replicas.range(..));
-            let count = NAMED.min(self.replicas.len());
+            let count = CHUNKS_PER_REPORT.min(self.replicas.len());
             rest.take(count).map(|(id, it)| (*id, it.extents.mark(), it.torn)).collect()
         } else {
             let all = self.replicas.iter();
@@ -178,7 +174,7 @@ impl Chunkserver {
             }
             lease.until > now
         });
-        let beat = Beat {
+        let beat = ServerHeartbeat {
             incarnation: ctx.incarnation(),
             at: now,
             holds,
@@ -187,14 +183,13 @@ impl Chunkserver {
             extend,
         };
         for master in &self.masters {
-            ctx.send(*master, Message::Beat(Box::new(beat.clone())));
+            ctx.send(*master, GfsMessage::Beat(Box::new(beat.clone())));
         }
         self.has_told_all = true;
-        ctx.set_timer(Timer::Beat, self.params.heartbeat.duration());
+        ctx.set_timer(GfsTimer::Beat, self.params.heartbeat.duration());
     }
 
-    /// Reads the next replica to see whether it has rotted, at such a pace that it gets round in
-    /// time.
+    /// Checks the next replica for corruption, paced so that a full pass takes `params.scan`.
     pub(super) fn scan(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
         let Some(round) = self.params.scan else { return Ok(()) };
         let mut next = self.replicas.range(self.scanned + 1..).chain(self.replicas.range(..));
@@ -203,7 +198,7 @@ impl Chunkserver {
             self.read(ctx, self.scanned, 0, 0..u64::MAX)?;
         }
         let count = self.replicas.len().max(1) as u32;
-        ctx.set_timer(Timer::Scan, round.duration() / count);
+        ctx.set_timer(GfsTimer::Scan, round.duration() / count);
         Ok(())
     }
 
@@ -211,38 +206,38 @@ impl Chunkserver {
         &mut self,
         ctx: &mut Ctx<'_>,
         from: NodeId,
-        message: Message,
+        message: GfsMessage,
     ) -> DiskResult {
         match message {
-            Message::Read(call, chunk, version, range) => {
+            GfsMessage::Read(call, chunk, version, range) => {
                 let found = self.read(ctx, chunk, version, range)?;
                 ctx.sync();
-                ctx.send(from, Message::Found(call, found));
+                ctx.send(from, GfsMessage::Found(call, found));
             }
-            Message::Push(call, piece, rest) => self.on_push(ctx, call, piece, rest),
-            Message::Change(call, chunk, version, at) => {
+            GfsMessage::Push(call, piece, rest) => self.on_push(ctx, call, piece, rest),
+            GfsMessage::Change(call, chunk, version, at) => {
                 self.on_change(ctx, call, (chunk, version), at)?;
             }
-            Message::Apply(order) => self.on_apply(ctx, from, *order)?,
-            Message::Applied(call, is_done) => self.on_applied(ctx, from, call, is_done),
-            Message::Durable(call) => self.on_applied(ctx, ctx.me(), call, true),
-            Message::Prepare(chunk, version, origin) => {
+            GfsMessage::Apply(order) => self.on_apply(ctx, from, *order)?,
+            GfsMessage::Applied(call, is_done) => self.on_applied(ctx, from, call, is_done),
+            GfsMessage::Durable(call) => self.on_applied(ctx, ctx.me(), call, true),
+            GfsMessage::Prepare(chunk, version, origin) => {
                 let is_ready = self.prepare(ctx, chunk, version, origin)?;
                 let at = ctx.elapsed();
                 ctx.sync();
-                ctx.send(from, Message::Prepared(chunk, version, is_ready, at));
+                ctx.send(from, GfsMessage::Prepared(chunk, version, is_ready, at));
             }
-            Message::Grant(chunk, version, since, secondaries) => {
+            GfsMessage::Grant(chunk, version, since, secondaries) => {
                 self.on_grant(ctx, from, (chunk, version), since, secondaries);
             }
-            Message::Revoke(chunk, version) => {
+            GfsMessage::Revoke(chunk, version) => {
                 if let Some(replica) = self.replicas.get_mut(&chunk) {
                     replica.lease = None;
                     replica.revoked = replica.revoked.max(version);
                 }
-                ctx.send(from, Message::Revoked(chunk, version));
+                ctx.send(from, GfsMessage::Revoked(chunk, version));
             }
-            Message::Extended(leases, since) => {
+            GfsMessage::Extended(leases, since) => {
                 for (chunk, version) in leases {
                     if let Some(replica) = self.replicas.get_mut(&chunk)
                         && replica.extents.mark() == version
@@ -253,41 +248,41 @@ impl Chunkserver {
                     }
                 }
             }
-            Message::TellAll => self.has_told_all = false,
-            Message::Discard(list) => self.discard(ctx, list)?,
-            Message::Clone(chunk, version, source) => {
+            GfsMessage::TellAll => self.has_told_all = false,
+            GfsMessage::Discard(list) => self.discard(ctx, list)?,
+            GfsMessage::Clone(chunk, version, source) => {
                 self.begin_copy(ctx, chunk, version, source)?;
             }
-            Message::Copy(chunk, version, offset) => {
+            GfsMessage::Copy(chunk, version, offset) => {
                 let range = offset..offset + self.params.piece.0;
                 let len = self.replicas.get(&chunk).map_or(0, |it| it.extents.len());
                 let found = self.read(ctx, chunk, version, range)?;
                 let found = found.map(|(content, _)| (content, len));
                 ctx.sync();
-                ctx.send(from, Message::Copied(chunk, offset, found));
+                ctx.send(from, GfsMessage::Copied(chunk, offset, found));
             }
-            Message::Copied(chunk, offset, found) => {
+            GfsMessage::Copied(chunk, offset, found) => {
                 self.on_copied(ctx, from, chunk, offset, found)?;
             }
             // For masters and clients.
-            Message::Ask(..)
-            | Message::Told(..)
-            | Message::Found(..)
-            | Message::Pushed(_)
-            | Message::Changed(..)
-            | Message::Prepared(..)
-            | Message::Granted(..)
-            | Message::Revoked(..)
-            | Message::Beat(_)
-            | Message::Cloned(..)
-            | Message::Log(..)
-            | Message::Followed(_) => {}
+            GfsMessage::Ask(..)
+            | GfsMessage::Told(..)
+            | GfsMessage::Found(..)
+            | GfsMessage::Pushed(_)
+            | GfsMessage::Changed(..)
+            | GfsMessage::Prepared(..)
+            | GfsMessage::Granted(..)
+            | GfsMessage::Revoked(..)
+            | GfsMessage::Beat(_)
+            | GfsMessage::Cloned(..)
+            | GfsMessage::Log(..)
+            | GfsMessage::Followed(_) => {}
         }
         Ok(())
     }
 
-    /// Reads a part of a chunk. A replica that has rotted is given up, and the master will see that
-    /// it is missing.
+    /// Reads part of a chunk. A corrupt replica is deleted, and the next heartbeat tells the
+    /// master.
     fn read(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -299,18 +294,18 @@ impl Chunkserver {
         let Some(replica) =
             self.replicas.get(&chunk).filter(|replica| replica.extents.mark() >= version)
         else {
-            // The master believes in something that is not here.
+            // The master's view may be out of date, so send it a full report.
             self.has_told_all = false;
             return Ok(None);
         };
         // planted bug checksums-ignored
         if self.params.bug == Some(Bug::ChecksumsIgnored) {
-            let content = replica.extents.read_blindly(&mut ctx.disk(), &path, range)?;
+            let content = replica.extents.read_unverified(&mut ctx.disk(), &path, range)?;
             return Ok(Some((content, replica.extents.len())));
         }
         match replica.extents.read(&mut ctx.disk(), &path, range)? {
             Ok(content) => Ok(Some((content, replica.extents.len()))),
-            Err(Rotten) => {
+            Err(ChecksumError) => {
                 self.replicas.remove(&chunk);
                 ctx.disk().remove(&path)?;
                 self.has_told_all = false;
@@ -319,7 +314,7 @@ impl Chunkserver {
         }
     }
 
-    /// Gives a replica a new version, or makes one. False if there is none that could have it.
+    /// Sets a replica's version, creating it from `origin` if needed. Returns false on failure.
     fn prepare(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -330,7 +325,7 @@ impl Chunkserver {
         let path = path_of(chunk);
         if !self.replicas.contains_key(&chunk) {
             let Some(origin) = origin else { return Ok(false) };
-            // That it should make one was long on the way: others have, and it gets a copy.
+            // This request is late: the chunk already exists elsewhere and is being cloned here.
             if self.copying.contains_key(&chunk) {
                 return Ok(false);
             }
@@ -347,7 +342,7 @@ impl Chunkserver {
             }
             self.replicas.insert(chunk, Replica::new(extents, false));
         }
-        let replica = self.replicas.get_mut(&chunk).expect("it is there by now");
+        let replica = self.replicas.get_mut(&chunk).expect("inserted above");
         if replica.extents.mark() > version {
             return Ok(false);
         }
@@ -366,21 +361,20 @@ impl Chunkserver {
         secondaries: Vec<NodeId>,
     ) {
         let Some(replica) = self.replicas.get_mut(&chunk) else { return };
-        // That it is over may arrive before that it begins; or it is, by now.
+        // A grant can arrive after its revocation or after its expiry.
         let until = since + self.params.lease.duration();
         let is_over = replica.revoked >= version || until <= ctx.elapsed();
         if replica.extents.mark() != version || is_over {
             return;
         }
-        // Versions tell the changes of two primaries apart.
-        let serial = (version << CHANGES).max(replica.extents.serial_last());
+        // The version in the high bits orders the mutations of different primaries.
+        let serial = (version << SERIAL_BITS).max(replica.extents.serial_last());
         replica.lease = Some(Lease { until, secondaries, serial, used: false });
         self.leased.insert(chunk);
-        ctx.send(from, Message::Granted(chunk, version));
+        ctx.send(from, GfsMessage::Granted(chunk, version));
     }
 
-    /// Deletes replicas that the master does not want: of the version that it has seen, not of one
-    /// that has come since.
+    /// Deletes the listed replicas, unless they are newer than the version that the master saw.
     fn discard(&mut self, ctx: &mut Ctx<'_>, list: Vec<(ChunkId, u64)>) -> DiskResult {
         for (chunk, version) in list {
             let Some(replica) = self.replicas.get(&chunk) else { continue };

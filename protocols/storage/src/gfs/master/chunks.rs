@@ -1,4 +1,4 @@
-//! Where each chunk is, and what is being done with it.
+//! The master's view of each chunk: its replicas and its current activity.
 
 use std::time::Duration;
 
@@ -8,67 +8,68 @@ use serde::Serialize;
 use super::Master;
 use crate::gfs::bugs::Bug;
 use crate::gfs::message::CallId;
-use crate::gfs::names::ChunkId;
+use crate::gfs::namespace::ChunkId;
 
-/// What the master knows of a chunk and does not write down: chunkservers tell it again.
+/// The volatile state of a chunk. A restarted master rebuilds it from chunkserver reports.
 #[derive(Debug, Default, Serialize)]
-pub(in crate::gfs) struct Holding {
-    /// Who has the present version.
+pub(in crate::gfs) struct ChunkState {
+    /// The chunkservers that have the current version.
     pub(in crate::gfs) holders: Vec<NodeId>,
-    pub(super) work: Work,
-    /// Clients that wait until somebody may order changes.
+    pub(super) work: Activity,
+    /// The clients that are waiting for a lease to be granted.
     #[serde(skip)]
-    pub(super) waiting: Vec<Waiting>,
-    /// Where the chunk is to be made, if it is new.
+    pub(super) waiting: Vec<LeaseWaiter>,
+    /// The chunkservers chosen for a new chunk.
     #[serde(skip)]
     pub(super) planned: Vec<NodeId>,
-    /// Whether it is to be copied before anybody may change it again.
+    /// Whether to clone the chunk before granting the next lease.
     pub(super) wants_copy: bool,
-    /// The highest version that was offered to replicas in this life.
+    /// The highest version offered to replicas in this incarnation.
     #[serde(skip)]
     pub(super) offered: u64,
-    /// The chunk that a new one is to be a copy of.
+    /// The chunk from which a new chunk is copied after a snapshot.
     #[serde(skip)]
     pub(super) origin: Option<ChunkId>,
-    /// Replicas whose end may be missing: taken only if there is no better one.
+    /// Replicas that were rejected because a crash may have truncated them.
     torn: Vec<NodeId>,
 }
 
 /// A client that has asked for a lease.
 #[derive(Clone, Debug)]
-pub(super) struct Waiting {
+pub(super) struct LeaseWaiter {
     pub(super) call: CallId,
     pub(super) index: u32,
     pub(super) count: u32,
 }
 
-/// What is being done with a chunk. Only one thing at a time.
+/// The one activity in progress on a chunk.
 #[derive(Debug, Default, Serialize)]
-pub(super) enum Work {
+pub(super) enum Activity {
     #[default]
     Nothing,
-    /// Its replicas get a new version: these have not answered, those have, with their clocks.
+    /// Replicas are moving to a new version. `ready` lists the replies, with the senders' clocks.
     Prepares { since: Duration, missing: VecSet<NodeId>, ready: Vec<(NodeId, Duration)> },
-    /// A primary is told.
+    /// Waiting for the primary to accept the lease.
     Grants { since: Duration, primary: NodeId, until: Duration },
-    /// It may order changes until then.
+    /// The primary holds the lease.
     Leased { primary: NodeId, until: Duration },
-    /// It is told to stop, and will have at that time at the latest.
+    /// Waiting for the primary to release the lease, or for the lease to expire.
     Revokes { primary: NodeId, until: Duration },
-    /// Another chunkserver gets a copy. Nobody changes the chunk meanwhile.
+    /// The chunk is being cloned, and mutations are blocked.
     Copies { since: Duration, target: NodeId },
 }
 
-impl Holding {
-    /// Whether somebody waits for the chunk, or for an answer about it.
-    pub(super) fn is_at_work(&self) -> bool {
-        !self.waiting.is_empty() || !matches!(self.work, Work::Nothing | Work::Leased { .. })
+impl ChunkState {
+    /// Whether a client is waiting for the chunk, or the master is waiting for a reply about it.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.waiting.is_empty()
+            || !matches!(self.work, Activity::Nothing | Activity::Leased { .. })
     }
 }
 
 impl Master {
-    /// A chunkserver says that it has a replica. False if nobody wants that one.
-    pub(super) fn meet_replica(
+    /// Handles a reported replica. Returns false if the chunkserver should delete it.
+    pub(super) fn on_replica_report(
         &mut self,
         host: NodeId,
         chunk: ChunkId,
@@ -77,28 +78,27 @@ impl Master {
     ) -> bool {
         let Some(known) = self.names.chunk(chunk) else { return false };
         let holding = self.holdings.entry(chunk).or_default();
-        // planted bug late-report-deletes: what is old in a report is old.
+        // planted bug late-report-deletes
         let is_known = holding.holders.contains(&host);
         if is_known && (version >= known.version || self.params.bug != Some(Bug::LateReportDeletes))
         {
             return true;
         }
-        // A shadow may not know the newest version yet; and one that is being made is not known.
+        // Keep a stale replica if this is a shadow, or if the chunk is being created or updated.
         let is_stale = version < known.version && self.params.bug != Some(Bug::AnyReplicaTaken);
         if is_stale || known.version == 0 {
-            let has_work = !matches!(holding.work, Work::Nothing | Work::Leased { .. });
+            let has_work = !matches!(holding.work, Activity::Nothing | Activity::Leased { .. });
             return self.is_shadow || has_work || known.version == 0;
         }
         if torn && !holding.holders.is_empty() {
             holding.torn.push(host);
             return false;
         }
-        // While a new version is under way, who has it will say so.
-        if let Work::Prepares { .. } = holding.work {
+        // During a version change, the `Prepared` replies determine the holders.
+        if let Activity::Prepares { .. } = holding.work {
             return true;
         }
-        // Whoever has the version of a lease was there when it began, and nothing that was changed
-        // without it was acknowledged.
+        // A replica with the lease's version has every mutation acknowledged under that lease.
         self.add_replica(chunk, host);
         true
     }
@@ -124,7 +124,6 @@ impl Master {
         }
     }
 
-    /// Replaces who has a chunk.
     pub(super) fn set_replicas(&mut self, chunk: ChunkId, hosts: Vec<NodeId>) {
         let before = match self.holdings.get_mut(&chunk) {
             Some(holding) => std::mem::take(&mut holding.holders),
@@ -139,7 +138,7 @@ impl Master {
         self.count(chunk);
     }
 
-    /// Keeps the list of those that have too few replicas, or too many.
+    /// Updates the chunk's entry in the set of under- and over-replicated chunks.
     fn count(&mut self, chunk: ChunkId) {
         let have = self.holdings.get(&chunk).map_or(0, |holding| holding.holders.len());
         for count in 0..=self.params.replicas as usize + 1 {
@@ -151,8 +150,8 @@ impl Master {
         }
     }
 
-    /// As a shadow: chunks that the master has made, and those that are no more.
-    pub(super) fn meet_chunks(&mut self) {
+    /// On a shadow: adds and removes chunk states to match the namespace.
+    pub(super) fn sync_chunk_states(&mut self) {
         let names = &self.names;
         self.holdings.retain(|id, _| names.chunk(*id).is_some());
         for (id, _) in names.chunks() {

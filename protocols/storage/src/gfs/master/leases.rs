@@ -1,36 +1,38 @@
-//! Leases: for each chunk that is written to, one of its replicas orders the changes, for a while
-//! (section 3.1).
+//! Leases: for a limited time, one replica of a chunk orders its mutations (section 3.1).
 //!
-//! Each lease comes with a new version of the chunk. Whoever was away when it was given out has an
-//! older one, and is known by that when it comes back (section 4.5). So a lease takes three steps:
-//! the replicas take the version, it is written down, and one of them is told that it is the
-//! primary. In another order a crash of the master would make all replicas stale. Versions of each
-//! life of the master are higher than those of the one before: what was offered then and not
-//! written down is never offered again.
+//! Each lease comes with a new chunk version, which reveals replicas that missed it (section 4.5).
+//! Granting a lease takes three steps:
 //!
-//! A replica that was asked to take a version and does not answer may have it all the same, and
-//! miss what is changed afterwards. So the others get another version, until all that were asked
-//! have answered: whoever has the version of a lease has been there from its beginning.
+//! 1. The replicas persist the new version.
+//! 2. The master logs the version.
+//! 3. The master appoints the primary.
 //!
-//! A lease counts from a moment on the primary's own clock at which it had answered already: it
-//! ends there before it ends here, however long messages take.
+//! If the master logged first, a crash could make all replicas look stale. Each incarnation of the
+//! master uses higher versions than the last, so an unlogged version is never reused.
+//!
+//! A replica that does not reply may still have the new version, and would miss later mutations.
+//! The master therefore repeats step 1 without that replica and with a higher version. As a result,
+//! every replica with a lease's version has been part of that lease from the start.
+//!
+//! The primary measures the lease from its reply in step 1, on its own clock. The lease therefore
+//! expires on the primary before it expires on the master, regardless of message delays.
 
 use std::time::Duration;
 
 use seedbed_sim::{DiskResult, NodeId};
 
-use super::chunks::{Holding, Waiting, Work};
+use super::chunks::{Activity, ChunkState, LeaseWaiter};
 use super::placement::{self, Candidate};
 use super::{Ctx, Master, safe_lease};
 use crate::gfs::bugs::Bug;
-use crate::gfs::message::{CallId, Message, Origin, Reply};
-use crate::gfs::names::{Change, ChunkId};
+use crate::gfs::message::{CallId, GfsMessage, Origin, Reply};
+use crate::gfs::namespace::{Change, ChunkId};
 
-/// In how many bits the versions of one life of the master are counted.
-const VERSIONS: u32 = 20;
+/// The low bits of a version, which count within one incarnation of the master.
+const VERSION_BITS: u32 = 20;
 
 impl Master {
-    /// A client wants to write to a chunk: finds out which it is, and who orders its changes.
+    /// Handles a write request: creates the chunk and grants a lease, where needed.
     pub(super) fn on_lease(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -49,7 +51,7 @@ impl Master {
         }
         let chunks = self.names.file(&name).unwrap_or_default();
         let (mut chunk, count) = (chunks[index as usize], chunks.len() as u32);
-        // Somebody else has it, too: the file gets one of its own.
+        // Copy on write: the chunk is shared with a snapshot.
         if self.names.chunk(chunk).is_some_and(|it| it.files > 1) {
             let (old, new) = (chunk, self.names.next_chunk());
             self.change(ctx, Change::Part(name, index, new))?;
@@ -64,12 +66,12 @@ impl Master {
         holding
             .waiting
             .retain(|waiting| (waiting.call.host, waiting.call.number) != (call.host, call.number));
-        holding.waiting.push(Waiting { call, index, count });
+        holding.waiting.push(LeaseWaiter { call, index, count });
         self.at_work.insert(chunk);
-        if let Work::Leased { primary, until } = holding.work {
+        if let Activity::Leased { primary, until } = holding.work {
             if failed == Some(version) {
-                holding.work = Work::Revokes { primary, until };
-                ctx.send(primary, Message::Revoke(chunk, version));
+                holding.work = Activity::Revokes { primary, until };
+                ctx.send(primary, GfsMessage::Revoke(chunk, version));
                 return Ok(());
             }
             if until > ctx.elapsed() {
@@ -80,12 +82,12 @@ impl Master {
         self.prepare(ctx, chunk)
     }
 
-    /// Where a new chunk goes.
+    /// Chooses the chunkservers for a new chunk.
     fn plan(&mut self, ctx: &Ctx<'_>) -> Vec<NodeId> {
         self.placed += 1;
         let candidates = self.candidates(ctx, &[]);
         let count = self.params.replicas as usize;
-        // In the beginning not all have been heard of.
+        // Right after boot, some chunkservers have not reported yet.
         if candidates.len() < count && ctx.elapsed() < self.params.dead_after.duration() {
             return Vec::new();
         }
@@ -102,7 +104,7 @@ impl Master {
         others.map(candidate).collect()
     }
 
-    /// Gives the replicas of a chunk a new version, if nothing else is being done with it.
+    /// Starts a version change if clients are waiting and the chunk is idle.
     pub(super) fn prepare(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
         let now = ctx.elapsed();
         let (before, quiet) =
@@ -117,9 +119,9 @@ impl Master {
         }
         let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
         let is_free = match holding.work {
-            Work::Nothing => before == 0 || now >= quiet,
-            Work::Leased { until, .. } | Work::Revokes { until, .. } => now >= until,
-            Work::Prepares { .. } | Work::Grants { .. } | Work::Copies { .. } => false,
+            Activity::Nothing => before == 0 || now >= quiet,
+            Activity::Leased { until, .. } | Activity::Revokes { until, .. } => now >= until,
+            Activity::Prepares { .. } | Activity::Grants { .. } | Activity::Copies { .. } => false,
         };
         let is_new = before == 0;
         let hosts = if is_new { holding.planned.clone() } else { holding.holders.clone() };
@@ -131,11 +133,11 @@ impl Master {
             Some(other) => Some(Origin::CopyOf(other)),
             None => Some(Origin::Empty),
         };
-        self.give_version(ctx, chunk, hosts, origin)
+        self.offer_version(ctx, chunk, hosts, origin)
     }
 
-    /// Asks some replicas to take the next version.
-    fn give_version(
+    /// Asks `hosts` to move to the next version.
+    fn offer_version(
         &mut self,
         ctx: &mut Ctx<'_>,
         chunk: ChunkId,
@@ -145,9 +147,9 @@ impl Master {
         let before = self.names.chunk(chunk).map_or(0, |it| it.version);
         let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
         let missing = hosts.iter().copied().collect();
-        holding.work = Work::Prepares { since: ctx.elapsed(), missing, ready: Vec::new() };
+        holding.work = Activity::Prepares { since: ctx.elapsed(), missing, ready: Vec::new() };
         self.at_work.insert(chunk);
-        let lowest = u64::from(ctx.incarnation()) << VERSIONS;
+        let lowest = u64::from(ctx.incarnation()) << VERSION_BITS;
         // planted bug version-kept
         let is_kept = self.params.bug == Some(Bug::VersionKept) && before > 0;
         let version = if is_kept { before } else { (holding.offered.max(before) + 1).max(lowest) };
@@ -157,7 +159,12 @@ impl Master {
             self.change(ctx, Change::Version(chunk, version))?;
         }
         for host in hosts {
-            self.log.promise(ctx, &self.params, host, Message::Prepare(chunk, version, origin));
+            self.log.send_when_durable(
+                ctx,
+                &self.params,
+                host,
+                GfsMessage::Prepare(chunk, version, origin),
+            );
         }
         Ok(())
     }
@@ -171,7 +178,7 @@ impl Master {
         at: Duration,
     ) -> DiskResult {
         let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        let Work::Prepares { missing, ready, .. } = &mut holding.work else { return Ok(()) };
+        let Activity::Prepares { missing, ready, .. } = &mut holding.work else { return Ok(()) };
         if version != holding.offered || !missing.remove(&from) {
             return Ok(());
         }
@@ -184,30 +191,30 @@ impl Master {
         Ok(())
     }
 
-    /// Nobody else will answer: if all have, the first of them becomes the primary.
+    /// Grants the lease to the first ready replica. If some did not reply, retries without them.
     fn grant(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
         let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
         let version = holding.offered;
-        let Work::Prepares { ready, missing, .. } = std::mem::take(&mut holding.work) else {
+        let Activity::Prepares { ready, missing, .. } = std::mem::take(&mut holding.work) else {
             return Ok(());
         };
         let hosts: Vec<NodeId> = ready.iter().map(|(host, _)| *host).collect();
         let Some((primary, at)) = ready.first().copied() else {
-            // Nobody has: a new chunk is tried elsewhere.
+            // No replica is ready. A new chunk will be placed again.
             holding.planned.clear();
             return Ok(());
         };
         if !missing.is_empty() && self.params.bug != Some(Bug::VersionKept) {
-            return self.give_version(ctx, chunk, hosts, None);
+            return self.offer_version(ctx, chunk, hosts, None);
         }
         let now = ctx.elapsed();
         let until = now + safe_lease(&self.params);
-        holding.work = Work::Grants { since: now, primary, until };
+        holding.work = Activity::Grants { since: now, primary, until };
         self.change(ctx, Change::Version(chunk, version))?;
         self.set_replicas(chunk, hosts.clone());
         let secondaries = hosts.into_iter().filter(|host| *host != primary).collect();
-        let grant = Message::Grant(chunk, version, at, secondaries);
-        self.log.promise(ctx, &self.params, primary, grant);
+        let grant = GfsMessage::Grant(chunk, version, at, secondaries);
+        self.log.send_when_durable(ctx, &self.params, primary, grant);
         Ok(())
     }
 
@@ -220,10 +227,10 @@ impl Master {
     ) -> DiskResult {
         let known = self.names.chunk(chunk).map_or(0, |it| it.version);
         let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        if let Work::Grants { primary, until, .. } = holding.work
+        if let Activity::Grants { primary, until, .. } = holding.work
             && (primary, known) == (from, version)
         {
-            holding.work = Work::Leased { primary, until };
+            holding.work = Activity::Leased { primary, until };
             self.answer_waiting(ctx, chunk);
         }
         Ok(())
@@ -238,19 +245,19 @@ impl Master {
     ) -> DiskResult {
         let known = self.names.chunk(chunk).map_or(0, |it| it.version);
         let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        if let Work::Revokes { primary, .. } = holding.work
+        if let Activity::Revokes { primary, .. } = holding.work
             && (primary, known) == (from, version)
         {
-            holding.work = Work::Nothing;
-            return self.go_on(ctx, chunk);
+            holding.work = Activity::Nothing;
+            return self.advance(ctx, chunk);
         }
         Ok(())
     }
 
-    /// Nobody may change a chunk any more: it is copied, if it is to be, or somebody else may.
-    fn go_on(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
+    /// Starts a pending clone if the chunk is idle, or else tries to start the next lease.
+    fn advance(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
         let wants_copy = match self.holdings.get_mut(&chunk) {
-            Some(holding) if matches!(holding.work, Work::Nothing) => {
+            Some(holding) if matches!(holding.work, Activity::Nothing) => {
                 std::mem::take(&mut holding.wants_copy)
             }
             _ => false,
@@ -266,66 +273,66 @@ impl Master {
             Some(holding) => std::mem::take(&mut holding.waiting),
             None => return,
         };
-        for Waiting { call, index, count } in waiting {
-            let place = self.place(chunk, index, count);
-            self.tell(ctx, call, Reply::Place(place));
+        for LeaseWaiter { call, index, count } in waiting {
+            let place = self.locate(chunk, index, count);
+            self.reply(ctx, call, Reply::Place(place));
         }
     }
 
-    /// Nobody may change a chunk for now: true if that is so, else its primary is told to stop.
-    pub(super) fn free(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> bool {
+    /// Returns whether the chunk is idle. If it is leased, starts revoking the lease.
+    pub(super) fn try_quiesce(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> bool {
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
         let (now, quiet) = (ctx.elapsed(), self.quiet_until);
         let Some(holding) = self.holdings.get_mut(&chunk) else { return true };
         match holding.work {
-            Work::Nothing => now >= quiet,
-            Work::Leased { primary, until } if until > now => {
-                holding.work = Work::Revokes { primary, until };
+            Activity::Nothing => now >= quiet,
+            Activity::Leased { primary, until } if until > now => {
+                holding.work = Activity::Revokes { primary, until };
                 self.at_work.insert(chunk);
-                ctx.send(primary, Message::Revoke(chunk, version));
+                ctx.send(primary, GfsMessage::Revoke(chunk, version));
                 false
             }
-            Work::Revokes { until, .. } | Work::Leased { until, .. } if until <= now => {
-                holding.work = Work::Nothing;
+            Activity::Revokes { until, .. } | Activity::Leased { until, .. } if until <= now => {
+                holding.work = Activity::Nothing;
                 true
             }
-            Work::Revokes { .. }
-            | Work::Leased { .. }
-            | Work::Prepares { .. }
-            | Work::Grants { .. }
-            | Work::Copies { .. } => false,
+            Activity::Revokes { .. }
+            | Activity::Leased { .. }
+            | Activity::Prepares { .. }
+            | Activity::Grants { .. }
+            | Activity::Copies { .. } => false,
         }
     }
 
-    /// Goes on where somebody has not answered.
-    pub(super) fn look_at_leases(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
+    /// Handles timeouts of version changes, grants and revocations.
+    pub(super) fn check_leases(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
         let (now, timeout) = (ctx.elapsed(), self.params.answer_timeout.duration());
         let holdings = &self.holdings;
-        self.at_work.retain(|chunk| holdings.get(chunk).is_some_and(Holding::is_at_work));
+        self.at_work.retain(|chunk| holdings.get(chunk).is_some_and(ChunkState::is_busy));
         for chunk in self.at_work.clone() {
             let version = self.names.chunk(chunk).map_or(0, |it| it.version);
             let Some(holding) = self.holdings.get_mut(&chunk) else { continue };
             match &holding.work {
-                Work::Prepares { since, .. } if now - *since >= timeout => {
+                Activity::Prepares { since, .. } if now - *since >= timeout => {
                     self.grant(ctx, chunk)?;
                 }
-                // It may have heard, and believe in its lease: so does the master.
-                Work::Grants { since, primary, until } if now - *since >= timeout => {
-                    holding.work = Work::Leased { primary: *primary, until: *until };
+                // The grant may have arrived, so assume that the lease is held.
+                Activity::Grants { since, primary, until } if now - *since >= timeout => {
+                    holding.work = Activity::Leased { primary: *primary, until: *until };
                     self.answer_waiting(ctx, chunk);
                 }
-                Work::Revokes { primary, until } if *until > now => {
-                    ctx.send(*primary, Message::Revoke(chunk, version));
+                Activity::Revokes { primary, until } if *until > now => {
+                    ctx.send(*primary, GfsMessage::Revoke(chunk, version));
                 }
-                Work::Revokes { .. } => holding.work = Work::Nothing,
+                Activity::Revokes { .. } => holding.work = Activity::Nothing,
                 _ => {}
             }
-            self.go_on(ctx, chunk)?;
+            self.advance(ctx, chunk)?;
         }
         Ok(())
     }
 
-    /// Primaries that have had something to do keep their leases.
+    /// Extends the requested leases that are still valid, and returns them.
     pub(super) fn extend_leases(
         &mut self,
         ctx: &Ctx<'_>,
@@ -338,7 +345,7 @@ impl Master {
         for (chunk, version) in wanted {
             let is_current = names.chunk(chunk).is_some_and(|it| it.version == version);
             if let Some(holding) = self.holdings.get_mut(&chunk)
-                && let Work::Leased { primary, until } = &mut holding.work
+                && let Activity::Leased { primary, until } = &mut holding.work
                 && is_current
                 && *primary == host
                 && *until > now

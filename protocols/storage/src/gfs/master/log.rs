@@ -1,13 +1,13 @@
-//! The operation log: what the master knows for good is on its disk, and on its shadows' disks,
-//! before anybody hears of it (section 2.6.3).
+//! The operation log. A change is durable on the master and its shadows before it is acknowledged
+//! (section 2.6.3).
 //!
 //! | file | holds |
 //! |---|---|
-//! | `image-<n>` | the names as they were after `n` changes |
-//! | `log-<n>` | the changes from there on |
+//! | `image-<n>` | a checkpoint of the namespace after `n` changes |
+//! | `log-<n>` | the changes after that checkpoint |
 //!
-//! When the log has grown long, a new image is written and a new log begun. The old ones go when
-//! the image is durable: whichever of them a crash leaves, they come to the same names.
+//! When the log is full, the master writes a checkpoint and starts a new log. It deletes the old
+//! files only once the checkpoint is durable, so a crash at any point is safe.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,48 +17,48 @@ use serde::Serialize;
 
 use super::Ctx;
 use crate::gfs::bugs::Bug;
-use crate::gfs::message::{Logged, Message};
-use crate::gfs::names::{Change, Names};
+use crate::gfs::message::{GfsMessage, LogUpdate};
+use crate::gfs::namespace::{Change, Namespace};
 use crate::gfs::params::Params;
 use seedbed_services::journal;
 
 pub(in crate::gfs) const IMAGE: &str = "image-";
 pub(in crate::gfs) const LOG: &str = "log-";
 
-/// How many changes a log has at most.
+/// The number of changes between checkpoints.
 const CHANGES: usize = 10_000;
 
 /// The log of a master or of a shadow.
 #[derive(Debug, Serialize)]
 pub(super) struct Log {
-    /// After how many changes the present file begins.
+    /// The number of changes before the current log file.
     begins: u64,
-    /// The changes since then.
+    /// The changes in the current log file.
     #[serde(skip)]
     changes: Vec<Change>,
-    /// Those that were heard of lately.
+    /// The shadows that have responded recently.
     shadows: VecMap<NodeId, Follower>,
-    /// What is to be said when all have so many changes.
+    /// Delayed messages, each with the number of changes that all shadows must have first.
     #[serde(skip)]
-    held: VecDeque<(u64, NodeId, Message)>,
+    held: VecDeque<(u64, NodeId, GfsMessage)>,
 }
 
-/// What the master knows of a shadow.
+/// A shadow's replication progress.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Follower {
-    /// How many changes it has.
+    /// The number of changes acknowledged.
     has: u64,
-    /// How many it has been sent.
+    /// The number of changes sent.
     sent: u64,
     heard: Duration,
 }
 
-/// Reads what is on a disk: the newest good image, and all changes since.
-pub(in crate::gfs) fn names_of(
+/// Recovers the namespace from the newest valid checkpoint and the changes after it.
+pub(in crate::gfs) fn recover_namespace(
     list: impl Fn(&str) -> Vec<String>,
-    image: impl Fn(&str) -> Option<Names>,
+    image: impl Fn(&str) -> Option<Namespace>,
     changes: impl Fn(&str) -> Vec<Change>,
-) -> Names {
+) -> Namespace {
     let number = |path: &String, prefix: &str| path[prefix.len()..].parse::<u64>().ok();
     let images = list(IMAGE);
     let mut names = images
@@ -80,12 +80,12 @@ pub(in crate::gfs) fn names_of(
 }
 
 impl Log {
-    /// Opens the log of this host. What it holds becomes the beginning of a new one.
-    pub(super) fn open(ctx: &mut Ctx<'_>) -> DiskResult<(Log, Names)> {
+    /// Recovers the namespace and starts a new log from it.
+    pub(super) fn open(ctx: &mut Ctx<'_>) -> DiskResult<(Log, Namespace)> {
         let mut disk = ctx.disk();
         let mut read = VecMap::new();
         for path in disk.list(IMAGE) {
-            read.insert(path.clone(), (journal::open::<Names>(&mut disk, &path)?, Vec::new()));
+            read.insert(path.clone(), (journal::open::<Namespace>(&mut disk, &path)?, Vec::new()));
         }
         for path in disk.list(LOG) {
             read.insert(path.clone(), (Vec::new(), journal::open::<Change>(&mut disk, &path)?));
@@ -94,7 +94,7 @@ impl Log {
             read.keys().filter(|path| path.starts_with(prefix)).cloned().collect::<Vec<String>>()
         };
         let image = |path: &str| read[path].0.first().cloned();
-        let names = names_of(list, image, |path| read[path].1.clone());
+        let names = recover_namespace(list, image, |path| read[path].1.clone());
         let mut log = Log {
             begins: names.changes(),
             changes: Vec::new(),
@@ -105,8 +105,8 @@ impl Log {
         Ok((log, names))
     }
 
-    /// Begins a new file with an image of what there is.
-    fn begin(&mut self, ctx: &mut Ctx<'_>, names: &Names) -> DiskResult {
+    /// Writes a checkpoint and starts a new log file.
+    fn begin(&mut self, ctx: &mut Ctx<'_>, names: &Namespace) -> DiskResult {
         self.begins = names.changes();
         self.changes.clear();
         let path = format!("{IMAGE}{}", self.begins);
@@ -115,11 +115,11 @@ impl Log {
             journal::append(&mut disk, &path, names)?;
         }
         ctx.sync();
-        ctx.send(ctx.me(), Message::Followed(self.begins));
+        ctx.send(ctx.me(), GfsMessage::Followed(self.begins));
         Ok(())
     }
 
-    /// The image of so many changes is durable: what is older is not needed.
+    /// Deletes the files that precede the durable checkpoint at `begins`.
     pub(super) fn trim(&self, ctx: &mut Ctx<'_>, begins: u64) -> DiskResult {
         let mut disk = ctx.disk();
         for prefix in [IMAGE, LOG] {
@@ -132,11 +132,11 @@ impl Log {
         Ok(())
     }
 
-    /// Carries out a change, and writes it down.
+    /// Logs and applies a change.
     pub(super) fn write(
         &mut self,
         ctx: &mut Ctx<'_>,
-        names: &mut Names,
+        names: &mut Namespace,
         change: Change,
     ) -> DiskResult {
         journal::append(&mut ctx.disk(), &format!("{LOG}{}", self.begins), &change)?;
@@ -148,15 +148,15 @@ impl Log {
         Ok(())
     }
 
-    /// Says something that rests on all changes so far, as soon as they are safe.
-    pub(super) fn promise(
+    /// Sends `message` once all changes so far are durable, both locally and on the shadows.
+    pub(super) fn send_when_durable(
         &mut self,
         ctx: &mut Ctx<'_>,
         params: &Params,
         to: NodeId,
-        message: Message,
+        message: GfsMessage,
     ) {
-        // planted bug answers-before-log: it will be there in a moment.
+        // planted bug answers-before-log
         if params.bug == Some(Bug::AnswersBeforeLog) {
             return ctx.send(to, message);
         }
@@ -169,18 +169,18 @@ impl Log {
         for shadow in self.idle_shadows(changes) {
             self.send_rest(ctx, shadow, None);
         }
-        self.let_go(ctx);
+        self.release(ctx);
     }
 
-    /// Those that lack changes and wait for none: what comes while some are on their way, leaves
-    /// together when they have arrived.
+    /// The shadows that are behind and have no batch in flight. New changes wait for the next
+    /// batch.
     fn idle_shadows(&self, changes: u64) -> Vec<NodeId> {
         let is_idle = |it: &Follower| it.has == it.sent && it.has < changes;
         self.shadows.iter().filter(|(_, it)| is_idle(it)).map(|(shadow, _)| *shadow).collect()
     }
 
-    /// Says what all shadows have the changes for.
-    fn let_go(&mut self, ctx: &mut Ctx<'_>) {
+    /// Sends the delayed messages whose changes have reached all shadows.
+    fn release(&mut self, ctx: &mut Ctx<'_>) {
         let safe = self.shadows.values().map(|it| it.has).min().unwrap_or(u64::MAX);
         while self.held.front().is_some_and(|(changes, ..)| *changes <= safe) {
             if let Some((_, to, message)) = self.held.pop_front() {
@@ -190,38 +190,37 @@ impl Log {
         }
     }
 
-    /// Sends each shadow what it has not got; those that are silent are waited for no longer.
-    pub(super) fn lead(&mut self, ctx: &mut Ctx<'_>, params: &Params, names: &Names) {
+    /// Drops silent shadows and sends the others their missing changes.
+    pub(super) fn replicate(&mut self, ctx: &mut Ctx<'_>, params: &Params, names: &Namespace) {
         let (now, patience) = (ctx.elapsed(), params.dead_after.duration());
         self.shadows.retain(|_, it| now - it.heard < patience);
         for shadow in self.shadows.keys().copied().collect::<Vec<_>>() {
             self.send_rest(ctx, shadow, Some(names));
         }
-        self.let_go(ctx);
+        self.release(ctx);
     }
 
-    /// Sends a shadow what it has not got: everything if the log does not reach back so far, and
-    /// `names` are at hand.
-    fn send_rest(&mut self, ctx: &mut Ctx<'_>, shadow: NodeId, names: Option<&Names>) {
+    /// Sends a shadow its missing changes. If the log no longer has them, sends `names` if given.
+    fn send_rest(&mut self, ctx: &mut Ctx<'_>, shadow: NodeId, names: Option<&Namespace>) {
         let Some(follower) = self.shadows.get_mut(&shadow) else { return };
         let has = follower.has;
         let skipped = has.checked_sub(self.begins).map(|skipped| skipped as usize);
         let logged = match (skipped, names) {
             (Some(skipped), _) if skipped <= self.changes.len() => {
-                Logged::Changes(self.changes[skipped..].to_vec())
+                LogUpdate::Changes(self.changes[skipped..].to_vec())
             }
-            (_, Some(names)) => Logged::Everything(names.clone()),
+            (_, Some(names)) => LogUpdate::Everything(names.clone()),
             (_, None) => return,
         };
         follower.sent = self.begins + self.changes.len() as u64;
-        ctx.send(shadow, Message::Log(has, Box::new(logged)));
+        ctx.send(shadow, GfsMessage::Log(has, Box::new(logged)));
     }
 
-    /// A shadow has so many changes.
+    /// Handles a shadow's acknowledgement of `has` changes.
     pub(super) fn on_followed(
         &mut self,
         ctx: &mut Ctx<'_>,
-        names: &Names,
+        names: &Namespace,
         shadow: NodeId,
         has: u64,
     ) {
@@ -232,24 +231,24 @@ impl Log {
         } else if let (Some(before), Some(now)) = (known, self.shadows.get_mut(&shadow)) {
             now.sent = before.sent.max(has);
         }
-        self.let_go(ctx);
+        self.release(ctx);
     }
 
-    /// As a shadow: takes over what the master has done.
+    /// On a shadow: applies the master's changes.
     pub(super) fn follow(
         &mut self,
         ctx: &mut Ctx<'_>,
-        names: &mut Names,
+        names: &mut Namespace,
         first: u64,
-        logged: Logged,
+        logged: LogUpdate,
     ) -> DiskResult {
         match logged {
-            Logged::Everything(all) if all.changes() > names.changes() => {
+            LogUpdate::Everything(all) if all.changes() > names.changes() => {
                 *names = all;
                 self.begin(ctx, names)?;
             }
-            Logged::Everything(_) => {}
-            Logged::Changes(changes) => {
+            LogUpdate::Everything(_) => {}
+            LogUpdate::Changes(changes) => {
                 for (at, change) in (first..).zip(changes) {
                     if at == names.changes() {
                         self.write(ctx, names, change)?;

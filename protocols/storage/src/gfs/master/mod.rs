@@ -1,7 +1,7 @@
-//! The master: knows which files there are, where their chunks are, and who may change them.
+//! The master: manages the namespace, chunk locations and leases.
 //!
-//! A *shadow* is a master that decides nothing: it has the same names, a little later, and hears
-//! from the same chunkservers, so that files can be read while the master is away (section 5.1.3).
+//! A *shadow* is a read-only master. It follows the operation log and receives the same heartbeats,
+//! so files stay readable while the master is down (section 5.1.3).
 
 mod chunks;
 mod leases;
@@ -11,19 +11,17 @@ mod repair;
 
 use std::time::Duration;
 
-use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
+use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 use serde::Serialize;
 
-use self::chunks::{Holding, Work};
+use self::chunks::{Activity, ChunkState};
 use self::log::Log;
 use super::bugs::Bug;
-use super::message::{Beat, CallId, Message, Place, Question, Reply};
-use super::names::{Change, ChunkId, Names};
-use super::node::{Gfs, Timer};
+use super::message::{CallId, ChunkLocation, GfsMessage, Reply, Request, ServerHeartbeat};
+use super::namespace::{Change, ChunkId, Namespace};
+use super::node::{Ctx, GfsTimer};
 use super::params::Params;
 use seedbed_services::files::{FileOp, FileRet, Listed};
-
-pub(super) type Ctx<'a> = Context<'a, Gfs>;
 
 /// A master, or a shadow of one.
 #[derive(Debug, Serialize)]
@@ -32,33 +30,33 @@ pub(super) struct Master {
     params: Params,
     is_shadow: bool,
     #[serde(skip)]
-    pub(super) names: Names,
+    pub(super) names: Namespace,
     log: Log,
-    /// Where chunks are, as chunkservers say, and what is being done with them.
-    pub(super) holdings: VecMap<ChunkId, Holding>,
-    /// Every chunk that [`Holding::is_at_work`], and perhaps some that are no longer: few of many.
-    /// Who gives a chunk work, or somebody who waits, puts it here; `look_at_leases` removes it.
+    pub(super) holdings: VecMap<ChunkId, ChunkState>,
+    /// All chunks for which [`ChunkState::is_busy`] is true, to avoid scanning every chunk. Code
+    /// that starts an activity or adds a waiter inserts the chunk. `check_leases` removes it
+    /// later.
     #[serde(skip)]
     at_work: VecSet<ChunkId>,
     servers: VecMap<NodeId, Server>,
-    /// Leases of an earlier life may hold until then.
+    /// Leases granted before the restart may be valid until this time.
     quiet_until: Duration,
-    /// When what is in the trash was first seen there.
+    /// When this master first saw each removed file in the trash.
     #[serde(skip)]
     trash: VecMap<u64, Duration>,
-    /// Chunks that have fewer replicas than they should, the worst first.
+    /// Chunks with too few or too many replicas, ordered by replica count.
     short: VecSet<(usize, ChunkId)>,
-    /// How many replicas were placed: decides between equals.
+    /// The number of placements so far, used to break ties.
     placed: u64,
 }
 
-/// What is known of a chunkserver.
+/// The master's view of a chunkserver.
 #[derive(Debug, Default, Serialize)]
 struct Server {
     incarnation: u32,
     heard: Duration,
     chunks: VecSet<ChunkId>,
-    /// Replicas that are on their way there.
+    /// The number of clones in progress to this server.
     coming: u64,
 }
 
@@ -69,7 +67,7 @@ impl Master {
         let may_grant = params.bug == Some(Bug::LeaseNotWaitedOut) || ctx.incarnation() == 1;
         let quiet_until =
             if may_grant { Duration::ZERO } else { ctx.elapsed() + safe_lease(params) };
-        let holdings = names.chunks().map(|(id, _)| (id, Holding::default())).collect();
+        let holdings = names.chunks().map(|(id, _)| (id, ChunkState::default())).collect();
         Ok(Master {
             params: params.clone(),
             is_shadow,
@@ -89,73 +87,72 @@ impl Master {
         &mut self,
         ctx: &mut Ctx<'_>,
         from: NodeId,
-        message: Message,
+        message: GfsMessage,
     ) -> DiskResult {
         match message {
-            Message::Ask(call, question) => self.on_ask(ctx, call, question)?,
-            Message::Beat(beat) => self.on_beat(ctx, from, *beat),
-            Message::Log(first, logged) if self.is_shadow => {
+            GfsMessage::Ask(call, question) => self.on_ask(ctx, call, question)?,
+            GfsMessage::Beat(beat) => self.on_beat(ctx, from, *beat),
+            GfsMessage::Log(first, logged) if self.is_shadow => {
                 self.log.follow(ctx, &mut self.names, first, *logged)?;
-                self.meet_chunks();
+                self.sync_chunk_states();
                 ctx.sync();
-                ctx.send(from, Message::Followed(self.names.changes()));
+                ctx.send(from, GfsMessage::Followed(self.names.changes()));
             }
-            Message::Followed(changes) if from == ctx.me() => self.log.trim(ctx, changes)?,
-            Message::Followed(changes) => {
+            GfsMessage::Followed(changes) if from == ctx.me() => self.log.trim(ctx, changes)?,
+            GfsMessage::Followed(changes) => {
                 self.log.on_followed(ctx, &self.names, from, changes);
             }
-            Message::Prepared(chunk, version, is_ready, at) => {
+            GfsMessage::Prepared(chunk, version, is_ready, at) => {
                 self.on_prepared(ctx, from, (chunk, version), is_ready, at)?;
             }
-            Message::Granted(chunk, version) => self.on_granted(ctx, from, chunk, version)?,
-            Message::Revoked(chunk, version) => self.on_revoked(ctx, from, chunk, version)?,
-            Message::Cloned(chunk, version, is_whole) => {
+            GfsMessage::Granted(chunk, version) => self.on_granted(ctx, from, chunk, version)?,
+            GfsMessage::Revoked(chunk, version) => self.on_revoked(ctx, from, chunk, version)?,
+            GfsMessage::Cloned(chunk, version, is_whole) => {
                 self.on_cloned(ctx, from, (chunk, version), is_whole)?;
             }
             // For chunkservers and clients, or for a shadow.
-            Message::Told(..)
-            | Message::Read(..)
-            | Message::Found(..)
-            | Message::Push(..)
-            | Message::Pushed(_)
-            | Message::Change(..)
-            | Message::Changed(..)
-            | Message::Apply(_)
-            | Message::Applied(..)
-            | Message::Durable(_)
-            | Message::Prepare(..)
-            | Message::Grant(..)
-            | Message::Revoke(..)
-            | Message::Extended(..)
-            | Message::TellAll
-            | Message::Discard(_)
-            | Message::Clone(..)
-            | Message::Copy(..)
-            | Message::Copied(..)
-            | Message::Log(..) => {}
+            GfsMessage::Told(..)
+            | GfsMessage::Read(..)
+            | GfsMessage::Found(..)
+            | GfsMessage::Push(..)
+            | GfsMessage::Pushed(_)
+            | GfsMessage::Change(..)
+            | GfsMessage::Changed(..)
+            | GfsMessage::Apply(_)
+            | GfsMessage::Applied(..)
+            | GfsMessage::Durable(_)
+            | GfsMessage::Prepare(..)
+            | GfsMessage::Grant(..)
+            | GfsMessage::Revoke(..)
+            | GfsMessage::Extended(..)
+            | GfsMessage::TellAll
+            | GfsMessage::Discard(_)
+            | GfsMessage::Clone(..)
+            | GfsMessage::Copy(..)
+            | GfsMessage::Copied(..)
+            | GfsMessage::Log(..) => {}
         }
         Ok(())
     }
 
-    /// Looks after everything, now and again in a while.
-    pub(super) fn look_around(&mut self, ctx: &mut Ctx<'_>, master: NodeId) -> DiskResult {
-        ctx.set_timer(Timer::Beat, self.params.heartbeat.duration());
+    /// Runs periodic maintenance: failure detection, leases, garbage collection and repair.
+    pub(super) fn run_maintenance(&mut self, ctx: &mut Ctx<'_>, master: NodeId) -> DiskResult {
+        ctx.set_timer(GfsTimer::Beat, self.params.heartbeat.duration());
         let (now, patience) = (ctx.elapsed(), self.params.dead_after.duration());
         let is_silent = |(_, server): &(&NodeId, &Server)| now - server.heard >= patience;
         let gone: Vec<NodeId> =
             self.servers.iter().filter(is_silent).map(|(host, _)| *host).collect();
         gone.into_iter().for_each(|host| self.lose_server(host));
         if self.is_shadow {
-            ctx.send(master, Message::Followed(self.names.changes()));
+            ctx.send(master, GfsMessage::Followed(self.names.changes()));
             return Ok(());
         }
-        self.log.lead(ctx, &self.params, &self.names);
-        self.look_at_leases(ctx)?;
+        self.log.replicate(ctx, &self.params, &self.names);
+        self.check_leases(ctx)?;
         self.empty_trash(ctx)?;
         self.repair(ctx)
     }
 
-    /// What has been in the trash for long enough goes.
     fn empty_trash(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
         let now = ctx.elapsed();
         let numbers: Vec<u64> = self.names.trash().collect();
@@ -176,14 +173,14 @@ impl Master {
         self.log.write(ctx, &mut self.names, change)
     }
 
-    fn tell(&mut self, ctx: &mut Ctx<'_>, call: CallId, reply: Reply) {
-        self.log.promise(ctx, &self.params, call.host, Message::Told(call, reply));
+    fn reply(&mut self, ctx: &mut Ctx<'_>, call: CallId, reply: Reply) {
+        self.log.send_when_durable(ctx, &self.params, call.host, GfsMessage::Told(call, reply));
     }
 }
 
-/// For whoever looks on.
+/// Queries for milestones.
 impl Master {
-    /// Whether every chunk is on as many chunkservers as it should be.
+    /// Whether every chunk has the configured number of replicas.
     pub(super) fn is_complete(&self) -> bool {
         !self.is_shadow && self.short.is_empty() && !self.servers.is_empty()
     }
@@ -191,24 +188,24 @@ impl Master {
 
 /// Clients.
 impl Master {
-    fn on_ask(&mut self, ctx: &mut Ctx<'_>, call: CallId, question: Question) -> DiskResult {
+    fn on_ask(&mut self, ctx: &mut Ctx<'_>, call: CallId, question: Request) -> DiskResult {
         match question {
-            Question::Find(name, index) => {
+            Request::Find(name, index) => {
                 let reply = self.find(&name, index);
-                // What nobody has yet is asked for again.
+                // If no replica is known yet, let the client time out and retry.
                 if !matches!(&reply, Reply::Place(place) if place.holders.is_empty()) {
-                    ctx.send(call.host, Message::Told(call, reply));
+                    ctx.send(call.host, GfsMessage::Told(call, reply));
                 }
                 Ok(())
             }
-            Question::Names(FileOp::List(prefix)) => {
+            Request::Names(FileOp::List(prefix)) => {
                 let reply = Reply::Done(FileRet::Listed(self.list(&prefix)));
-                ctx.send(call.host, Message::Told(call, reply));
+                ctx.send(call.host, GfsMessage::Told(call, reply));
                 Ok(())
             }
             _ if self.is_shadow => Ok(()),
-            Question::Names(op) => self.on_names(ctx, call, op),
-            Question::Lease(name, index, failed) => self.on_lease(ctx, call, name, index, failed),
+            Request::Names(op) => self.on_names(ctx, call, op),
+            Request::Lease(name, index, failed) => self.on_lease(ctx, call, name, index, failed),
         }
     }
 
@@ -218,22 +215,22 @@ impl Master {
         let index = index.unwrap_or(count.saturating_sub(1));
         match chunks.get(index as usize) {
             None => Reply::Beyond(count),
-            Some(chunk) => Reply::Place(self.place(*chunk, index, count)),
+            Some(chunk) => Reply::Place(self.locate(*chunk, index, count)),
         }
     }
 
-    /// What clients may know of a chunk: its primary stands first.
-    fn place(&self, chunk: ChunkId, index: u32, count: u32) -> Place {
+    /// A chunk's location, with the primary listed first.
+    fn locate(&self, chunk: ChunkId, index: u32, count: u32) -> ChunkLocation {
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
         let holding = self.holdings.get(&chunk);
         let mut holders = holding.map(|it| it.holders.clone()).unwrap_or_default();
-        // It may have lost its replica since.
-        if let Some(Work::Leased { primary, .. }) = holding.map(|it| &it.work)
+        // The primary may have lost its replica.
+        if let Some(Activity::Leased { primary, .. }) = holding.map(|it| &it.work)
             && let Some(at) = holders.iter().position(|host| host == primary)
         {
             holders[..=at].rotate_right(1);
         }
-        Place { chunk, version, index, count, holders }
+        ChunkLocation { chunk, version, index, count, holders }
     }
 
     fn list(&self, prefix: &str) -> Vec<Listed> {
@@ -246,7 +243,7 @@ impl Master {
         listed.collect()
     }
 
-    /// Operations on names take effect at once, and are told when they are safe.
+    /// Applies a namespace operation immediately and replies once it is durable.
     fn on_names(&mut self, ctx: &mut Ctx<'_>, call: CallId, op: FileOp) -> DiskResult {
         let is_there = |name: &String| self.names.file(name).is_some();
         let (change, ret) = match op {
@@ -255,7 +252,7 @@ impl Master {
             FileOp::Rename(from, to) if is_there(&from) => {
                 (Some(Change::Rename(from, to)), FileRet::Done)
             }
-            // It was asked before.
+            // A retry of a completed rename.
             FileOp::Rename(_, to) if is_there(&to) => (None, FileRet::Done),
             FileOp::Remove(name) if is_there(&name) => (Some(Change::Remove(name)), FileRet::Done),
             FileOp::Remove(_) => (None, FileRet::Done),
@@ -272,12 +269,12 @@ impl Master {
         if let Some(change) = change {
             self.change(ctx, change)?;
         }
-        self.tell(ctx, call, Reply::Done(ret));
+        self.reply(ctx, call, Reply::Done(ret));
         Ok(())
     }
 
-    /// A snapshot shares the chunks of the file, which nobody may change meanwhile (section 3.4).
-    /// The client asks again until no lease is left.
+    /// Creates a copy-on-write snapshot (section 3.4). The file's leases must be revoked first, so
+    /// the client retries until none is left.
     fn snapshot(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -286,18 +283,18 @@ impl Master {
         to: String,
     ) -> DiskResult {
         let chunks = self.names.file(&from).unwrap_or_default().to_vec();
-        // It was asked before.
+        // A retry of a completed snapshot.
         if self.names.file(&to).is_some() {
-            self.tell(ctx, call, Reply::Done(FileRet::Done));
+            self.reply(ctx, call, Reply::Done(FileRet::Done));
             return Ok(());
         }
         let mut is_free = true;
         for chunk in chunks {
-            is_free &= self.free(ctx, chunk);
+            is_free &= self.try_quiesce(ctx, chunk);
         }
         if is_free {
             self.change(ctx, Change::Snapshot(from, to))?;
-            self.tell(ctx, call, Reply::Done(FileRet::Done));
+            self.reply(ctx, call, Reply::Done(FileRet::Done));
         }
         Ok(())
     }
@@ -305,7 +302,7 @@ impl Master {
 
 /// Chunkservers.
 impl Master {
-    fn on_beat(&mut self, ctx: &mut Ctx<'_>, from: NodeId, beat: Beat) {
+    fn on_beat(&mut self, ctx: &mut Ctx<'_>, from: NodeId, beat: ServerHeartbeat) {
         let is_new =
             self.servers.get(&from).is_none_or(|server| server.incarnation != beat.incarnation);
         if is_new {
@@ -313,10 +310,10 @@ impl Master {
             self.servers
                 .insert(from, Server { incarnation: beat.incarnation, ..Server::default() });
             if !beat.all {
-                ctx.send(from, Message::TellAll);
+                ctx.send(from, GfsMessage::TellAll);
             }
         }
-        let server = self.servers.get_mut(&from).expect("it is there by now");
+        let server = self.servers.get_mut(&from).expect("inserted above");
         server.heard = ctx.elapsed();
         if beat.all {
             let named: VecSet<ChunkId> = beat.holds.iter().map(|(chunk, ..)| *chunk).collect();
@@ -325,7 +322,7 @@ impl Master {
         }
         let mut unwanted = Vec::new();
         for (chunk, version, torn) in beat.holds {
-            if !self.meet_replica(from, chunk, version, torn) {
+            if !self.on_replica_report(from, chunk, version, torn) {
                 unwanted.push((chunk, version));
             }
         }
@@ -333,15 +330,15 @@ impl Master {
             return;
         }
         if !unwanted.is_empty() {
-            ctx.send(from, Message::Discard(unwanted));
+            ctx.send(from, GfsMessage::Discard(unwanted));
         }
         let extended = self.extend_leases(ctx, from, beat.extend);
         if !extended.is_empty() {
-            ctx.send(from, Message::Extended(extended, beat.at));
+            ctx.send(from, GfsMessage::Extended(extended, beat.at));
         }
     }
 
-    /// A chunkserver is gone, and with it its replicas: for now.
+    /// Forgets a chunkserver and its replicas until it reports again.
     fn lose_server(&mut self, host: NodeId) {
         let Some(server) = self.servers.remove(&host) else { return };
         server.chunks.into_iter().for_each(|chunk| self.lose_replica(chunk, host));
@@ -349,7 +346,7 @@ impl Master {
     }
 }
 
-/// After how long nobody can believe in a lease any more: clocks may differ a little.
+/// The lease duration plus 2% for clock drift.
 fn safe_lease(params: &Params) -> Duration {
     let lease = params.lease.duration();
     lease + lease / 50

@@ -1,18 +1,16 @@
-//! Where replicas go: to chunkservers with little to do, and not all into one rack (section 4.2).
+//! Replica placement: spread across racks, then prefer lightly loaded chunkservers (section 4.2).
 
 use seedbed_sim::{NodeId, VecSet};
 
-/// A chunkserver, as far as that matters here.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::gfs) struct Candidate {
     pub(in crate::gfs) host: NodeId,
     pub(in crate::gfs) rack: Option<u16>,
-    /// How many replicas it has, or will have soon.
+    /// The number of replicas, including clones in progress.
     pub(in crate::gfs) load: u64,
 }
 
-/// Chooses so many of the candidates, for a chunk that these racks have already. `turn` decides
-/// between equals.
+/// Chooses up to `count` candidates for a chunk that is already in `racks`. `turn` breaks ties.
 pub(in crate::gfs) fn choose(
     candidates: &[Candidate],
     mut racks: VecSet<u16>,
@@ -52,6 +50,6 @@ mod tests {
         assert_eq!(chosen, [1, 4, 2].map(NodeId::host), "the least loaded, then another rack");
         let more = choose(&candidates, VecSet::from([1]), 1, 0);
         assert_eq!(more, [NodeId::host(1)]);
-        assert_eq!(choose(&candidates, VecSet::new(), 9, 0).len(), 5, "there are no more");
+        assert_eq!(choose(&candidates, VecSet::new(), 9, 0).len(), 5, "only 5 candidates");
     }
 }

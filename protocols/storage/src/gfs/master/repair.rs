@@ -1,25 +1,24 @@
-//! Replicas that are missing are made again, those with the fewest copies first; what there is too
-//! much of goes (sections 4.3 and 4.4).
+//! Re-replication, rebalancing and removal of excess replicas (sections 4.3 and 4.4). Chunks with
+//! the fewest replicas are repaired first.
 
 use std::time::Duration;
 
 use seedbed_sim::{DiskResult, NodeId, VecSet};
 
-use super::chunks::Work;
+use super::chunks::Activity;
 use super::placement;
 use super::{Ctx, Master};
 use crate::gfs::bugs::Bug;
-use crate::gfs::message::Message;
-use crate::gfs::names::ChunkId;
+use crate::gfs::message::GfsMessage;
+use crate::gfs::namespace::ChunkId;
 
-/// A copy that takes so many heartbeats is given up.
+/// The timeout of a clone, in heartbeat intervals.
 const COPY_BEATS: u32 = 200;
 
-/// Replicas move when one chunkserver has so many more than another.
-const UNEVEN: usize = 3;
+/// The difference between two chunkservers' replica counts that triggers rebalancing.
+const REBALANCE_THRESHOLD: usize = 3;
 
-/// A replica on its way to another chunkserver.
-struct Copy {
+struct ActiveClone {
     chunk: ChunkId,
     since: Duration,
     target: NodeId,
@@ -41,11 +40,11 @@ impl Master {
         if under_way == 0 && self.short.is_empty() {
             self.balance(ctx);
         }
-        self.look_at_copies(ctx);
+        self.check_clones(ctx);
         Ok(())
     }
 
-    /// Has a chunk copied to another chunkserver; false if that cannot be now.
+    /// Starts cloning a chunk. Returns false if that is not possible now.
     pub(super) fn begin_clone(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -62,8 +61,8 @@ impl Master {
         self.placed += 1;
         let chosen = placement::choose(&candidates, racks, 1, self.placed);
         let Some(target) = target.or(chosen.first().copied()) else { return false };
-        // A copy of what changes would be none. Who wants to write waits, or it would never begin.
-        if !self.free(ctx, chunk) {
+        // The chunk must not change during the clone. `wants_copy` keeps writers from starving it.
+        if !self.try_quiesce(ctx, chunk) {
             if let Some(holding) = self.holdings.get_mut(&chunk) {
                 holding.wants_copy = true;
             }
@@ -73,13 +72,13 @@ impl Master {
         let source = holders[self.placed as usize % holders.len()];
         let since = ctx.elapsed();
         if let Some(holding) = self.holdings.get_mut(&chunk) {
-            holding.work = Work::Copies { since, target };
+            holding.work = Activity::Copies { since, target };
             self.at_work.insert(chunk);
         }
         if let Some(server) = self.servers.get_mut(&target) {
             server.coming += 1;
         }
-        ctx.send(target, Message::Clone(chunk, version, source));
+        ctx.send(target, GfsMessage::Clone(chunk, version, source));
         true
     }
 
@@ -100,21 +99,21 @@ impl Master {
         self.prepare(ctx, chunk)
     }
 
-    /// A copy is done, or given up; false if there was none on its way to this host.
+    /// Ends the chunk's clone. Returns false if there is none, or if its target differs from `to`.
     fn end_copy(&mut self, chunk: ChunkId, to: Option<NodeId>) -> bool {
         let Some(holding) = self.holdings.get_mut(&chunk) else { return false };
-        let Work::Copies { target, .. } = holding.work else { return false };
+        let Activity::Copies { target, .. } = holding.work else { return false };
         if to.is_some_and(|to| to != target) {
             return false;
         }
-        holding.work = Work::Nothing;
+        holding.work = Activity::Nothing;
         if let Some(server) = self.servers.get_mut(&target) {
             server.coming = server.coming.saturating_sub(1);
         }
         true
     }
 
-    /// Whoever got them is gone.
+    /// Cancels the clones to a failed chunkserver.
     pub(super) fn end_copies_to(&mut self, host: NodeId) {
         let there = self.copies().filter(|copy| copy.target == host);
         let ended: Vec<ChunkId> = there.map(|copy| copy.chunk).collect();
@@ -123,60 +122,61 @@ impl Master {
         }
     }
 
-    /// Copies that are under way.
-    fn copies(&self) -> impl Iterator<Item = Copy> + '_ {
+    fn copies(&self) -> impl Iterator<Item = ActiveClone> + '_ {
         self.at_work.iter().filter_map(|chunk| match self.holdings.get(chunk)?.work {
-            Work::Copies { since, target } => Some(Copy { chunk: *chunk, since, target }),
+            Activity::Copies { since, target } => {
+                Some(ActiveClone { chunk: *chunk, since, target })
+            }
             _ => None,
         })
     }
 
-    /// Chunkservers are told again of copies that take long: they may not have heard, or not have
-    /// been heard. Those that take too long are given up.
-    fn look_at_copies(&mut self, ctx: &mut Ctx<'_>) {
+    /// Resends requests for slow clones in case a message was lost, and cancels clones that time
+    /// out.
+    fn check_clones(&mut self, ctx: &mut Ctx<'_>) {
         let (now, beat) = (ctx.elapsed(), self.params.heartbeat.duration());
-        let mut vain = Vec::new();
-        for Copy { chunk, since, target } in self.copies() {
+        let mut expired = Vec::new();
+        for ActiveClone { chunk, since, target } in self.copies() {
             let version = self.names.chunk(chunk).map_or(0, |it| it.version);
             if now - since >= COPY_BEATS * beat {
-                vain.push(chunk);
+                expired.push(chunk);
             } else if now - since >= 2 * beat
                 && let Some(source) = self.holdings[&chunk].holders.first()
             {
-                ctx.send(target, Message::Clone(chunk, version, *source));
+                ctx.send(target, GfsMessage::Clone(chunk, version, *source));
             }
         }
-        for chunk in vain {
+        for chunk in expired {
             self.end_copy(chunk, None);
         }
     }
 
-    /// There is a replica too many: the one on the fullest chunkserver goes.
+    /// Deletes an excess replica from the fullest chunkserver.
     fn trim(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) {
-        if !self.free(ctx, chunk) {
+        if !self.try_quiesce(ctx, chunk) {
             return;
         }
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
         let Some(holding) = self.holdings.get(&chunk) else { return };
         let load = |host: &&NodeId| self.servers.get(host).map_or(0, |it| it.chunks.len());
         let fullest = holding.holders.iter().max_by_key(load).copied();
-        // planted bug trims-by-room: all but one, and the emptiest has that.
+        // planted bug trims-by-room: deletes the chunk on all chunkservers but the first.
         if self.params.bug == Some(Bug::TrimsByRoom) {
             let all = self.servers.keys().copied().collect::<Vec<NodeId>>();
             for host in all.into_iter().skip(1) {
                 self.lose_replica(chunk, host);
-                ctx.send(host, Message::Discard(vec![(chunk, version)]));
+                ctx.send(host, GfsMessage::Discard(vec![(chunk, version)]));
             }
             return;
         }
         if let Some(host) = fullest {
             self.lose_replica(chunk, host);
-            ctx.send(host, Message::Discard(vec![(chunk, version)]));
+            ctx.send(host, GfsMessage::Discard(vec![(chunk, version)]));
         }
     }
 
-    /// Moves a replica from the fullest chunkserver to the emptiest, if they differ by much: a copy
-    /// first, and then there is one too many.
+    /// Clones a replica from the fullest chunkserver to the emptiest if their loads differ enough.
+    /// `trim` later deletes the excess replica.
     fn balance(&mut self, ctx: &mut Ctx<'_>) {
         let load = |(_, server): &(&NodeId, &super::Server)| server.chunks.len();
         let (Some((_, full)), Some((empty, other))) =
@@ -184,7 +184,7 @@ impl Master {
         else {
             return;
         };
-        if full.chunks.len() < other.chunks.len() + UNEVEN {
+        if full.chunks.len() < other.chunks.len() + REBALANCE_THRESHOLD {
             return;
         }
         let (target, there) = (*empty, other.chunks.clone());

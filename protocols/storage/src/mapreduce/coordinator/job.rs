@@ -1,4 +1,4 @@
-//! A job that was handed in, and how far it is.
+//! The state of a submitted job.
 
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
@@ -9,40 +9,38 @@ use crate::mapreduce::message::Ended;
 use seedbed_services::files::Listed;
 use seedbed_services::jobs::{JobSpec, TaskKind};
 
-/// A job.
 #[derive(Debug, Serialize)]
 pub(super) struct JobState {
     pub(super) id: OpId,
     pub(super) spec: JobSpec,
-    /// Who waits for its end: the operations of its client.
+    /// The client operations that are waiting for the job to finish.
     pub(super) callers: VecSet<OpId>,
-    pub(super) stage: Stage,
-    /// What each map task reads.
+    pub(super) stage: JobStage,
+    /// The input of each map task.
     #[serde(skip)]
     pub(super) splits: Vec<Split>,
     pub(super) maps: Tasks,
     pub(super) reduces: Tasks,
-    /// Map tasks by the worker that has their input on its disk.
+    /// For each worker, the map tasks whose input is on its disk.
     #[serde(skip)]
     pub(super) near: VecMap<NodeId, Vec<u32>>,
-    /// Where results are, in the order in which they came; the last entry of a map task counts.
+    /// The locations of map outputs, in order of completion. A task's last entry is current.
     #[serde(skip)]
     pub(super) places: Vec<(u32, NodeId)>,
-    /// The runs of reduce tasks that an earlier life of the coordinator has chosen.
+    /// The reduce attempts that were chosen before the coordinator restarted.
     #[serde(skip)]
     pub(super) chosen: VecMap<u32, (Ended, NodeId)>,
 }
 
-/// How far a job is.
 #[derive(Debug, Serialize)]
-pub(super) enum Stage {
-    /// It waits for the jobs before it.
+pub(super) enum JobStage {
+    /// Queued behind earlier jobs.
     Waits,
-    /// The coordinator finds out what there is to read: the files, and how long they are.
+    /// Looking up the input files and their lengths.
     Looks(Vec<Listed>, Vec<Option<u64>>),
-    /// Workers are at it.
+    /// Tasks are running.
     Runs,
-    /// All of its output is there. These are its counters.
+    /// Finished, with these counters.
     Over(VecMap<String, u64>),
 }
 
@@ -52,7 +50,7 @@ impl JobState {
             id,
             spec,
             callers: VecSet::new(),
-            stage: Stage::Waits,
+            stage: JobStage::Waits,
             splits: Vec::new(),
             maps: Tasks::default(),
             reduces: Tasks::default(),
@@ -63,20 +61,20 @@ impl JobState {
     }
 
     pub(super) fn is_over(&self) -> bool {
-        matches!(self.stage, Stage::Over(_))
+        matches!(self.stage, JobStage::Over(_))
     }
 
-    /// Its tasks of a kind, while workers are at them.
+    /// The tasks of one kind, or `None` if the job is not running.
     pub(super) fn tasks(&mut self, kind: TaskKind) -> Option<&mut Tasks> {
         match (&self.stage, kind) {
-            (Stage::Runs, TaskKind::Map) => Some(&mut self.maps),
-            (Stage::Runs, TaskKind::Reduce) => Some(&mut self.reduces),
-            (Stage::Waits | Stage::Looks(..) | Stage::Over(_), _) => None,
+            (JobStage::Runs, TaskKind::Map) => Some(&mut self.maps),
+            (JobStage::Runs, TaskKind::Reduce) => Some(&mut self.reduces),
+            (JobStage::Waits | JobStage::Looks(..) | JobStage::Over(_), _) => None,
         }
     }
 
-    /// Everything is known about the input: lays out the tasks.
-    pub(super) fn lay_out(&mut self, files: &[Listed], lengths: &[Option<u64>]) {
+    /// Splits the input, creates the tasks and starts the job.
+    pub(super) fn create_tasks(&mut self, files: &[Listed], lengths: &[Option<u64>]) {
         for (file, length) in files.iter().zip(lengths) {
             let piece = self.spec.split.map_or(u64::MAX, |size| size.0);
             let mut start = 0_u64;
@@ -95,14 +93,14 @@ impl JobState {
                 start = end;
             }
         }
-        // They are taken from the end.
+        // `next_map` pops from the end.
         self.near.values_mut().for_each(|tasks| tasks.reverse());
         self.maps = Tasks::new(self.splits.len() as u32);
         self.reduces = Tasks::new(self.spec.reduces);
-        self.stage = Stage::Runs;
+        self.stage = JobStage::Runs;
     }
 
-    /// A map task that waits: one whose input is near, if there is any.
+    /// Picks an idle map task, preferring one whose input is on `worker`.
     pub(super) fn next_map(&mut self, worker: NodeId) -> Option<u32> {
         if let Some(near) = self.near.get_mut(&worker) {
             while let Some(number) = near.pop() {
@@ -114,7 +112,7 @@ impl JobState {
         self.maps.first_idle()
     }
 
-    /// The sums of what each task has counted: once, however often it ran.
+    /// Sums the counters over the chosen attempt of each task.
     pub(super) fn counters(&self) -> VecMap<String, u64> {
         let mut sums = VecMap::new();
         for task in self.maps.list.iter().chain(&self.reduces.list) {

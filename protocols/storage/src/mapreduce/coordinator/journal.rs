@@ -1,4 +1,4 @@
-//! What a coordinator must not forget.
+//! The coordinator's persistent state.
 
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -10,18 +10,17 @@ use seedbed_services::journal;
 
 const JOURNAL: &str = "jobs";
 
-/// Something that has happened.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Entry {
-    /// A job was handed in.
+    /// A job was submitted.
     Handed(OpId, JobSpec),
-    /// The output of this run of a reduce task will take its place.
+    /// This reduce attempt was chosen for commit.
     Chosen(Ended, NodeId),
-    /// The client of this job may have been told that it is over.
+    /// The job finished, and its client may have been notified.
     Over(u32, VecMap<String, u64>),
 }
 
-/// Writes an entry; false if that failed. A disk that does not take it is no disk to go on with.
+/// Appends an entry. On a disk error, crashes the host and returns false.
 pub(super) fn write<S: Setup>(ctx: &mut Step<'_, '_, S>, entry: &Entry) -> bool {
     let written = journal::append(&mut ctx.disk(), JOURNAL, entry);
     if let Err(error) = &written {

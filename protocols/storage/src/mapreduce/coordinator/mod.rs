@@ -1,7 +1,7 @@
-//! The coordinator: gives out tasks, notices who is gone, and puts output in its place.
+//! The coordinator: assigns tasks, detects failed workers and commits output.
 //!
-//! What must outlive it is in its journal: which jobs there are, which run of a reduce task was
-//! chosen, and which jobs are over. All else it hears from the workers again when it restarts.
+//! Its journal records submitted jobs, chosen reduce attempts and finished jobs. After a restart,
+//! it rebuilds all other state from the workers' reports.
 
 mod job;
 mod journal;
@@ -13,45 +13,44 @@ use std::time::Duration;
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::Serialize;
 
-use self::job::{JobState, Stage};
+use self::job::{JobStage, JobState};
 use self::journal::Entry;
-use self::tasks::Made;
+use self::tasks::TaskResult;
 use super::bugs::Bug;
 use super::jobs::JobSet;
-use super::message::{Assignment, Ended, Message, RunId, What};
-use super::node::{Call, HostMessage, Setup, Step, Timer, Wants};
+use super::message::{Assignment, AttemptId, Ended, JobMessage, TaskInput};
+use super::node::{Call, FileRequests, HostMessage, JobTimer, Setup, Step};
 use super::params::Params;
 use super::{final_name, temporary_folder, temporary_name};
 use seedbed_services::files::{FileOp, FileRet, INPUT};
 use seedbed_services::jobs::{JobEvent, JobOp, JobRet, JobSpec, Task, TaskKind};
 
-/// A line is passed over that has crashed so many workers.
-const FATAL: u32 = 2;
+/// A line is skipped after it has caused this number of crashes.
+const CRASHES_BEFORE_SKIP: u32 = 2;
 
-/// The coordinator.
 #[derive(Debug, Serialize)]
 pub(super) struct Coordinator {
-    /// How often it has booted.
+    /// The coordinator's incarnation.
     boot: u32,
-    /// How many runs it has begun in this life.
+    /// The number of attempts started in this incarnation.
     runs_made: u32,
-    workers: VecMap<NodeId, Known>,
-    /// By number, from 0.
+    workers: VecMap<NodeId, WorkerState>,
+    /// Indexed by job number.
     jobs: Vec<JobState>,
-    /// Who waits until all jobs are over.
+    /// The client operations that are waiting for all jobs to finish.
     waiting: Vec<OpId>,
     #[serde(skip)]
     bug: Option<Bug>,
 }
 
-/// What the coordinator knows of a worker.
+/// The coordinator's view of a worker.
 #[derive(Debug, Serialize)]
-struct Known {
+struct WorkerState {
     incarnation: u32,
     heard: Duration,
-    /// What it was given, and when.
-    runs: VecMap<RunId, (Task, Duration)>,
-    /// Of which job it knows how many places.
+    /// The assigned attempts, with their start times.
+    runs: VecMap<AttemptId, (Task, Duration)>,
+    /// A job, and the number of its map output locations that the worker has received.
     seen: (u32, u32),
 }
 
@@ -66,7 +65,7 @@ impl Coordinator {
             bug: ctx.params.bug,
         };
         match journal::read(ctx) {
-            Ok(entries) => entries.into_iter().for_each(|entry| it.recall(entry)),
+            Ok(entries) => entries.into_iter().for_each(|entry| it.replay(entry)),
             Err(error) => {
                 ctx.note(|| format!("cannot read the journal: {error}"));
                 ctx.crash();
@@ -74,11 +73,11 @@ impl Coordinator {
         }
         it.begin_next(ctx.wants);
         let heartbeat = ctx.params.heartbeat.duration();
-        ctx.set_timer(Timer::Beat, heartbeat);
+        ctx.set_timer(JobTimer::Beat, heartbeat);
         it
     }
 
-    /// The jobs that were handed in, with the operation that each is known by.
+    /// The submitted jobs, each with the id of the submitting operation.
     pub(super) fn known_jobs(&self) -> Vec<(OpId, JobSpec)> {
         self.jobs.iter().map(|job| (job.id, job.spec.clone())).collect()
     }
@@ -87,33 +86,33 @@ impl Coordinator {
         self.bug == Some(bug)
     }
 
-    /// Something that happened in an earlier life.
-    fn recall(&mut self, entry: Entry) {
+    /// Replays a journal entry.
+    fn replay(&mut self, entry: Entry) {
         match entry {
             Entry::Handed(id, spec) => self.jobs.push(JobState::new(id, spec)),
-            // planted bug over-forgotten: there are jobs to be done.
+            // planted bug over-forgotten
             Entry::Chosen(..) | Entry::Over(..) if self.has(Bug::OverForgotten) => {}
             Entry::Chosen(ended, worker) => {
                 let job = &mut self.jobs[ended.task.job as usize];
                 job.chosen.insert(ended.task.number, (ended, worker));
             }
             Entry::Over(job, counters) => {
-                self.jobs[job as usize].stage = Stage::Over(counters);
+                self.jobs[job as usize].stage = JobStage::Over(counters);
             }
         }
     }
 
-    /// The job that workers are at: one after the other.
+    /// The first unfinished job. Jobs run one at a time.
     fn current(&mut self) -> Option<(u32, &mut JobState)> {
         (0..).zip(&mut self.jobs).find(|(_, job)| !job.is_over())
     }
 
-    /// Begins with the next job, if none is under way.
-    fn begin_next(&mut self, wants: &mut Wants) {
+    /// Starts the next job if none is running.
+    fn begin_next(&mut self, wants: &mut FileRequests) {
         if let Some((number, job)) = self.current()
-            && let Stage::Waits = job.stage
+            && let JobStage::Waits = job.stage
         {
-            job.stage = Stage::Looks(Vec::new(), Vec::new());
+            job.stage = JobStage::Looks(Vec::new(), Vec::new());
             wants.ask(Call::Inputs(number), FileOp::List([INPUT, &job.spec.input].concat()));
         }
     }
@@ -128,8 +127,8 @@ impl Coordinator {
         };
         if let Some(known) = self.jobs.iter_mut().find(|job| job.id == id) {
             match &known.stage {
-                Stage::Over(counters) => ctx.reply(id, JobRet::Over(counters.clone())),
-                Stage::Waits | Stage::Looks(..) | Stage::Runs => {
+                JobStage::Over(counters) => ctx.reply(id, JobRet::Over(counters.clone())),
+                JobStage::Waits | JobStage::Looks(..) | JobStage::Runs => {
                     known.callers.insert(id);
                 }
             }
@@ -163,15 +162,15 @@ impl Coordinator {
                     }
                 }
                 let lengths = vec![None; files.len()];
-                job.stage = Stage::Looks(files, lengths);
-                self.lay_out(ctx, number);
+                job.stage = JobStage::Looks(files, lengths);
+                self.create_tasks(ctx, number);
             }
             (Call::Length(number, at), ret) => {
                 let length = if let FileRet::Length(length) = ret { length } else { 0 };
-                if let Stage::Looks(_, lengths) = &mut self.jobs[number as usize].stage {
+                if let JobStage::Looks(_, lengths) = &mut self.jobs[number as usize].stage {
                     lengths[at as usize] = Some(length);
                 }
-                self.lay_out(ctx, number);
+                self.create_tasks(ctx, number);
             }
             (Call::Commit(task, run), ret) => {
                 self.on_committed(ctx, task, run, ret == FileRet::Done);
@@ -185,16 +184,16 @@ impl Coordinator {
         }
     }
 
-    /// Lays out the tasks of a job as soon as all is known about its input.
-    fn lay_out<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, number: u32) {
+    /// Creates a job's tasks once all input lookups have finished.
+    fn create_tasks<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, number: u32) {
         let job = &mut self.jobs[number as usize];
-        let Stage::Looks(files, lengths) = &mut job.stage else { return };
+        let JobStage::Looks(files, lengths) = &mut job.stage else { return };
         if job.spec.split.is_some() && lengths.contains(&None) {
             return;
         }
         let (files, lengths) = (std::mem::take(files), std::mem::take(lengths));
-        job.lay_out(&files, &lengths);
-        // An earlier life has chosen these runs, and may have put their output in its place or not.
+        job.create_tasks(&files, &lengths);
+        // Repeat the commits from before the restart, because they may not have finished.
         for (ended, worker) in std::mem::take(&mut job.chosen).into_values() {
             self.commit(ctx.wants, ended, worker);
         }
@@ -209,28 +208,28 @@ impl Coordinator {
         message: HostMessage<S>,
     ) {
         match message {
-            Message::Beat(beat) => self.on_beat(ctx, from, *beat),
-            Message::Ended(ended) => self.on_ended(ctx, from, *ended),
-            Message::Gasp(gasp) => self.on_gasp(gasp),
-            Message::Lost(task, at) => self.on_lost(task, at),
+            JobMessage::Beat(beat) => self.on_beat(ctx, from, *beat),
+            JobMessage::Ended(ended) => self.on_ended(ctx, from, *ended),
+            JobMessage::Gasp(gasp) => self.on_gasp(gasp),
+            JobMessage::Lost(task, at) => self.on_lost(task, at),
             // For workers, or for the file system.
-            Message::Files(_)
-            | Message::Run(_)
-            | Message::Heard(_)
-            | Message::Stop(_)
-            | Message::Forget(_)
-            | Message::Tell(_)
-            | Message::Places(_)
-            | Message::Fetch(_)
-            | Message::Fetched(_)
-            | Message::Kept(_) => {}
+            JobMessage::Files(_)
+            | JobMessage::Run(_)
+            | JobMessage::Heard(_)
+            | JobMessage::Stop(_)
+            | JobMessage::Forget(_)
+            | JobMessage::Tell(_)
+            | JobMessage::Places(_)
+            | JobMessage::Fetch(_)
+            | JobMessage::Fetched(_)
+            | JobMessage::Kept(_) => {}
         }
     }
 }
 
 /// Tasks.
 impl Coordinator {
-    /// Gives a worker as much as it may have.
+    /// Fills a worker's free slots.
     fn assign<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, worker: NodeId) {
         while let Some(task) = self.next_task(ctx.params, worker, ctx.elapsed()) {
             self.runs_made += 1;
@@ -242,20 +241,20 @@ impl Coordinator {
             let what = match task.kind {
                 TaskKind::Map => {
                     let fatal = &job.maps.get(task.number).fatal;
-                    let bad = fatal.iter().filter(|(_, times)| **times >= FATAL);
+                    let bad = fatal.iter().filter(|(_, times)| **times >= CRASHES_BEFORE_SKIP);
                     let skipped = bad.map(|(line, _)| *line).collect();
-                    What::Map(job.splits[task.number as usize].clone(), skipped)
+                    TaskInput::Map(job.splits[task.number as usize].clone(), skipped)
                 }
-                TaskKind::Reduce => What::Reduce(job.splits.len() as u32),
+                TaskKind::Reduce => TaskInput::Reduce(job.splits.len() as u32),
             };
             let assignment = Assignment { run, task, spec: job.spec.clone(), what };
-            ctx.send(worker, Message::Run(Box::new(assignment)));
+            ctx.send(worker, JobMessage::Run(Box::new(assignment)));
             let known = self.workers.get_mut(&worker).expect("only known workers get tasks");
             known.runs.insert(run, (task, now));
         }
     }
 
-    /// What a worker is to do next, if it has a hand free.
+    /// The next task for a worker, if it has a free slot.
     fn next_task<F>(&mut self, params: &Params<F>, worker: NodeId, now: Duration) -> Option<Task> {
         let runs = &self.workers.get(&worker)?.runs;
         let busy = |kind| runs.values().filter(|(task, _)| task.kind == kind).count() as u32;
@@ -263,7 +262,7 @@ impl Coordinator {
         let may_reduce = busy(TaskKind::Reduce) < params.reduce_slots;
         let counted = self.has(Bug::ReportsCounted);
         let (number, job) = self.current()?;
-        let Stage::Runs = job.stage else { return None };
+        let JobStage::Runs = job.stage else { return None };
         let task = |kind, number_in_kind| Task { job: number, kind, number: number_in_kind };
         if may_map
             && !(counted && job.maps.are_done())
@@ -289,50 +288,53 @@ impl Coordinator {
         let (run, task) = (ended.run, ended.task);
         let is_known =
             self.workers.get(&from).is_some_and(|known| known.incarnation == ended.incarnation);
-        // Who was given up says so again when it has come back.
+        // A worker presumed dead repeats its report after it has registered again.
         if !is_known && !self.has(Bug::LateReportWins) {
             return;
         }
         let Some(job) = self.jobs.get_mut(task.job as usize) else {
-            return ctx.send(from, Message::Forget(task.job));
+            return ctx.send(from, JobMessage::Forget(task.job));
         };
-        if let Stage::Waits | Stage::Looks(..) = job.stage {
+        if let JobStage::Waits | JobStage::Looks(..) = job.stage {
             return;
         }
-        ctx.send(from, Message::Heard(run));
+        ctx.send(from, JobMessage::Heard(run));
         let bug = self.bug;
         let result = job.tasks(task.kind).map(|tasks| tasks.get(task.number).result.is_some());
         self.drop_run(from, run, task);
         let job = &mut self.jobs[task.job as usize];
-        // Of a job that is over.
+        // The job has already finished.
         let Some(is_done) = result else { return self.assign(ctx, from) };
         match task.kind {
             TaskKind::Map => {
-                // planted bug late-report-wins: the latest news is the best.
+                // planted bug late-report-wins
                 if is_done && bug == Some(Bug::LateReportWins) {
                     job.maps.reopen(task.number);
                 } else if is_done {
                     return self.assign(ctx, from);
                 }
-                job.maps.choose(task.number, Made { run, worker: from, counters: ended.counters });
-                let others = job.maps.settle(task.number);
+                job.maps.choose(
+                    task.number,
+                    TaskResult { run, worker: from, counters: ended.counters },
+                );
+                let others = job.maps.complete(task.number);
                 job.places.push((task.number, from));
                 let all = job.maps.are_done();
-                self.call_off(ctx, task, others);
+                self.cancel(ctx, task, others);
                 if all {
-                    self.tell_all(ctx, task.job);
+                    self.announce_maps_done(ctx, task.job);
                 }
             }
             TaskKind::Reduce if bug == Some(Bug::EveryAttemptCommits) => {
                 if !is_done {
-                    let made = Made { run, worker: from, counters: ended.counters };
+                    let made = TaskResult { run, worker: from, counters: ended.counters };
                     job.reduces.choose(task.number, made);
-                    job.reduces.settle(task.number);
+                    job.reduces.complete(task.number);
                 }
                 self.finish_if_done(ctx, task.job);
             }
             TaskKind::Reduce => {
-                // planted bug reports-counted: another one is done.
+                // planted bug reports-counted
                 if is_done && bug == Some(Bug::ReportsCounted) {
                     job.reduces.done += 1;
                     self.finish_if_done(ctx, task.job);
@@ -348,23 +350,23 @@ impl Coordinator {
         self.assign(ctx, from);
     }
 
-    /// A run of a reduce task is chosen: its output takes its place. No other run ever will, since
-    /// only the coordinator does this, and only for one.
-    fn commit(&mut self, wants: &mut Wants, ended: Ended, worker: NodeId) {
+    /// Renames the chosen attempt's output to its final name. Only the coordinator does this, so at
+    /// most one attempt commits.
+    fn commit(&mut self, wants: &mut FileRequests, ended: Ended, worker: NodeId) {
         let (run, task) = (ended.run, ended.task);
         let job = &mut self.jobs[task.job as usize];
         let (from, to) = (temporary_name(task, run), final_name(&job.spec, task.number));
-        let made = Made { run, worker, counters: ended.counters };
+        let made = TaskResult { run, worker, counters: ended.counters };
         job.reduces.choose(task.number, made);
         wants.ask(Call::Commit(task, run), FileOp::Rename(from, to));
     }
 
-    /// The output of a run is in its place, or was nowhere to be found.
+    /// Finishes a commit, or reschedules the task if its output file was missing.
     fn on_committed<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
         task: Task,
-        run: RunId,
+        run: AttemptId,
         is_there: bool,
     ) {
         let direct = self.has(Bug::DirectOutput);
@@ -372,36 +374,35 @@ impl Coordinator {
         if !is_there && !direct {
             return job.reduces.reopen(task.number);
         }
-        let others = job.reduces.settle(task.number);
+        let others = job.reduces.complete(task.number);
         ctx.deliver(JobEvent::Committed(task, run));
-        self.call_off(ctx, task, others);
+        self.cancel(ctx, task, others);
         self.finish_if_done(ctx, task.job);
     }
 
-    /// Runs that are not needed any more.
-    fn call_off<S: Setup>(
+    fn cancel<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
         task: Task,
-        runs: Vec<(RunId, NodeId)>,
+        runs: Vec<(AttemptId, NodeId)>,
     ) {
         for (run, worker) in runs {
-            ctx.send(worker, Message::Stop(run));
+            ctx.send(worker, JobMessage::Stop(run));
             self.drop_run(worker, run, task);
         }
     }
 
-    /// All map tasks have ended: whoever runs a reduce task is told at once.
-    fn tell_all<S: Setup>(&self, ctx: &mut Step<'_, '_, S>, job: u32) {
+    /// Tells the workers with reduce tasks that all map tasks have finished.
+    fn announce_maps_done<S: Setup>(&self, ctx: &mut Step<'_, '_, S>, job: u32) {
         for (worker, known) in &self.workers {
             if known.runs.values().any(|(task, _)| task.kind == TaskKind::Reduce) {
                 let seen = if known.seen.0 == job { known.seen.1 } else { 0 };
-                self.tell_places(ctx, *worker, job, seen);
+                self.send_locations(ctx, *worker, job, seen);
             }
         }
     }
 
-    /// The job is over when each part of the output is in its place.
+    /// Finishes the job once all reduce tasks have committed.
     fn finish_if_done<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, number: u32) {
         let job = &mut self.jobs[number as usize];
         if job.is_over() || !job.reduces.are_done() {
@@ -415,7 +416,7 @@ impl Coordinator {
         for caller in std::mem::take(&mut job.callers) {
             ctx.reply(caller, JobRet::Over(counters.clone()));
         }
-        job.stage = Stage::Over(counters);
+        job.stage = JobStage::Over(counters);
         ctx.wants.ask(Call::Leftovers, FileOp::List(temporary_folder(number)));
         if self.jobs.iter().all(JobState::is_over) {
             let waiting = std::mem::take(&mut self.waiting);

@@ -1,44 +1,42 @@
-//! The tasks of one kind: which wait, which run, which are done.
+//! Tracks which tasks are idle, running or done.
 
 use std::time::Duration;
 
 use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::Serialize;
 
-use crate::mapreduce::message::RunId;
+use crate::mapreduce::message::AttemptId;
 
-/// The tasks of a job that map, or those that reduce.
+/// All map tasks or all reduce tasks of a job.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Tasks {
     pub(super) list: Vec<TaskState>,
-    /// Those that nobody runs and that are not done.
+    /// The tasks that are waiting for a worker.
     idle: VecSet<u32>,
-    /// Those that run, by when their latest run began.
+    /// The running tasks, ordered by the start of their latest attempt.
     #[serde(skip)]
     running: VecSet<(Duration, u32)>,
     pub(super) done: u32,
 }
 
-/// One task.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct TaskState {
-    /// Who runs it.
-    pub(super) runs: Vec<(RunId, NodeId)>,
-    /// When the latest of them began.
+    /// The running attempts and their workers.
+    pub(super) runs: Vec<(AttemptId, NodeId)>,
+    /// When the latest attempt started.
     #[serde(skip)]
     since: Duration,
-    /// The run whose result is taken.
-    pub(super) result: Option<Made>,
-    /// Whether that is where it belongs.
+    /// The chosen attempt.
+    pub(super) result: Option<TaskResult>,
+    /// Whether the chosen attempt has committed.
     is_done: bool,
-    /// Lines that have crashed a worker, and how often.
+    /// The number of crashes that each line has caused, by offset.
     pub(super) fatal: VecMap<u64, u32>,
 }
 
-/// A result that counts.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Made {
-    pub(super) run: RunId,
+pub(super) struct TaskResult {
+    pub(super) run: AttemptId,
     pub(super) worker: NodeId,
     #[serde(skip)]
     pub(super) counters: VecMap<String, u64>,
@@ -63,12 +61,11 @@ impl Tasks {
         self.idle.contains(&number)
     }
 
-    /// The first that waits.
     pub(super) fn first_idle(&self) -> Option<u32> {
         self.idle.first().copied()
     }
 
-    /// The one that has run longest, if that is longer than `after`, and not on this worker.
+    /// The longest-running task that has run for at least `after` and is not on `worker`.
     pub(super) fn slowest(&self, now: Duration, after: Duration, worker: NodeId) -> Option<u32> {
         let late = self.running.iter().take_while(|(since, _)| now.saturating_sub(*since) >= after);
         let runs_there =
@@ -76,8 +73,8 @@ impl Tasks {
         late.map(|(_, number)| *number).find(|number| !runs_there(*number))
     }
 
-    /// A worker runs it from now on.
-    pub(super) fn begin(&mut self, number: u32, run: RunId, worker: NodeId, now: Duration) {
+    /// Records a new attempt.
+    pub(super) fn begin(&mut self, number: u32, run: AttemptId, worker: NodeId, now: Duration) {
         self.idle.remove(&number);
         let task = &mut self.list[number as usize];
         self.running.remove(&(task.since, number));
@@ -86,8 +83,8 @@ impl Tasks {
         self.running.insert((now, number));
     }
 
-    /// A run is no more. If it was the only one the task waits again, unless it is done.
-    pub(super) fn drop_run(&mut self, number: u32, run: RunId) {
+    /// Removes an attempt. A task with no attempts and no result becomes idle.
+    pub(super) fn drop_run(&mut self, number: u32, run: AttemptId) {
         let task = &mut self.list[number as usize];
         task.runs.retain(|(other, _)| *other != run);
         if task.runs.is_empty() {
@@ -98,22 +95,21 @@ impl Tasks {
         }
     }
 
-    /// The result of a run is taken, and no other one.
-    pub(super) fn choose(&mut self, number: u32, made: Made) {
+    /// Selects the attempt whose result is used.
+    pub(super) fn choose(&mut self, number: u32, made: TaskResult) {
         self.idle.remove(&number);
         self.list[number as usize].result = Some(made);
     }
 
-    /// The chosen result is where it belongs: the task is done. Returns the runs that are not
-    /// needed any more.
-    pub(super) fn settle(&mut self, number: u32) -> Vec<(RunId, NodeId)> {
+    /// Marks a task as done and returns the attempts to cancel.
+    pub(super) fn complete(&mut self, number: u32) -> Vec<(AttemptId, NodeId)> {
         let task = &mut self.list[number as usize];
         self.running.remove(&(task.since, number));
         self.done += u32::from(!std::mem::replace(&mut task.is_done, true));
         std::mem::take(&mut task.runs)
     }
 
-    /// The result is gone: the task waits again.
+    /// Reschedules a task whose result was lost.
     pub(super) fn reopen(&mut self, number: u32) {
         let task = &mut self.list[number as usize];
         task.result = None;

@@ -1,16 +1,17 @@
-//! What the coordinator knows of its workers: who is there, what they run and have, and what goes
-//! with them when they are silent.
+//! How the coordinator handles heartbeats and worker failures.
 
 use std::time::Duration;
 
 use seedbed_sim::{NodeId, VecMap};
 
-use super::job::Stage;
+use super::job::JobStage;
 use super::tasks::{TaskState, Tasks};
-use super::{Coordinator, Known};
+use super::{Coordinator, WorkerState};
 use crate::mapreduce::bugs::Bug;
-use crate::mapreduce::message::{Beat, Gasp, Message, Places, RunId};
-use crate::mapreduce::node::{Setup, Step, Timer};
+use crate::mapreduce::message::{
+    AttemptId, CrashReport, JobMessage, OutputLocations, WorkerHeartbeat,
+};
+use crate::mapreduce::node::{JobTimer, Setup, Step};
 use seedbed_services::jobs::{Task, TaskKind};
 
 impl Coordinator {
@@ -18,14 +19,14 @@ impl Coordinator {
         &mut self,
         ctx: &mut Step<'_, '_, S>,
         from: NodeId,
-        beat: Beat,
+        beat: WorkerHeartbeat,
     ) {
         if self.workers.get(&from).is_some_and(|known| known.incarnation != beat.incarnation) {
-            self.lose(from);
+            self.remove_worker(from);
         }
         let is_new = !self.workers.contains_key(&from);
         let now = ctx.elapsed();
-        let fresh = || Known {
+        let fresh = || WorkerState {
             incarnation: beat.incarnation,
             heard: now,
             runs: VecMap::new(),
@@ -33,67 +34,67 @@ impl Coordinator {
         };
         let known = self.workers.entry(from).or_insert_with(fresh);
         known.heard = now;
-        // What it was given and does not know has got lost on the way.
+        // If the worker does not report an attempt in time, the assignment was lost.
         let grace = 2 * ctx.params.heartbeat.duration();
-        let is_lost = |(run, (_, since)): &(&RunId, &(Task, Duration))| {
+        let is_lost = |(run, (_, since)): &(&AttemptId, &(Task, Duration))| {
             now - *since > grace && !beat.runs.iter().any(|(other, _)| other == *run)
         };
-        let lost: Vec<(RunId, Task)> =
+        let lost: Vec<(AttemptId, Task)> =
             known.runs.iter().filter(is_lost).map(|(run, (task, _))| (*run, *task)).collect();
         lost.into_iter().for_each(|(run, task)| self.drop_run(from, run, task));
         for (run, task) in beat.runs {
-            self.meet_run(ctx, from, run, task);
+            self.on_reported_attempt(ctx, from, run, task);
         }
         for job in beat.keeps {
             match self.jobs.get(job as usize) {
                 Some(known) if !known.is_over() => {
                     if is_new {
-                        ctx.send(from, Message::Tell(job));
+                        ctx.send(from, JobMessage::Tell(job));
                     }
                 }
-                _ => ctx.send(from, Message::Forget(job)),
+                _ => ctx.send(from, JobMessage::Forget(job)),
             }
         }
         if let Some((job, boot, seen)) = beat.wants {
             let seen = if boot == self.boot { seen } else { 0 };
-            self.workers.get_mut(&from).expect("it is known by now").seen = (job, seen);
-            self.tell_places(ctx, from, job, seen);
+            self.workers.get_mut(&from).expect("inserted above").seen = (job, seen);
+            self.send_locations(ctx, from, job, seen);
         }
         self.assign(ctx, from);
     }
 
-    /// A worker is at something. Of an earlier life of the coordinator it is taken over, if the
-    /// task still waits.
-    pub(super) fn meet_run<S: Setup>(
+    /// Handles a reported attempt. An unknown one, such as one from before a restart, is adopted if
+    /// its task is idle and cancelled otherwise.
+    pub(super) fn on_reported_attempt<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
         worker: NodeId,
-        run: RunId,
+        run: AttemptId,
         task: Task,
     ) {
-        let known = self.workers.get_mut(&worker).expect("it has just been heard of");
+        let known = self.workers.get_mut(&worker).expect("the heartbeat registered the worker");
         if known.runs.contains_key(&run) {
             return;
         }
         let now = ctx.elapsed();
         let job = self.jobs.get_mut(task.job as usize);
         match job.map(|job| (&job.stage, task)) {
-            // It will be met again.
-            Some((Stage::Waits | Stage::Looks(..), _)) => return,
-            Some((Stage::Runs, _)) => {}
-            Some((Stage::Over(_), _)) | None => return ctx.send(worker, Message::Stop(run)),
+            // The next heartbeat reports the attempt again.
+            Some((JobStage::Waits | JobStage::Looks(..), _)) => return,
+            Some((JobStage::Runs, _)) => {}
+            Some((JobStage::Over(_), _)) | None => return ctx.send(worker, JobMessage::Stop(run)),
         }
         match self.jobs[task.job as usize].tasks(task.kind) {
             Some(tasks) if tasks.is_idle(task.number) => {
                 known.runs.insert(run, (task, now));
                 tasks.begin(task.number, run, worker, now);
             }
-            Some(_) | None => ctx.send(worker, Message::Stop(run)),
+            Some(_) | None => ctx.send(worker, JobMessage::Stop(run)),
         }
     }
 
-    /// Tells a worker where results are, from one number on.
-    pub(super) fn tell_places<S: Setup>(
+    /// Sends a worker the map output locations from index `first` on.
+    pub(super) fn send_locations<S: Setup>(
         &self,
         ctx: &mut Step<'_, '_, S>,
         to: NodeId,
@@ -102,27 +103,27 @@ impl Coordinator {
     ) {
         let Some(job) = self.jobs.get(number as usize) else { return };
         let entries = job.places.get(first as usize..).unwrap_or_default().to_vec();
-        let all = job.maps.are_done() && matches!(job.stage, Stage::Runs);
+        let all = job.maps.are_done() && matches!(job.stage, JobStage::Runs);
         if !entries.is_empty() || all {
-            let places = Places { job: number, boot: self.boot, first, entries, all };
-            ctx.send(to, Message::Places(Box::new(places)));
+            let places = OutputLocations { job: number, boot: self.boot, first, entries, all };
+            ctx.send(to, JobMessage::Places(Box::new(places)));
         }
     }
 
-    /// Sees who has been silent for too long.
-    pub(in crate::mapreduce) fn look_around<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>) {
+    /// Removes the workers that have timed out.
+    pub(in crate::mapreduce) fn check_workers<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>) {
         let (now, timeout) = (ctx.elapsed(), ctx.params.worker_timeout.duration());
-        let is_silent = |(_, known): &(&NodeId, &Known)| now - known.heard > timeout;
+        let is_silent = |(_, known): &(&NodeId, &WorkerState)| now - known.heard > timeout;
         let gone: Vec<NodeId> =
             self.workers.iter().filter(is_silent).map(|(worker, _)| *worker).collect();
-        gone.into_iter().for_each(|worker| self.lose(worker));
+        gone.into_iter().for_each(|worker| self.remove_worker(worker));
         let heartbeat = ctx.params.heartbeat.duration();
-        ctx.set_timer(Timer::Beat, heartbeat);
+        ctx.set_timer(JobTimer::Beat, heartbeat);
     }
 
-    /// A worker is gone, and with it all that it was at, and what its map tasks have made: nobody
-    /// can fetch that any more. (Section 3.3; output of reduce tasks is in the file system.)
-    pub(super) fn lose(&mut self, worker: NodeId) {
+    /// Removes a failed worker and reschedules its running tasks and completed map tasks. Reduce
+    /// output is safe in the file system (section 3.3).
+    pub(super) fn remove_worker(&mut self, worker: NodeId) {
         let Some(known) = self.workers.remove(&worker) else { return };
         for (run, (task, _)) in known.runs {
             self.drop_run(worker, run, task);
@@ -135,7 +136,7 @@ impl Coordinator {
             };
             (0..).zip(&tasks.list).filter(is_there).map(|(number, _)| number).collect()
         };
-        // planted bug lost-maps-forgotten: they are done, are they not?
+        // planted bug lost-maps-forgotten
         if !forgets {
             made_there(&job.maps).into_iter().for_each(|number| job.maps.reopen(number));
         }
@@ -145,7 +146,7 @@ impl Coordinator {
         }
     }
 
-    pub(super) fn drop_run(&mut self, worker: NodeId, run: RunId, task: Task) {
+    pub(super) fn drop_run(&mut self, worker: NodeId, run: AttemptId, task: Task) {
         if let Some(known) = self.workers.get_mut(&worker) {
             known.runs.remove(&run);
         }
@@ -154,7 +155,7 @@ impl Coordinator {
         }
     }
 
-    /// Somebody cannot get a result: if it should be there, the task is run again.
+    /// Reschedules a map task after a failed fetch, if `at` is still its output's location.
     pub(super) fn on_lost(&mut self, task: Task, at: NodeId) {
         if self.has(Bug::LostMapsForgotten) || self.has(Bug::LateReportWins) {
             return;
@@ -167,9 +168,8 @@ impl Coordinator {
         }
     }
 
-    /// A task was a worker's death. It will be given to another one, without the line that it was
-    /// at if that was nobody's first.
-    pub(super) fn on_gasp(&mut self, gasp: Gasp) {
+    /// Counts a crash against an input line, so that later attempts can skip the line.
+    pub(super) fn on_gasp(&mut self, gasp: CrashReport) {
         if let Some(job) = self.jobs.get_mut(gasp.task.job as usize)
             && job.spec.skip_bad_lines
             && let Some(line) = gasp.line

@@ -1,12 +1,11 @@
-//! Jobs that show how a system runs them: the test programs of MIT 6.5840, lab 1, and a line that
-//! no worker survives.
+//! Test jobs: the programs from lab 1 of MIT 6.5840, and a job that crashes on bad lines.
 
 use std::time::Duration;
 
 use super::texts::WordCount;
-use super::{Job, Mapped, Record, Reduced};
+use super::{Job, MapEmitter, Record, ReduceEmitter};
 
-/// Whether this is the first line of a file: what is done once a file is done there.
+/// Lets a job act once per file.
 fn is_first(line: &Record<'_>) -> bool {
     line.offset == 0
 }
@@ -23,14 +22,14 @@ impl Job for MapTiming {
         "each file takes a second to map"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if is_first(line) {
             out.pause(Duration::from_secs(1));
             out.pair(line.file, 1);
         }
     }
 
-    fn reduce(&self, file: &str, values: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, file: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
         out.line(file, values.len());
     }
 }
@@ -47,18 +46,18 @@ impl Job for ReduceTiming {
         "ten keys, each of which takes a second to reduce"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if is_first(line) {
             ('a'..='j').for_each(|key| out.pair(key, 1));
         }
     }
 
-    fn reduce(&self, key: &str, values: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, key: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
         out.pause(Duration::from_secs(1));
         out.line(key, values.len());
     }
 
-    /// One for each task.
+    /// Spreads the keys evenly over the reduce tasks.
     fn partition(&self, key: &str, count: u32) -> u32 {
         u32::from(key.as_bytes()[0] - b'a') % count
     }
@@ -76,7 +75,7 @@ impl Job for Long {
         "each file takes 2 to 5 seconds to map"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if is_first(line) {
             let millis = 2_000 + out.random(3_000);
             out.pause(Duration::from_millis(millis));
@@ -84,12 +83,12 @@ impl Job for Long {
         }
     }
 
-    fn reduce(&self, key: &str, values: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, key: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
         out.line(key, values.len());
     }
 }
 
-/// Words are counted, and some reduce tasks take three seconds longer.
+/// A word count in which one reduce task takes three seconds longer.
 pub(super) struct LateReduce;
 
 impl Job for LateReduce {
@@ -98,18 +97,18 @@ impl Job for LateReduce {
     }
 
     fn about(&self) -> &'static str {
-        "as `wc`, where the argument takes 3 seconds longer to reduce"
+        "like `wc`, but the word given as the argument takes 3 seconds longer to reduce"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         WordCount.map(line, out);
         if is_first(line) {
             out.pair(line.argument, 0);
         }
     }
 
-    fn reduce(&self, word: &str, values: &[&str], out: &mut Reduced<'_>) {
-        // Only the argument comes with a value that is no one.
+    fn reduce(&self, word: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
+        // Only the argument is emitted with the value 0.
         if values.contains(&"0") {
             out.pause(Duration::from_secs(3));
         }
@@ -139,10 +138,10 @@ impl Job for Crash {
     }
 
     fn about(&self) -> &'static str {
-        "of all calls a third crash the worker, and a third take up to 10 seconds"
+        "a third of the calls crash the worker, and a third take up to 10 seconds"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if is_first(line) {
             maybe_crash!(out);
             for key in ["a", "b", "c", "d"] {
@@ -151,7 +150,7 @@ impl Job for Crash {
         }
     }
 
-    fn reduce(&self, key: &str, files: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, key: &str, files: &[&str], out: &mut ReduceEmitter<'_>) {
         maybe_crash!(out);
         let mut files = files.to_vec();
         files.sort_unstable();
@@ -159,7 +158,7 @@ impl Job for Crash {
     }
 }
 
-/// Words are counted, but for lines that crash whoever reads them.
+/// A word count that crashes on lines containing the argument.
 pub(super) struct Poison;
 
 impl Job for Poison {
@@ -168,10 +167,10 @@ impl Job for Poison {
     }
 
     fn about(&self) -> &'static str {
-        "as `wc`, but a line that holds the argument crashes the worker, each time"
+        "like `wc`, but a line that contains the argument always crashes the worker"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if line.text.contains(line.argument) {
             return out.crash();
         }
@@ -182,7 +181,7 @@ impl Job for Poison {
         WordCount.combine(word, values)
     }
 
-    fn reduce(&self, word: &str, values: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, word: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
         WordCount.reduce(word, values, out);
     }
 }

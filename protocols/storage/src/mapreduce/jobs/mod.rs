@@ -1,12 +1,14 @@
-//! Jobs: what MapReduce computes. A job is a map function and a reduce function.
+//! MapReduce jobs. A job is a map function and a reduce function.
 //!
 //! To add one, implement [`Job`], put it into a [`JobSet`] and register the protocol with it:
 //!
 //! ```
 //! use seedbed_storage::directory::Directory;
-//! use seedbed_storage::mapreduce::{Job, JobSet, MapReduce, Mapped, Record, Reduced, Standard};
+//! use seedbed_storage::mapreduce::{
+//!     Job, JobSet, MapEmitter, MapReduce, Record, ReduceEmitter, Standard,
+//! };
 //!
-//! /// How many lines begin with which letter.
+//! /// Counts lines by their first letter.
 //! struct Initials;
 //!
 //! impl Job for Initials {
@@ -15,16 +17,16 @@
 //!     }
 //!
 //!     fn about(&self) -> &'static str {
-//!         "how many lines begin with which letter"
+//!         "counts lines by their first letter"
 //!     }
 //!
-//!     fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+//!     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
 //!         if let Some(letter) = line.text.chars().next() {
 //!             out.pair(letter, "");
 //!         }
 //!     }
 //!
-//!     fn reduce(&self, letter: &str, lines: &[&str], out: &mut Reduced<'_>) {
+//!     fn reduce(&self, letter: &str, lines: &[&str], out: &mut ReduceEmitter<'_>) {
 //!         out.line(letter, lines.len());
 //!     }
 //! }
@@ -56,48 +58,47 @@ use seedbed_sim::rng::mix;
 
 /// A map function and a reduce function.
 ///
-/// Both must depend on nothing but what they are given: a task may run several times, and on
-/// several workers at once.
+/// Both must be deterministic, because a task may run several times and on several workers at once.
 pub trait Job {
-    /// Its name in scenario files, lower case with hyphens.
+    /// The job's name in scenario files, in lower case with hyphens.
     fn name(&self) -> &'static str;
 
-    /// One line about it.
+    /// A one-line description.
     fn about(&self) -> &'static str;
 
-    /// Takes a line of the input.
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>);
+    /// Processes one input line.
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>);
 
-    /// Takes all values of a key, in order.
-    fn reduce(&self, key: &str, values: &[&str], out: &mut Reduced<'_>);
+    /// Processes all values of a key, in sorted order.
+    fn reduce(&self, key: &str, values: &[&str], out: &mut ReduceEmitter<'_>);
 
-    /// Puts some values of a key together before they are sent: what [`Job::reduce`] makes of the
-    /// result must be what it would have made of them. Not at all, by default.
+    /// Combines a map task's values for a key before they are sent. This must not change the result
+    /// of [`Job::reduce`]. The default returns `None`, which leaves the values as they are.
     fn combine(&self, key: &str, values: &[&str]) -> Option<String> {
         let _ = (key, values);
         None
     }
 
-    /// Which of so many reduce tasks gets a key. By a hash, by default.
+    /// Assigns a key to one of `count` reduce tasks. The default hashes the key.
     fn partition(&self, key: &str, count: u32) -> u32 {
         let mut digest = Digest::new();
         digest.fold_bytes(key.as_bytes());
         (mix(digest.value(), 0) % u64::from(count)) as u32
     }
 
-    /// Of blank input, how many bytes in a thousand come out of the map tasks, and of those out of
-    /// the reduce tasks: all, by default.
+    /// For blank input: the output bytes per 1000 input bytes, for map and for reduce. The default
+    /// is 1000 for both.
     fn yields(&self) -> [u64; 2] {
         [1000, 1000]
     }
 }
 
-/// The jobs that a build knows.
+/// The jobs that scenarios can run.
 pub trait JobSet: 'static {
-    /// Each of them.
+    /// All jobs in the set.
     fn jobs() -> Vec<Box<dyn Job>>;
 
-    /// The one of this name.
+    /// Finds a job by name.
     fn find(name: &str) -> Option<Box<dyn Job>> {
         Self::jobs().into_iter().find(|job| job.name() == name)
     }
@@ -128,53 +129,52 @@ impl JobSet for Standard {
 /// A line of the input.
 #[derive(Clone, Copy, Debug)]
 pub struct Record<'a> {
-    /// The plain name of the file that it is in.
+    /// The file's name, without directories.
     pub file: &'a str,
-    /// At which byte of the file it begins.
+    /// The line's byte offset in the file.
     pub offset: u64,
-    /// The line, without its end.
+    /// The line, without the newline.
     pub text: &'a str,
-    /// The job's argument, as its client gave it.
+    /// The argument that the client passed to the job.
     pub argument: &'a str,
 }
 
-/// What a task has beside its pairs or lines.
+/// The side effects of a task's map or reduce calls.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Aside {
-    /// Sums that the job keeps.
+pub(super) struct SideEffects {
     pub(super) counters: VecMap<String, u64>,
-    /// How long the functions said that they take.
+    /// The total time requested with `pause`.
     pub(super) pause: Duration,
-    /// Whether one of them has crashed the worker.
+    /// Whether a function called `crash`.
     pub(super) crashed: bool,
-    /// Another one each time that a task runs.
+    /// The random state, seeded differently for each attempt.
     pub(super) chance: u64,
 }
 
-/// What both functions may do beside their results.
-macro_rules! aside {
+/// Defines the methods that both map and reduce functions can call.
+macro_rules! effects {
     ($name:ident) => {
         impl $name<'_> {
-            /// Adds to one of the job's counters. Those of tasks that ran several times count once.
+            /// Adds to one of the job's counters. Only one attempt of each task is counted.
             pub fn count(&mut self, counter: &str, by: u64) {
-                *self.aside.counters.entry(counter.to_owned()).or_default() += by;
+                *self.effects.counters.entry(counter.to_owned()).or_default() += by;
             }
 
-            /// Takes time.
+            /// Adds simulated time to the task.
             pub fn pause(&mut self, time: Duration) {
-                self.aside.pause += time;
+                self.effects.pause += time;
             }
 
-            /// Crashes the worker here, as a wild pointer would.
+            /// Crashes the worker, like a segmentation fault.
             pub fn crash(&mut self) {
-                self.aside.crashed = true;
+                self.effects.crashed = true;
             }
 
-            /// A random number below `bound`, another one each time that the task runs. For
-            /// functions that are to misbehave: results must not depend on it.
+            /// A random number below `bound` that varies between attempts. Use it only to simulate
+            /// failures and delays: the output must not depend on it.
             pub fn random(&mut self, bound: u64) -> u64 {
-                self.aside.chance = mix(self.aside.chance, 1);
-                self.aside.chance % bound.max(1)
+                self.effects.chance = mix(self.effects.chance, 1);
+                self.effects.chance % bound.max(1)
             }
         }
 
@@ -186,36 +186,36 @@ macro_rules! aside {
     };
 }
 
-/// Takes what a map function says.
-pub struct Mapped<'t> {
+/// Collects the output of a map function.
+pub struct MapEmitter<'t> {
     pub(super) pairs: &'t mut Vec<(String, String)>,
-    pub(super) aside: &'t mut Aside,
+    pub(super) effects: &'t mut SideEffects,
 }
 
-impl Mapped<'_> {
-    /// A value for a key.
+impl MapEmitter<'_> {
+    /// Emits a key/value pair.
     pub fn pair(&mut self, key: impl Display, value: impl Display) {
         self.pairs.push((key.to_string(), value.to_string()));
     }
 }
 
-/// Takes what a reduce function says.
-pub struct Reduced<'t> {
+/// Collects the output of a reduce function.
+pub struct ReduceEmitter<'t> {
     pub(super) text: &'t mut String,
-    pub(super) aside: &'t mut Aside,
+    pub(super) effects: &'t mut SideEffects,
 }
 
-impl Reduced<'_> {
-    /// A line of the output: the key, a space, the value.
+impl ReduceEmitter<'_> {
+    /// Emits a line with the key and the value, separated by a space.
     pub fn line(&mut self, key: impl Display, value: impl Display) {
         let _ = writeln!(self.text, "{key} {value}");
     }
 
-    /// A line of the output as it is.
+    /// Emits a line unchanged.
     pub fn plain(&mut self, line: impl Display) {
         let _ = writeln!(self.text, "{line}");
     }
 }
 
-aside!(Mapped);
-aside!(Reduced);
+effects!(MapEmitter);
+effects!(ReduceEmitter);

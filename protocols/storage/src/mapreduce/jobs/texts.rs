@@ -1,8 +1,8 @@
-//! Jobs that do something useful with a text (Dean & Ghemawat, section 2.3).
+//! Text processing jobs (Dean & Ghemawat, section 2.3).
 
-use super::{Job, Mapped, Record, Reduced};
+use super::{Job, MapEmitter, Record, ReduceEmitter};
 
-/// The words of a line: runs of the 26 letters. Everything else separates them.
+/// Splits a line into runs of ASCII letters.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_ascii_alphabetic()).filter(|word| !word.is_empty())
 }
@@ -11,7 +11,6 @@ fn sum(values: &[&str]) -> u64 {
     values.iter().filter_map(|value| value.parse::<u64>().ok()).sum()
 }
 
-/// How often each word occurs.
 pub(super) struct WordCount;
 
 impl Job for WordCount {
@@ -20,10 +19,10 @@ impl Job for WordCount {
     }
 
     fn about(&self) -> &'static str {
-        "how often each word occurs: runs of the letters a to z and A to Z"
+        "counts each word; a word is a run of ASCII letters"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         let mut count = 0;
         for word in words(line.text) {
             out.pair(word, 1);
@@ -38,12 +37,11 @@ impl Job for WordCount {
         Some(sum(values).to_string())
     }
 
-    fn reduce(&self, word: &str, values: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, word: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
         out.line(word, sum(values));
     }
 }
 
-/// In which files each word occurs.
 pub(super) struct Indexer;
 
 impl Job for Indexer {
@@ -52,19 +50,19 @@ impl Job for Indexer {
     }
 
     fn about(&self) -> &'static str {
-        "in how many files each word occurs, and in which: an inverted index"
+        "builds an inverted index: the number and names of the files that contain each word"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         words(line.text).for_each(|word| out.pair(word, line.file));
     }
 
-    /// Each file once is enough, and a task has one.
+    /// A map task reads only one file, so its values are all the same.
     fn combine(&self, _: &str, files: &[&str]) -> Option<String> {
         files.iter().all(|file| *file == files[0]).then(|| files[0].to_owned())
     }
 
-    fn reduce(&self, word: &str, files: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, word: &str, files: &[&str], out: &mut ReduceEmitter<'_>) {
         let mut files = files.to_vec();
         files.sort_unstable();
         files.dedup();
@@ -72,7 +70,6 @@ impl Job for Indexer {
     }
 }
 
-/// The lines that hold the argument.
 pub(super) struct Grep;
 
 impl Job for Grep {
@@ -81,16 +78,16 @@ impl Job for Grep {
     }
 
     fn about(&self) -> &'static str {
-        "the lines that hold the job's argument, with their files"
+        "lists the lines that contain the job's argument, with their file names"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if line.text.contains(line.argument) {
             out.pair(format_args!("{}:{:012}", line.file, line.offset), line.text);
         }
     }
 
-    fn reduce(&self, place: &str, lines: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, place: &str, lines: &[&str], out: &mut ReduceEmitter<'_>) {
         let (file, _) = place.rsplit_once(':').unwrap_or((place, ""));
         lines.iter().for_each(|line| out.plain(format_args!("{file}:{line}")));
     }
@@ -100,7 +97,6 @@ impl Job for Grep {
     }
 }
 
-/// The lines in the order of their bytes.
 pub(super) struct Sort;
 
 impl Job for Sort {
@@ -109,19 +105,19 @@ impl Job for Sort {
     }
 
     fn about(&self) -> &'static str {
-        "all lines in the order of their bytes, from the first file of the output to the last"
+        "sorts all lines bytewise, across all output files"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         out.pair(line.text, "");
     }
 
-    fn reduce(&self, line: &str, times: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, line: &str, times: &[&str], out: &mut ReduceEmitter<'_>) {
         times.iter().for_each(|_| out.plain(line));
     }
 
-    /// By the first four bytes, as if they were spread evenly over printable ones: the order of the
-    /// parts is that of their lines.
+    /// Partitions by ranges of the first four bytes, so that the output files are in order. Assumes
+    /// evenly distributed printable characters.
     fn partition(&self, line: &str, count: u32) -> u32 {
         let digit = |at: usize| {
             let byte = line.as_bytes().get(at).copied().unwrap_or_default();
@@ -132,7 +128,6 @@ impl Job for Sort {
     }
 }
 
-/// Who mentions what: the reverse of a web's links.
 pub(super) struct Links;
 
 impl Job for Links {
@@ -141,17 +136,17 @@ impl Job for Links {
     }
 
     fn about(&self) -> &'static str {
-        "for each target of `source target` lines, its sources: a web's links turned around"
+        "reverses a link graph: reads `source target` lines and lists each target's sources"
     }
 
-    fn map(&self, line: &Record<'_>, out: &mut Mapped<'_>) {
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         let mut words = line.text.split_whitespace();
         if let (Some(source), Some(target)) = (words.next(), words.next()) {
             out.pair(target, source);
         }
     }
 
-    fn reduce(&self, target: &str, sources: &[&str], out: &mut Reduced<'_>) {
+    fn reduce(&self, target: &str, sources: &[&str], out: &mut ReduceEmitter<'_>) {
         let mut sources = sources.to_vec();
         sources.sort_unstable();
         out.line(target, sources.join(","));

@@ -1,49 +1,51 @@
-//! A worker: runs what it is given, and keeps what its map tasks have made for whoever asks.
+//! The worker: runs tasks and serves map output to reduce tasks.
 //!
-//! Results are in memory and on the disk at once, and die with the process: one that restarts
-//! begins with nothing (a coordinator that misses them has the map tasks run again).
+//! Map output costs disk time but is kept in memory, so a restart loses it. The coordinator then
+//! runs the map tasks again.
 
-mod fetching;
+mod locations;
 mod map;
-mod places;
 mod reduce;
+mod shuffle;
 
 use seedbed_sim::{NodeId, VecMap, codec};
 use serde::Serialize;
 
-use self::fetching::Fetching;
-use self::places::KnownPlaces;
+use self::locations::KnownLocations;
+use self::shuffle::Shuffle;
 use super::bugs::Bug;
-use super::compute::{MapResult, Parts, Work};
-use super::jobs::{Aside, Job};
-use super::message::{Assignment, Beat, Ended, Fetch, Fetched, Gasp, Message, RunId, What};
-use super::node::{Call, HostMessage, Setup, Step, Timer};
+use super::compute::{Computation, MapResult, Partitions};
+use super::jobs::{Job, SideEffects};
+use super::message::{
+    Assignment, AttemptId, CrashReport, Ended, Fetch, Fetched, JobMessage, TaskInput,
+    WorkerHeartbeat,
+};
+use super::node::{Call, HostMessage, JobTimer, Setup, Step};
 use seedbed_services::Content;
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{JobEvent, Task, TaskKind};
 
-/// A worker.
 #[derive(Debug, Serialize)]
 pub(super) struct Worker {
     coordinator: NodeId,
-    runs: VecMap<RunId, Run>,
-    /// What the coordinator has not heard of yet.
+    runs: VecMap<AttemptId, Attempt>,
+    /// The completion reports that the coordinator has not acknowledged.
     #[serde(skip)]
-    unheard: VecMap<RunId, Ended>,
-    /// What map tasks have made here, by job and task.
+    unheard: VecMap<AttemptId, Ended>,
+    /// The local map outputs, by job and task.
     #[serde(skip)]
-    results: VecMap<(u32, u32), Kept>,
+    results: VecMap<(u32, u32), StoredOutput>,
     #[serde(skip)]
-    moved: Moved,
+    moved: BytesTransferred,
     #[serde(skip)]
-    places: KnownPlaces,
+    places: KnownLocations,
     #[serde(skip)]
     bug: Option<Bug>,
 }
 
-/// What a worker has moved since it began, in bytes.
+/// The bytes that a worker has transferred since it booted.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Moved {
+pub(super) struct BytesTransferred {
     /// Read by map tasks.
     pub(super) input: u64,
     /// Fetched by reduce tasks.
@@ -54,37 +56,34 @@ pub(super) struct Moved {
 
 /// The result of a map task.
 #[derive(Debug)]
-struct Kept {
-    /// Apart, so that what is looked for with each fetch lies close together.
+struct StoredOutput {
+    /// Boxed to keep the table compact, because every fetch searches it.
     ended: Box<Ended>,
-    parts: Parts,
+    parts: Partitions,
 }
 
-/// A task that runs.
 #[derive(Debug, Serialize)]
-struct Run {
+struct Attempt {
     task: Task,
     #[serde(skip)]
     assignment: Assignment,
-    stage: Stage,
+    stage: AttemptStage,
 }
 
-/// How far a run is.
 #[derive(Debug, Serialize)]
-enum Stage {
-    /// A map task has read so much of its split.
+enum AttemptStage {
+    /// A map task is reading its split. Holds the data read so far.
     Reads(#[serde(skip)] Vec<Content>),
-    /// It computes this, or writes it down.
+    /// A map task is computing or storing this result.
     Maps(#[serde(skip)] MapResult),
-    /// A reduce task gets what map tasks have made for it.
-    Fetches(#[serde(skip)] Box<Fetching>),
-    /// It computes this, and then writes it, so many bytes by now.
-    Reduces(#[serde(skip)] Content, #[serde(skip)] Aside, u64),
+    /// A reduce task is fetching map outputs.
+    Fetches(#[serde(skip)] Box<Shuffle>),
+    /// A reduce task is computing or writing this output. The last field counts the bytes written.
+    Reduces(#[serde(skip)] Content, #[serde(skip)] SideEffects, u64),
 }
 
-/// What its job makes of a task.
-fn work<'a>(job: &'a dyn Job, assignment: &'a Assignment) -> Work<'a> {
-    Work { job, argument: &assignment.spec.argument, reduces: assignment.spec.reduces }
+fn work<'a>(job: &'a dyn Job, assignment: &'a Assignment) -> Computation<'a> {
+    Computation { job, argument: &assignment.spec.argument, reduces: assignment.spec.reduces }
 }
 
 impl Worker {
@@ -94,8 +93,8 @@ impl Worker {
             runs: VecMap::new(),
             unheard: VecMap::new(),
             results: VecMap::new(),
-            moved: Moved::default(),
-            places: KnownPlaces::default(),
+            moved: BytesTransferred::default(),
+            places: KnownLocations::default(),
             bug,
         }
     }
@@ -104,12 +103,11 @@ impl Worker {
         self.coordinator
     }
 
-    pub(super) fn moved(&self) -> Moved {
+    pub(super) fn moved(&self) -> BytesTransferred {
         self.moved
     }
 
-    /// How many runs it has under way, how many it has reported in vain so far, and the results of
-    /// how many map tasks it keeps.
+    /// The numbers of running attempts, unacknowledged reports and stored map outputs.
     pub(super) fn counts(&self) -> Vec<u64> {
         [self.runs.len(), self.unheard.len(), self.results.len()].map(|it| it as u64).to_vec()
     }
@@ -118,18 +116,18 @@ impl Worker {
         self.bug == Some(bug)
     }
 
-    /// Says how it stands, now and again in a while.
+    /// Resends unacknowledged reports and sends a heartbeat.
     pub(super) fn beat<S: Setup>(&self, ctx: &mut Step<'_, '_, S>) {
         for ended in self.unheard.values() {
-            ctx.send(self.coordinator, Message::Ended(Box::new(ended.clone())));
+            ctx.send(self.coordinator, JobMessage::Ended(Box::new(ended.clone())));
         }
-        self.tell_standing(ctx);
+        self.send_heartbeat(ctx);
         let heartbeat = ctx.params.heartbeat.duration();
-        ctx.set_timer(Timer::Beat, heartbeat);
+        ctx.set_timer(JobTimer::Beat, heartbeat);
     }
 
-    fn tell_standing<S: Setup>(&self, ctx: &mut Step<'_, '_, S>) {
-        let fetches = self.runs.values().find(|run| matches!(run.stage, Stage::Fetches(_)));
+    fn send_heartbeat<S: Setup>(&self, ctx: &mut Step<'_, '_, S>) {
+        let fetches = self.runs.values().find(|run| matches!(run.stage, AttemptStage::Fetches(_)));
         let wants = fetches.map(|run| match run.task.job == self.places.job {
             true => (run.task.job, self.places.boot, self.places.seen),
             false => (run.task.job, 0, 0),
@@ -137,8 +135,8 @@ impl Worker {
         let mut keeps: Vec<u32> = self.results.keys().map(|(job, _)| *job).collect();
         keeps.dedup();
         let runs = self.runs.iter().map(|(run, it)| (*run, it.task)).collect();
-        let beat = Beat { incarnation: ctx.incarnation(), runs, wants, keeps };
-        ctx.send(self.coordinator, Message::Beat(Box::new(beat)));
+        let beat = WorkerHeartbeat { incarnation: ctx.incarnation(), runs, wants, keeps };
+        ctx.send(self.coordinator, JobMessage::Beat(Box::new(beat)));
     }
 
     pub(super) fn on_message<S: Setup>(
@@ -148,34 +146,34 @@ impl Worker {
         message: HostMessage<S>,
     ) {
         match message {
-            Message::Run(assignment) => self.begin(ctx, *assignment),
-            Message::Heard(run) => {
+            JobMessage::Run(assignment) => self.begin(ctx, *assignment),
+            JobMessage::Heard(run) => {
                 self.unheard.remove(&run);
             }
-            Message::Stop(run) => self.stop(ctx, run),
-            Message::Forget(job) => {
+            JobMessage::Stop(run) => self.stop(ctx, run),
+            JobMessage::Forget(job) => {
                 self.results.retain(|(other, _), _| *other != job);
                 self.runs.retain(|_, run| run.task.job != job);
                 self.unheard.retain(|_, ended| ended.task.job != job);
             }
-            Message::Tell(job) => {
+            JobMessage::Tell(job) => {
                 let kept = self.results.iter().filter(|((other, _), _)| *other == job);
                 self.unheard
                     .extend(kept.map(|(_, kept)| (kept.ended.run, Ended::clone(&kept.ended))));
                 for ended in self.unheard.values() {
-                    ctx.send(self.coordinator, Message::Ended(Box::new(ended.clone())));
+                    ctx.send(self.coordinator, JobMessage::Ended(Box::new(ended.clone())));
                 }
             }
-            Message::Places(places) => self.learn(ctx, *places),
-            Message::Fetch(fetch) => self.hand_out(ctx, from, &fetch),
-            Message::Fetched(fetched) => self.on_fetched(ctx, from, *fetched),
-            Message::Kept(run) => self.on_kept(ctx, run),
+            JobMessage::Places(places) => self.learn(ctx, *places),
+            JobMessage::Fetch(fetch) => self.serve_fetch(ctx, from, &fetch),
+            JobMessage::Fetched(fetched) => self.on_fetched(ctx, from, *fetched),
+            JobMessage::Kept(run) => self.on_kept(ctx, run),
             // For the coordinator, or for the file system.
-            Message::Files(_)
-            | Message::Beat(_)
-            | Message::Ended(_)
-            | Message::Gasp(_)
-            | Message::Lost(..) => {}
+            JobMessage::Files(_)
+            | JobMessage::Beat(_)
+            | JobMessage::Ended(_)
+            | JobMessage::Gasp(_)
+            | JobMessage::Lost(..) => {}
         }
     }
 
@@ -186,65 +184,66 @@ impl Worker {
         }
         ctx.deliver(JobEvent::Begins(task, run));
         let stage = match &assignment.what {
-            What::Map(split, _) => {
-                map::read_on(ctx.wants, run, split, 0);
-                Stage::Reads(Vec::new())
+            TaskInput::Map(split, _) => {
+                map::read_next(ctx.wants, run, split, 0);
+                AttemptStage::Reads(Vec::new())
             }
-            What::Reduce(maps) => Stage::Fetches(Box::new(Fetching::new(*maps, run))),
+            TaskInput::Reduce(maps) => AttemptStage::Fetches(Box::new(Shuffle::new(*maps, run))),
         };
-        self.runs.insert(run, Run { task, assignment, stage });
+        self.runs.insert(run, Attempt { task, assignment, stage });
         if task.kind == TaskKind::Reduce {
-            self.feed(ctx, run);
-            // There may be more to know.
-            self.tell_standing(ctx);
+            self.start_fetches(ctx, run);
+            // Ask for the latest map output locations now.
+            self.send_heartbeat(ctx);
         }
     }
 
-    /// Nobody needs a run any more.
-    fn stop<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: RunId) {
+    fn stop<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: AttemptId) {
         let Some(stopped) = self.runs.remove(&run) else { return };
-        ctx.cancel_timer(Timer::Computed(run));
-        ctx.cancel_timer(Timer::Overdue(run));
-        // planted bug killed-publishes: files are closed in good order.
-        if let Stage::Reduces(_, _, written) = stopped.stage
+        ctx.cancel_timer(JobTimer::Computed(run));
+        ctx.cancel_timer(JobTimer::Overdue(run));
+        // planted bug killed-publishes
+        if let AttemptStage::Reduces(_, _, written) = stopped.stage
             && written > 0
             && self.has(Bug::KilledPublishes)
         {
-            self.report(ctx, run, stopped.task, Aside::default());
+            self.report(ctx, run, stopped.task, SideEffects::default());
         }
     }
 
-    /// A run has crashed this worker.
-    fn die<S: Setup>(&self, ctx: &mut Step<'_, '_, S>, task: Task, line: Option<u64>) {
-        ctx.send(self.coordinator, Message::Gasp(Gasp { task, line }));
+    /// Reports the failing task to the coordinator and crashes.
+    fn crash<S: Setup>(&self, ctx: &mut Step<'_, '_, S>, task: Task, line: Option<u64>) {
+        ctx.send(self.coordinator, JobMessage::Gasp(CrashReport { task, line }));
         ctx.crash();
     }
 
-    /// A run is at its end, and what it has made is safe.
+    /// Reports a completed attempt whose output has been stored.
     fn report<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
-        run: RunId,
+        run: AttemptId,
         task: Task,
-        aside: Aside,
+        effects: SideEffects,
     ) -> Ended {
         let incarnation = ctx.incarnation();
-        let ended = Ended { run, task, incarnation, counters: aside.counters };
+        let ended = Ended { run, task, incarnation, counters: effects.counters };
         self.unheard.insert(run, ended.clone());
         ctx.deliver(JobEvent::Ends(task, run));
-        ctx.send(self.coordinator, Message::Ended(Box::new(ended.clone())));
+        ctx.send(self.coordinator, JobMessage::Ended(Box::new(ended.clone())));
         ended
     }
 
-    pub(super) fn on_computed<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: RunId) {
+    pub(super) fn on_computed<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: AttemptId) {
         let Some(it) = self.runs.get(&run) else { return };
         match &it.stage {
-            Stage::Maps(result) => map::keep(ctx, run, result),
-            Stage::Reduces(output, _, _) => {
+            AttemptStage::Maps(result) => map::store(ctx, run, result),
+            AttemptStage::Reduces(output, _, _) => {
                 let name = reduce::output_name(self.bug, &it.assignment);
-                reduce::write_on(ctx.wants, ctx.params, run, name, output, 0);
+                reduce::write_next(ctx.wants, ctx.params, run, name, output, 0);
             }
-            Stage::Reads(_) | Stage::Fetches(_) => unreachable!("it has computed nothing yet"),
+            AttemptStage::Reads(_) | AttemptStage::Fetches(_) => {
+                unreachable!("no computation was started")
+            }
         }
     }
 
@@ -259,20 +258,19 @@ impl Worker {
                 self.moved.input += text.len();
                 self.on_read(ctx, run, text);
             }
-            // The input is gone: there is nothing in it.
+            // Treat a missing input file as empty.
             (Call::Read(run), _) => self.on_read(ctx, run, Content::empty()),
             (Call::Write(run), _) => self.on_written(ctx, run),
             (Call::Commit(task, run), _) => {
                 // planted bug every-attempt-commits
                 ctx.deliver(JobEvent::Committed(task, run));
-                self.report(ctx, run, task, Aside::default());
+                self.report(ctx, run, task, SideEffects::default());
             }
             (Call::Inputs(_) | Call::Length(..) | Call::Leftovers | Call::Remove, _) => {}
         }
     }
 
-    /// Somebody ctx.wants what map tasks have made here.
-    fn hand_out<S: Setup>(&self, ctx: &mut Step<'_, '_, S>, to: NodeId, fetch: &Fetch) {
+    fn serve_fetch<S: Setup>(&self, ctx: &mut Step<'_, '_, S>, to: NodeId, fetch: &Fetch) {
         let mut fetched = Fetched {
             run: fetch.run,
             maps: Vec::with_capacity(fetch.maps.len()),
@@ -288,11 +286,11 @@ impl Worker {
                 None => fetched.missing.push(*map),
             }
         }
-        ctx.send(to, Message::Fetched(Box::new(fetched)));
+        ctx.send(to, JobMessage::Fetched(Box::new(fetched)));
     }
 }
 
-/// A number that is another one each time that a task runs.
-fn chance<S: Setup>(ctx: &mut Step<'_, '_, S>, run: RunId) -> u64 {
+/// A random seed for one attempt.
+fn chance<S: Setup>(ctx: &mut Step<'_, '_, S>, run: AttemptId) -> u64 {
     codec::digest_of(&(ctx.rng().next(), run))
 }

@@ -1,34 +1,35 @@
-//! Reduce tasks: fetch from everybody, compute, write the output.
+//! Reduce tasks: fetch the map outputs, compute, and write the result.
 
 use seedbed_sim::NodeId;
 
-use super::places::KnownPlaces;
-use super::{Run, Stage, Worker, chance, work};
+use super::locations::KnownLocations;
+use super::{Attempt, AttemptStage, Worker, chance, work};
 use crate::mapreduce::bugs::Bug;
 use crate::mapreduce::compute;
 use crate::mapreduce::jobs::JobSet;
-use crate::mapreduce::message::{Assignment, Fetch, Fetched, Message, Places, RunId};
-use crate::mapreduce::node::{Call, Setup, Step, Timer, Wants};
+use crate::mapreduce::message::{
+    Assignment, AttemptId, Fetch, Fetched, JobMessage, OutputLocations,
+};
+use crate::mapreduce::node::{Call, FileRequests, JobTimer, Setup, Step};
 use crate::mapreduce::params::{Params, time_for};
 use crate::mapreduce::{final_name, temporary_name};
 use seedbed_services::Content;
 use seedbed_services::files::FileOp;
 use seedbed_services::jobs::{Task, TaskKind};
 
-/// Under which name a run writes.
 pub(super) fn output_name(bug: Option<Bug>, assignment: &Assignment) -> String {
     match bug {
-        // planted bug direct-output: who else would write there?
+        // planted bug direct-output
         Some(Bug::DirectOutput) => final_name(&assignment.spec, assignment.task.number),
         _ => temporary_name(assignment.task, assignment.run),
     }
 }
 
-/// Writes the next piece of an output, also if there is nothing in it.
-pub(super) fn write_on<F>(
-    wants: &mut Wants,
+/// Writes the next piece of the output. An empty output is written too, to create the file.
+pub(super) fn write_next<F>(
+    wants: &mut FileRequests,
     params: &Params<F>,
-    run: RunId,
+    run: AttemptId,
     name: String,
     output: &Content,
     written: u64,
@@ -38,13 +39,13 @@ pub(super) fn write_on<F>(
 }
 
 impl Worker {
-    /// The coordinator says where results are.
-    pub(super) fn learn<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, places: Places) {
+    /// Handles new map output locations from the coordinator.
+    pub(super) fn learn<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, places: OutputLocations) {
         let (job, boot) = (places.job, places.boot);
         if (self.places.job, self.places.boot) != (job, boot) {
-            self.places = KnownPlaces::new(job, boot);
+            self.places = KnownLocations::new(job, boot);
             for it in self.runs.values_mut() {
-                if let Stage::Fetches(fetching) = &mut it.stage {
+                if let AttemptStage::Fetches(fetching) = &mut it.stage {
                     fetching.begin_again();
                 }
             }
@@ -53,7 +54,7 @@ impl Worker {
         let batch = ctx.params.fetch_batch as usize;
         let mut fed = Vec::new();
         for (run, it) in &mut self.runs {
-            if let Stage::Fetches(fetching) = &mut it.stage
+            if let AttemptStage::Fetches(fetching) = &mut it.stage
                 && it.task.job == job
             {
                 for worker in &workers {
@@ -65,10 +66,11 @@ impl Worker {
         fed.into_iter().for_each(|run| self.fetch(ctx, run));
     }
 
-    /// A new run takes all that is known already.
-    pub(super) fn feed<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: RunId) {
+    /// Starts a new attempt's fetches from the locations that are already known.
+    pub(super) fn start_fetches<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: AttemptId) {
         let batch = ctx.params.fetch_batch as usize;
-        let Some(Run { task, stage: Stage::Fetches(fetching), .. }) = self.runs.get_mut(&run)
+        let Some(Attempt { task, stage: AttemptStage::Fetches(fetching), .. }) =
+            self.runs.get_mut(&run)
         else {
             return;
         };
@@ -78,17 +80,18 @@ impl Worker {
         self.fetch(ctx, run);
     }
 
-    /// Asks as many workers at once as it may.
-    fn fetch<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: RunId) {
+    /// Sends fetches up to the concurrency limit, and starts computing once all have completed.
+    fn fetch<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: AttemptId) {
         let twice = self.has(Bug::MapsTakenTwice);
-        let Some(Run { task, stage: Stage::Fetches(fetching), .. }) = self.runs.get_mut(&run)
+        let Some(Attempt { task, stage: AttemptStage::Fetches(fetching), .. }) =
+            self.runs.get_mut(&run)
         else {
             return;
         };
-        // Of another job's places nothing follows.
+        // The known locations may belong to another job.
         let is_told = self.places.job == task.job;
         if is_told && self.places.all {
-            // No more will come: whoever has anything is asked.
+            // All map tasks have finished, so stop waiting for full batches.
             fetching.offer_all(&self.places, 1);
         }
         let was_idle = fetching.asked.is_empty();
@@ -96,11 +99,11 @@ impl Worker {
             let Some((worker, maps)) = fetching.next(ctx.elapsed(), twice, &self.places) else {
                 break;
             };
-            ctx.send(worker, Message::Fetch(Fetch { run, task: *task, maps }));
+            ctx.send(worker, JobMessage::Fetch(Fetch { run, task: *task, maps }));
         }
         if was_idle && !fetching.asked.is_empty() {
             let timeout = ctx.params.fetch_timeout.duration();
-            ctx.set_timer(Timer::Overdue(run), timeout);
+            ctx.set_timer(JobTimer::Overdue(run), timeout);
         }
         if fetching.is_complete() {
             self.compute(ctx, run);
@@ -115,7 +118,7 @@ impl Worker {
     ) {
         self.moved.shuffle += fetched.parts.iter().map(Content::len).sum::<u64>();
         let twice = self.has(Bug::MapsTakenTwice);
-        let Some(Run { task, stage: Stage::Fetches(fetching), .. }) =
+        let Some(Attempt { task, stage: AttemptStage::Fetches(fetching), .. }) =
             self.runs.get_mut(&fetched.run)
         else {
             return;
@@ -126,61 +129,64 @@ impl Worker {
         }
         let lost = |number| Task { job: task.job, kind: TaskKind::Map, number };
         for map in fetched.missing {
-            ctx.send(self.coordinator, Message::Lost(lost(map), from));
+            ctx.send(self.coordinator, JobMessage::Lost(lost(map), from));
         }
         self.fetch(ctx, fetched.run);
     }
 
-    /// Some have been asked long ago.
+    /// Retries the fetches that timed out and reports lost outputs.
     pub(in crate::mapreduce) fn on_overdue<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
-        run: RunId,
+        run: AttemptId,
     ) {
-        let Some(Run { task, stage: Stage::Fetches(fetching), .. }) = self.runs.get_mut(&run)
+        let Some(Attempt { task, stage: AttemptStage::Fetches(fetching), .. }) =
+            self.runs.get_mut(&run)
         else {
             return;
         };
         let timeout = ctx.params.fetch_timeout.duration();
-        for (worker, maps) in fetching.give_up(ctx.elapsed(), timeout) {
+        for (worker, maps) in fetching.expire(ctx.elapsed(), timeout) {
             for number in maps {
                 let map = Task { job: task.job, kind: TaskKind::Map, number };
-                ctx.send(self.coordinator, Message::Lost(map, worker));
+                ctx.send(self.coordinator, JobMessage::Lost(map, worker));
             }
         }
         if !fetching.asked.is_empty() {
-            ctx.set_timer(Timer::Overdue(run), timeout);
+            ctx.set_timer(JobTimer::Overdue(run), timeout);
         }
         self.fetch(ctx, run);
     }
 
-    /// Everything is there.
-    fn compute<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: RunId) {
-        ctx.cancel_timer(Timer::Overdue(run));
+    fn compute<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: AttemptId) {
+        ctx.cancel_timer(JobTimer::Overdue(run));
         let chance = chance(ctx, run);
-        let Some(Run { task, assignment, stage }) = self.runs.get_mut(&run) else { return };
-        let Stage::Fetches(fetching) = stage else { return };
+        let Some(Attempt { task, assignment, stage }) = self.runs.get_mut(&run) else { return };
+        let AttemptStage::Fetches(fetching) = stage else { return };
         let mut parts = std::mem::take(&mut fetching.parts);
         if fetching.blank > 0 {
             parts.push(Content::Blank(fetching.blank));
         }
         let job =
-            S::Jobs::find(&assignment.spec.run).expect("a program that the coordinator knows");
-        let (output, aside) = compute::reduce(work(&*job, assignment), &parts, chance);
-        if aside.crashed {
+            S::Jobs::find(&assignment.spec.run).expect("the coordinator checked the job name");
+        let (output, effects) = compute::reduce(work(&*job, assignment), &parts, chance);
+        if effects.crashed {
             let task = *task;
-            return self.die(ctx, task, None);
+            return self.crash(ctx, task, None);
         }
         let read: u64 = parts.iter().map(Content::len).sum();
-        let takes = time_for(read, ctx.params.reduce_rate) + aside.pause;
-        *stage = Stage::Reduces(output, aside, 0);
-        ctx.work(Timer::Computed(run), takes);
+        let takes = time_for(read, ctx.params.reduce_rate) + effects.pause;
+        *stage = AttemptStage::Reduces(output, effects, 0);
+        ctx.work(JobTimer::Computed(run), takes);
     }
 
-    pub(super) fn on_written<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: RunId) {
+    pub(super) fn on_written<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, run: AttemptId) {
         let bug = self.bug;
-        let Some(Run { task, assignment, stage: Stage::Reduces(output, aside, written) }) =
-            self.runs.get_mut(&run)
+        let Some(Attempt {
+            task,
+            assignment,
+            stage: AttemptStage::Reduces(output, effects, written),
+        }) = self.runs.get_mut(&run)
         else {
             return;
         };
@@ -189,10 +195,10 @@ impl Worker {
         self.moved.output += *written - before;
         if *written < output.len() {
             let name = output_name(bug, assignment);
-            return write_on(ctx.wants, ctx.params, run, name, output, *written);
+            return write_next(ctx.wants, ctx.params, run, name, output, *written);
         }
-        let (task, aside) = (*task, std::mem::take(aside));
-        // planted bug every-attempt-commits: it is done, so it counts.
+        let (task, effects) = (*task, std::mem::take(effects));
+        // planted bug every-attempt-commits
         if bug == Some(Bug::EveryAttemptCommits) {
             let rename = FileOp::Rename(
                 temporary_name(task, run),
@@ -203,6 +209,6 @@ impl Worker {
             return;
         }
         self.runs.remove(&run);
-        self.report(ctx, run, task, aside);
+        self.report(ctx, run, task, effects);
     }
 }

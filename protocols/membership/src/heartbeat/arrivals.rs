@@ -1,0 +1,106 @@
+//! Heartbeat arrival statistics and the timeout derived from them.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::params::{Detector, Phi};
+
+/// The number of intervals in the sliding window.
+const BEATS: usize = 50;
+
+/// For phi from 1 to 16: the z-score with tail probability `10^-phi`, in thousandths.
+const DEVIATIONS: [u64; 16] = [
+    1282, 2326, 3090, 3719, 4265, 4753, 5199, 5612, 5998, 6361, 6706, 7035, 7349, 7651, 7942, 8222,
+];
+
+/// The intervals between a member's recent heartbeats.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct ArrivalWindow {
+    /// The arrival time of the last heartbeat, on the monotonic clock.
+    last: Duration,
+    /// In microseconds.
+    gaps: VecDeque<u64>,
+    sum: u64,
+    sum_of_squares: u128,
+}
+
+impl ArrivalWindow {
+    /// Starts a window at the first heartbeat. `usual` is the expected interval.
+    pub fn new(now: Duration, usual: Duration) -> ArrivalWindow {
+        let mut rhythm = ArrivalWindow { last: now, ..ArrivalWindow::default() };
+        rhythm.record(usual * 3 / 2);
+        rhythm.record(usual / 2);
+        rhythm
+    }
+
+    /// Records a heartbeat.
+    pub fn on_heartbeat(&mut self, now: Duration) {
+        let gap = now.saturating_sub(std::mem::replace(&mut self.last, now));
+        self.record(gap);
+    }
+
+    fn record(&mut self, gap: Duration) {
+        let gap = gap.as_micros() as u64;
+        if self.gaps.len() == BEATS
+            && let Some(oldest) = self.gaps.pop_front()
+        {
+            self.sum -= oldest;
+            self.sum_of_squares -= u128::from(oldest).pow(2);
+        }
+        self.gaps.push_back(gap);
+        self.sum += gap;
+        self.sum_of_squares += u128::from(gap).pow(2);
+    }
+
+    fn timeout(&self, detector: Detector) -> Duration {
+        match detector {
+            Detector::After(time) => time.duration(),
+            Detector::Phi(Phi(threshold)) => {
+                let count = self.gaps.len() as u64;
+                let mean = self.sum / count;
+                let squares = self.sum_of_squares / u128::from(count);
+                let deviation = squares.saturating_sub(u128::from(mean).pow(2)).isqrt() as u64;
+                // Without a minimum, perfectly regular heartbeats would leave no margin.
+                let deviation = deviation.max(mean / 10);
+                let thousandths = DEVIATIONS[threshold as usize - 1];
+                Duration::from_micros(mean + deviation * thousandths / 1000)
+            }
+        }
+    }
+
+    /// Whether the member has timed out.
+    pub fn has_timed_out(&self, now: Duration, detector: Detector) -> bool {
+        now.saturating_sub(self.last) > self.timeout(detector)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Hayashibara et al. 2004, section 4: the threshold sets the false positive rate.
+    #[test]
+    fn regular_heartbeats_get_a_shorter_timeout() {
+        let second = Duration::from_secs(1);
+        let phi = Detector::Phi(Phi(8));
+        let mut steady = ArrivalWindow::new(Duration::ZERO, second);
+        let mut unsteady = steady.clone();
+        let mut now = Duration::ZERO;
+        for beat in 0..100 {
+            now += second;
+            steady.on_heartbeat(now);
+            if beat % 4 == 0 {
+                unsteady.on_heartbeat(now);
+            }
+        }
+        // The mean is 1 s, and the deviation counts as a tenth of it: 1 + 0.1 x 5.612.
+        assert!(!steady.has_timed_out(now + second * 156 / 100, phi));
+        assert!(steady.has_timed_out(now + second * 157 / 100, phi));
+        assert!(!unsteady.has_timed_out(now + second, phi));
+        let after = Detector::After(seedbed_services::units::Nanos::from_secs(5));
+        assert!(!steady.has_timed_out(now + second * 5, after));
+        assert!(steady.has_timed_out(now + second * 6, after));
+    }
+}

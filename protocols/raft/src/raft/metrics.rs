@@ -1,0 +1,350 @@
+//! Raft's milestones, selectors and measures.
+
+use std::cmp::Reverse;
+
+use seedbed_services::measure::{Measure, Totals};
+use seedbed_services::protocol::Selector;
+use seedbed_sim::{Milestone, NodeId, Observation, SimTime, View, Watch};
+
+use super::basics::{Raft, Role};
+use super::log::{Index, Term};
+
+pub(super) const LEADER_DEPOSED: &str = "leader-deposed";
+pub(super) const UNCOMMITTED_ENTRY_TRUNCATED: &str = "uncommitted-entry-truncated";
+pub(super) const COMMIT_AFTER_RESTART: &str = "commit-after-restart";
+pub(super) const DISK_DAMAGE_NOTICED: &str = "disk-damage-noticed";
+pub(super) const QUORUM_LOST: &str = "quorum-lost";
+pub(super) const SNAPSHOT_INSTALLED: &str = "snapshot-installed";
+pub(super) const MEMBERS_CHANGED: &str = "members-changed";
+pub(super) const LEADERSHIP_HANDED_OVER: &str = "leadership-handed-over";
+pub(super) const STALE_TERM_MESSAGE: &str = "stale-term-message";
+
+pub(super) fn milestones() -> Vec<Milestone<Raft>> {
+    vec![
+        Milestone::anywhere(
+            "leader-elected",
+            "a candidate has won an election",
+            |_, _, node: &Raft| node.is_leader(),
+        ),
+        Milestone::each_host(
+            "leader-known",
+            "the host is the leader or knows the leader",
+            |_, _, node: &Raft| node.is_leader() || node.leader().is_some(),
+        ),
+        Milestone::each_host(
+            "first-commit",
+            "the host knows that an entry is committed",
+            |_, _, node: &Raft| node.commit() > 0,
+        ),
+        Milestone::reported(LEADER_DEPOSED, "a leader has stepped down"),
+        Milestone::anywhere(
+            "split-vote",
+            "all running hosts have voted in the same term, and no candidate has a majority",
+            is_split,
+        ),
+        Milestone::reported(
+            UNCOMMITTED_ENTRY_TRUNCATED,
+            "a follower has removed entries that conflict with its leader's",
+        ),
+        Milestone::reported(COMMIT_AFTER_RESTART, "a restarted host has advanced its commit index"),
+        Milestone::reported(
+            DISK_DAMAGE_NOTICED,
+            "a host has detected corrupt files and refused to start",
+        ),
+        Milestone::reported(QUORUM_LOST, "a leader has lost its quorum and stepped down"),
+        Milestone::anywhere(
+            "snapshot-taken",
+            "a host has a durable snapshot",
+            |_, _, node: &Raft| node.snapshot().index > 0,
+        ),
+        Milestone::reported(
+            SNAPSHOT_INSTALLED,
+            "a follower has installed a snapshot from its leader",
+        ),
+        Milestone::reported(MEMBERS_CHANGED, "a membership change is complete"),
+        Milestone::reported(
+            LEADERSHIP_HANDED_OVER,
+            "a leader has told its successor to begin an election",
+        ),
+        Milestone::anywhere(
+            "logs-agree",
+            "all running members have the same, fully committed log",
+            logs_agree,
+        ),
+        Milestone::reported(
+            STALE_TERM_MESSAGE,
+            "a host has received a message that is two or more terms old",
+        ),
+    ]
+}
+
+fn logs_agree(world: &View<'_, Raft>, _: NodeId, node: &Raft) -> bool {
+    let end = |node: &Raft| (node.log().last_index(), node.log().last_term(), node.commit());
+    let last = node.log().last_index();
+    let mut members = world.nodes().filter(|(host, _)| node.members().includes(*host));
+    last > 0 && node.commit() == last && members.all(|(_, other)| end(other) == end(node))
+}
+
+/// Evaluated only on candidates.
+fn is_split(world: &View<'_, Raft>, _: NodeId, candidate: &Raft) -> bool {
+    if !matches!(candidate.role(), Role::Candidate(_)) {
+        return false;
+    }
+    let term = candidate.term();
+    let all_voted =
+        || world.nodes().map(|(_, node)| node.voted_for().filter(|_| node.term() == term));
+    let voted = |host: NodeId| {
+        world.node(host).filter(|node| node.term() == term).and_then(Raft::voted_for)
+    };
+    let members = candidate.members();
+    let wins = |candidate: NodeId| members.is_quorum(|host| voted(host) == Some(candidate));
+    all_voted().all(|vote| vote.is_some())
+        && members.is_quorum(|host| voted(host).is_some())
+        && !members.voters.iter().any(|host| wins(*host))
+}
+
+pub(super) fn selectors() -> Vec<Selector<Raft>> {
+    vec![
+        Selector::new(
+            "leader",
+            "hosts that consider themselves leader, highest term first",
+            |world: &View<'_, Raft>| {
+                let mut leaders: Vec<_> =
+                    world.nodes().filter(|(_, node)| node.is_leader()).collect();
+                leaders.sort_by_key(|(host, node)| (Reverse(node.term()), *host));
+                leaders.into_iter().map(|(host, _)| host).collect()
+            },
+        ),
+        Selector::new(
+            "follower",
+            "running hosts that are not leaders",
+            |world: &View<'_, Raft>| {
+                world.nodes().filter(|(_, node)| !node.is_leader()).map(|(host, _)| host).collect()
+            },
+        ),
+    ]
+}
+
+pub(super) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
+    vec![
+        Box::new(LongestOutage::until(OutageEnd::Leader)),
+        Box::new(LongestOutage::until(OutageEnd::Commit)),
+        Box::<FirstElections>::default(),
+        Box::<EntriesCommitted>::default(),
+        Box::new(MessagesPerEntry(EntriesCommitted::default())),
+    ]
+}
+
+/// Tracks the current leader and its crash. Partitioned leaders are not counted, because their
+/// outage has no clear start.
+#[derive(Clone, Debug, Default)]
+struct Leadership {
+    /// The leader with the highest term.
+    leader: Option<(Term, NodeId)>,
+    /// The term and crash time of the leader, until the cluster recovers.
+    missed: Option<(Term, SimTime)>,
+}
+
+impl Leadership {
+    fn watches() -> Watch {
+        Watch::HANDLED.and(Watch::CRASHED)
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, now: SimTime) {
+        if let Observation::Handled { host, node } = seen {
+            match self.leader {
+                Some((_, leader)) if leader == *host && !node.is_leader() => self.leader = None,
+                Some((term, _)) if node.term() <= term => {}
+                Some(_) | None if node.is_leader() => self.leader = Some((node.term(), *host)),
+                Some(_) | None => {}
+            }
+        } else if let Observation::Crashed { host } = seen
+            && let Some((term, leader)) = self.leader
+            && leader == *host
+        {
+            self.leader = None;
+            self.missed.get_or_insert((term, now));
+        }
+    }
+}
+
+/// The event that ends the outage after a leader crash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OutageEnd {
+    /// A leader of a later term is elected. Figure 16 of the extended paper shows this time.
+    Leader,
+    /// An entry of a later term is committed: clients are served again.
+    Commit,
+}
+
+/// The longest outage after a leader crash.
+#[derive(Clone, Debug)]
+struct LongestOutage {
+    end: OutageEnd,
+    leadership: Leadership,
+    longest_ns: Option<u64>,
+}
+
+impl LongestOutage {
+    fn until(end: OutageEnd) -> LongestOutage {
+        LongestOutage { end, leadership: Leadership::default(), longest_ns: None }
+    }
+
+    fn has_ended(&self, crashed: Term, node: &Raft) -> bool {
+        match self.end {
+            OutageEnd::Leader => node.is_leader() && node.term() > crashed,
+            OutageEnd::Commit => {
+                node.log().term_at(node.commit()).is_some_and(|term| term > crashed)
+            }
+        }
+    }
+
+    fn longest(&self, until: SimTime) -> Option<u64> {
+        let open = self.leadership.missed.map(|(_, since)| (until - since).as_nanos() as u64);
+        self.longest_ns.max(open)
+    }
+}
+
+impl Measure<Raft> for LongestOutage {
+    fn name(&self) -> &'static str {
+        match self.end {
+            OutageEnd::Leader => "leaderless_time_ns",
+            OutageEnd::Commit => "recovery_time_ns",
+        }
+    }
+
+    fn about(&self) -> &'static str {
+        match self.end {
+            OutageEnd::Leader => {
+                "the longest time from a leader's crash until a new leader was elected"
+            }
+            OutageEnd::Commit => {
+                "the longest time from a leader's crash until a later term's entry was committed"
+            }
+        }
+    }
+
+    fn watches(&self) -> Watch {
+        Leadership::watches()
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
+        self.leadership.observe(seen, world.now());
+        if let Observation::Handled { node, .. } = seen
+            && let Some((term, _)) = self.leadership.missed
+            && self.has_ended(term, node)
+        {
+            self.longest_ns = self.longest(world.now());
+            self.leadership.missed = None;
+        }
+    }
+
+    /// An outage that outlasts the run counts up to the end of the run.
+    fn value(&self, run: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        self.longest(run.end).map(|time| time as f64)
+    }
+}
+
+/// Counts the first election after each leader crash, and how many of those ended in a split vote.
+/// Elections still open at the end of the run are ignored.
+#[derive(Clone, Debug, Default)]
+struct FirstElections {
+    leadership: Leadership,
+    /// The term of the first candidate since the crash.
+    term: Option<Term>,
+    decided: u64,
+    split: u64,
+}
+
+impl Measure<Raft> for FirstElections {
+    fn name(&self) -> &'static str {
+        "first_election_split"
+    }
+
+    fn about(&self) -> &'static str {
+        "the share of leader crashes after which the first election had no winner"
+    }
+
+    fn watches(&self) -> Watch {
+        Leadership::watches()
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
+        self.leadership.observe(seen, world.now());
+        let Observation::Handled { node, .. } = seen else { return };
+        let Some((crashed, _)) = self.leadership.missed.filter(|(term, _)| node.term() > *term)
+        else {
+            return;
+        };
+        match node.role() {
+            Role::Candidate(_) => _ = self.term.get_or_insert(node.term()),
+            Role::Leader(_) => {
+                let first = self.term.take().unwrap_or(crashed + 1);
+                self.decided += 1;
+                self.split += u64::from(node.term() > first);
+                self.leadership.missed = None;
+            }
+            Role::Follower(_) => {}
+        }
+    }
+
+    fn value(&self, _: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        (self.decided > 0).then(|| self.split as f64 / self.decided as f64)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct EntriesCommitted {
+    index: Index,
+}
+
+impl Measure<Raft> for EntriesCommitted {
+    fn name(&self) -> &'static str {
+        "entries_committed"
+    }
+
+    fn about(&self) -> &'static str {
+        "committed entries, including those without a command"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::HANDLED
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, _: &View<'_, Raft>) {
+        if let Observation::Handled { node, .. } = seen {
+            self.index = self.index.max(node.commit());
+        }
+    }
+
+    fn value(&self, _: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        Some(self.index as f64)
+    }
+}
+
+/// Includes the messages for elections, heartbeats and reads.
+#[derive(Clone, Copy, Debug)]
+struct MessagesPerEntry(EntriesCommitted);
+
+impl Measure<Raft> for MessagesPerEntry {
+    fn name(&self) -> &'static str {
+        "messages_per_entry"
+    }
+
+    fn about(&self) -> &'static str {
+        "messages between hosts per committed entry"
+    }
+
+    fn watches(&self) -> Watch {
+        self.0.watches()
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
+        self.0.observe(seen, world);
+    }
+
+    fn value(&self, run: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        let sent: u64 = run.messages.by_kind.iter().sum();
+        (self.0.index > 0).then(|| sent as f64 / self.0.index as f64)
+    }
+}

@@ -1,0 +1,277 @@
+//! A simulation that a script drives: see `scripts` for its commands.
+
+use std::time::Duration;
+
+use seedbed_raft::raft::{Members, Params, Raft, Role};
+use seedbed_services::Protocol;
+use seedbed_services::{Command, LogOp};
+use seedbed_sim::{
+    Condition, Config, CrashModel, DiskFault, Distribution, FailureMode, Fault, HoldId,
+    MessageAction, MessageRule, NodeId, Sim, Stop,
+};
+
+use serde_json::Value;
+
+use super::transcript::{EventRecorder, Recorder, Requests, Transcript, entries};
+
+/// The timeout of `until` and `elect`.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) struct Cluster {
+    sim: Sim<Raft>,
+    told: Transcript,
+    asked: Requests,
+    hosts: Vec<NodeId>,
+    /// The holds that `mend` releases.
+    faults: Vec<HoldId>,
+}
+
+type Links = Vec<(NodeId, NodeId)>;
+
+fn host(name: &str) -> NodeId {
+    let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
+    NodeId::host(number.unwrap_or_else(|| panic!("invalid host `{name}`: use n1, n2, ...")) - 1)
+}
+
+fn number(text: &str) -> u32 {
+    text.parse().unwrap_or_else(|_| panic!("invalid number `{text}`"))
+}
+
+fn time(text: &str) -> Duration {
+    let millis = text
+        .strip_suffix("ms")
+        .unwrap_or_else(|| panic!("invalid time `{text}`: use the form 100ms"));
+    Duration::from_millis(u64::from(number(millis)))
+}
+
+/// `7`, or `a*900`.
+fn value(text: &str) -> Command {
+    match text.split_once('*') {
+        Some((letter, times)) => Command::Text(letter.repeat(number(times) as usize).into()),
+        None => Command::Number(u64::from(number(text))),
+    }
+}
+
+impl Cluster {
+    /// Parses the arguments of `hosts 3 spare 1 seed 2 {"pre_vote": false}`. Latencies are constant
+    /// to keep transcripts easy to follow.
+    pub(super) fn new(cast: &str) -> Cluster {
+        let (cast, options) = cast.split_at(cast.find('{').unwrap_or(cast.len()));
+        let options = if options.is_empty() { "{}" } else { options };
+        let mut options: Value = serde_json::from_str(options).expect("options in JSON");
+        // Fewer heartbeats keep transcripts short.
+        options.as_object_mut().expect("an object").entry("heartbeat").or_insert("100ms".into());
+        let params: Params = serde_json::from_value(options).expect("options of Raft");
+        let words: Vec<&str> = cast.split_whitespace().collect();
+        let option = |name: &str| {
+            let place = words.iter().position(|word| *word == name);
+            place.map(|place| number(words[place + 1]))
+        };
+        let (members, spare) = (number(words[0]), option("spare").unwrap_or(0));
+        let seed = u64::from(option("seed").unwrap_or(1));
+        let mut config = Config::new(seed, members + spare);
+        config.network.everywhere.latency = Distribution::Constant(10_000_000);
+        config.boot_spread = Duration::ZERO;
+        for (host, config) in (0..).zip(&mut config.hosts) {
+            config.disk.sync = Distribution::Constant(1_000_000);
+            config.spare = host >= members;
+        }
+        let (told, asked) = (Transcript::default(), Requests::default());
+        let mut invariants = Raft::invariants(&params);
+        invariants.push(Box::new(Recorder { told: told.clone(), asked: asked.clone() }));
+        let mut sim = Sim::new(config, params.clone());
+        sim.set_invariants(invariants);
+        sim.set_milestones(Raft::milestones());
+        sim.set_tracer(Box::new(EventRecorder(told.clone())));
+        let hosts = (0..members + spare).map(NodeId::host).collect();
+        Cluster { sim, told, asked, hosts, faults: Vec::new() }
+    }
+
+    /// The transcript lines since the last call.
+    pub(super) fn take_transcript(&self) -> Vec<String> {
+        self.told.take()
+    }
+
+    pub(super) fn command(&mut self, line: &str) {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        match words[..] {
+            ["status"] => self.status(),
+            ["run", span] => self.run(time(span)),
+            ["until", name, "leads"] => self.until_leads(host(name)),
+            ["until", name, "applies", index] => {
+                let (host, index) = (host(name), u64::from(number(index)));
+                self.until(line, |node| node.commit() >= index, host);
+            }
+            ["until", milestone] => self.until_milestone(milestone),
+            ["elect", name] => self.elect(host(name)),
+            ["append", at, ref values @ ..] => {
+                for text in values {
+                    self.ask(at, format!("append {text}"), LogOp::Append(value(text)));
+                }
+            }
+            ["read", at] => self.ask(at, "read".to_owned(), LogOp::Read),
+            ["members", at, ref names @ ..] => {
+                let mut parts = names.split(|word| *word == "learners");
+                let mut next = || parts.next().unwrap_or_default().iter().map(|it| host(it));
+                let (voters, learners) = (next().collect(), next().collect());
+                self.ask(
+                    at,
+                    format!("members {}", words[2..].join(" ")),
+                    LogOp::Members { voters, learners },
+                );
+            }
+            ["lead", at, to] => self.ask(at, format!("lead {to}"), LogOp::Lead(host(to))),
+            _ => self.fault(line, &words),
+        }
+    }
+
+    fn fault(&mut self, line: &str, words: &[&str]) {
+        match *words {
+            ["cut", from, "->", to] => self.hold(Fault::Cut(vec![(host(from), host(to))].into())),
+            ["cut", ref names @ ..] => {
+                let group: Vec<NodeId> = names.iter().map(|name| host(name)).collect();
+                let links = self.links(|from, to| group.contains(&from) != group.contains(&to));
+                self.hold(Fault::Cut(links.into()));
+            }
+            ["lose", kind, from, "->", to] => self.next(kind, from, to, MessageAction::Lose),
+            ["double", kind, from, "->", to] => {
+                self.next(kind, from, to, MessageAction::Duplicate);
+            }
+            ["delay", kind, from, "->", to, span] => {
+                let nanos = time(span).as_nanos() as u64;
+                self.next(kind, from, to, MessageAction::Delay(nanos));
+            }
+            ["slow", name, span] => {
+                let trouble = FailureMode::Slow { percent: 100, by: time(span) };
+                self.hold(Fault::Disk(host(name), DiskFault::new(trouble, 0)));
+            }
+            ["mend"] => {
+                assert!(!self.faults.is_empty(), "`mend` needs an active fault");
+                self.faults.drain(..).for_each(|hold| self.sim.release(hold));
+            }
+            ["crash", name] => self.strike(Fault::Crash(host(name), Some(CrashModel::Strict))),
+            ["crash", name, "torn"] => {
+                self.strike(Fault::Crash(host(name), Some(CrashModel::Torn)));
+            }
+            ["restart" | "resume", name] => {
+                assert!(self.sim.restart(host(name)), "{name} is neither down nor paused");
+            }
+            ["pause", name] => self.strike(Fault::Pause(host(name))),
+            ["join", name] => self.strike(Fault::Join(host(name))),
+            _ => panic!("no such command: {line}"),
+        }
+    }
+}
+
+/// Time.
+impl Cluster {
+    fn run(&mut self, span: Duration) {
+        let until = self.sim.now().saturating_add(span);
+        assert_eq!(self.sim.run(until), Stop::Until, "{:?}", self.sim.violations());
+    }
+
+    fn until(&mut self, what: &str, holds: impl Fn(&Raft) -> bool, host: NodeId) {
+        let end = self.sim.now().saturating_add(TIMEOUT);
+        while !self.sim.view().node(host).is_some_and(&holds) {
+            assert!(self.sim.now() < end, "timed out: {what}");
+            self.run(Duration::from_millis(1));
+        }
+    }
+
+    fn until_leads(&mut self, host: NodeId) {
+        self.until(&format!("{host} leads"), Raft::is_leader, host);
+    }
+
+    fn until_milestone(&mut self, milestone: &str) {
+        let index = self.sim.milestone_index(milestone).expect("a milestone");
+        let watch = self.sim.watch(Condition::Milestone(index));
+        let end = self.sim.now().saturating_add(TIMEOUT);
+        let stop = self.sim.run(end);
+        assert_eq!(stop, Stop::Condition(watch), "{milestone}: {:?}", self.sim.violations());
+    }
+
+    fn elect(&mut self, chosen: NodeId) {
+        let links = self.links(|from, _| from != chosen);
+        let kinds = vec![self.kind("pre-vote"), self.kind("vote")];
+        let hold = self.sim.inject(Fault::CutKinds(links.into(), kinds)).expect("there are others");
+        self.until_leads(chosen);
+        self.sim.release(hold);
+    }
+}
+
+/// Requests and faults.
+impl Cluster {
+    fn ask(&mut self, at: &str, words: String, op: LogOp) {
+        self.asked.borrow_mut().push(words);
+        let number = self.sim.submit(host(at), op).unwrap_or_else(|| panic!("{at} is down"));
+        assert_eq!(number as usize + 1, self.asked.borrow().len(), "all requests must use `ask`");
+    }
+
+    fn links(&self, chosen: impl Fn(NodeId, NodeId) -> bool) -> Links {
+        let from = |from: NodeId| self.hosts.iter().map(move |to| (from, *to));
+        let all = self.hosts.iter().flat_map(|host| from(*host));
+        all.filter(|(from, to)| from != to && chosen(*from, *to)).collect()
+    }
+
+    /// The index of a message kind. `append` is short for `append-entries`.
+    fn kind(&self, name: &str) -> u16 {
+        let kinds = self.sim.kinds();
+        let exact = kinds.iter().position(|kind| kind == name);
+        let place = exact.or_else(|| kinds.iter().position(|kind| kind.starts_with(name)));
+        place.unwrap_or_else(|| panic!("unknown message kind `{name}`")) as u16
+    }
+
+    fn next(&mut self, kind: &str, from: &str, to: &str, action: MessageAction) {
+        let (from, to) = (vec![host(from)], vec![host(to)]);
+        let rule = MessageRule { from, to, kind: Some(self.kind(kind)), nth: 1, action };
+        self.strike(Fault::Message(rule));
+    }
+
+    /// Injects a fault that `mend` does not end.
+    fn strike(&mut self, fault: Fault) {
+        self.sim.inject(fault).expect("a fault that has an effect");
+    }
+
+    /// Injects a fault that lasts until `mend`.
+    fn hold(&mut self, fault: Fault) {
+        self.faults.push(self.sim.inject(fault).expect("a fault that has an effect"));
+    }
+}
+
+/// Status output.
+impl Cluster {
+    fn status(&mut self) {
+        let view = self.sim.view();
+        for host in self.hosts.iter().filter(|host| self.sim.takes_part(**host)) {
+            let line = match view.node(*host) {
+                None => format!("{host} is down"),
+                Some(node) => describe(*host, node, self.sim.members()),
+            };
+            self.told.borrow_mut().push(line);
+        }
+    }
+}
+
+/// Formats a node as `n1@2 leader commit=3 [..1 7@1 no-op@2]`, where `..1` is the compacted prefix.
+/// Members are shown only if they differ from the initial ones.
+fn describe(host: NodeId, node: &Raft, first: &[NodeId]) -> String {
+    let role = match node.role() {
+        Role::Follower(_) => "follower",
+        Role::Candidate(_) => "candidate",
+        Role::Leader(_) => "leader",
+    };
+    let (log, snapshot) = (node.log(), node.snapshot().index);
+    let mut text = entries(log.entries(), false);
+    if log.base() > 0 {
+        text = format!("..{} {text}", log.base());
+    }
+    let mut line = format!("{host}@{} {role} commit={} [{text}]", node.term(), node.commit());
+    if snapshot > 0 {
+        line.push_str(&format!(" snapshot={snapshot}"));
+    }
+    let members = node.members();
+    if *members != Members::new(first.to_vec(), Vec::new()) {
+        line.push_str(&format!(" members({members})"));
+    }
+    line
+}

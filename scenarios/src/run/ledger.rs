@@ -1,0 +1,192 @@
+//! Tracks commits and traffic for scripts, and checks that hosts apply operations in log order.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use seedbed_sim::{Kernel, NodeId, Observer, ObserverEvent, VecMap, VecSet};
+use seedbed_terms::AnyService;
+use serde_json::Value;
+
+use crate::format::{Scenario, Step};
+
+/// The property that operations are applied in the order of the log.
+pub(crate) const IN_ORDER: &str = "applied-in-order";
+
+/// The operations that hosts have applied and the messages that they have sent. Entries are never
+/// removed.
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    /// Operations by index, each with the hosts that delivered it there.
+    delivered: VecMap<u64, Vec<(Value, BTreeSet<NodeId>)>>,
+    progress: BTreeMap<NodeId, ApplyProgress>,
+    /// Traffic by sender, receiver and kind. Messages from a host to itself are not counted.
+    sent: BTreeMap<(NodeId, NodeId, u16), Sent>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Sent {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+}
+
+#[derive(Debug, Default)]
+struct ApplyProgress {
+    /// The last index applied since the host booted.
+    last: Option<u64>,
+    /// The highest index ever applied. After a restart, the host resumes at or before this index.
+    highest: u64,
+    /// Skipped indices. A host may skip entries that contain no client operation.
+    passed: VecSet<u64>,
+}
+
+impl Ledger {
+    /// Returns a violation message if `host` must not apply `index` now. Indices must increase
+    /// within an incarnation, and a host must not skip an index that any host applies.
+    fn check_order(&mut self, host: NodeId, index: u64) -> Option<String> {
+        let is_new = !self.delivered.contains_key(&index);
+        let progress = self.progress.entry(host).or_default();
+        let last = progress.last.unwrap_or(progress.highest.min(index.saturating_sub(1)));
+        if index <= last {
+            return Some(format!("{host} applied index {index} after index {last}"));
+        }
+        let between = last + 1..index;
+        let left_out = self.delivered.range(between.clone()).next().map(|(index, _)| *index);
+        progress.passed.extend(between);
+        progress.last = Some(index);
+        progress.highest = progress.highest.max(index);
+        if let Some(left_out) = left_out {
+            return Some(format!("{host} applied index {index}, but not {left_out}"));
+        }
+        if !is_new {
+            return None;
+        }
+        let passed_it =
+            |(_, progress): &(&NodeId, &ApplyProgress)| progress.passed.contains(&index);
+        let (other, progress) = self.progress.iter().find(passed_it)?;
+        Some(format!("{other} applied index {}, but not {index}", progress.highest))
+    }
+
+    /// Records that the host installed everything up to `index` at once, as from a snapshot.
+    fn catch_up(&mut self, host: NodeId, index: u64) {
+        let progress = self.progress.entry(host).or_default();
+        progress.last = Some(index);
+        progress.highest = progress.highest.max(index);
+        for there in self.delivered.range_mut(..=index).map(|(_, there)| there) {
+            there.iter_mut().take(1).for_each(|(_, hosts)| {
+                hosts.insert(host);
+            });
+        }
+    }
+
+    fn add(&mut self, host: NodeId, index: u64, op: Value) {
+        let there = self.delivered.entry(index).or_default();
+        match there.iter_mut().find(|(known, _)| *known == op) {
+            Some((_, hosts)) => {
+                hosts.insert(host);
+            }
+            None => there.push((op, BTreeSet::from([host]))),
+        }
+    }
+
+    /// The number of hosts that applied `op` at `index`.
+    pub(crate) fn count(&self, index: u64, op: &Value) -> usize {
+        let there = self.delivered.get(&index).into_iter().flatten();
+        there.filter(|(known, _)| known == op).map(|(_, hosts)| hosts.len()).sum()
+    }
+
+    /// The operations committed at `index`.
+    pub(crate) fn at(&self, index: u64) -> impl Iterator<Item = &Value> {
+        self.delivered.get(&index).into_iter().flatten().map(|(op, _)| op)
+    }
+
+    /// All committed operations, with their indices.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (u64, &Value)> {
+        self.delivered.iter().flat_map(|(index, there)| there.iter().map(|(op, _)| (*index, op)))
+    }
+
+    /// The number of committed operations.
+    pub(crate) fn operations(&self) -> u64 {
+        self.delivered.len() as u64
+    }
+
+    /// The first index at which `op` is committed.
+    pub(crate) fn index_of(&self, op: &Value) -> Option<u64> {
+        self.all().find(|(_, known)| *known == op).map(|(index, _)| index)
+    }
+
+    /// The total traffic whose sender, receiver and kind match `chosen`.
+    pub(crate) fn sent(&self, chosen: impl Fn(NodeId, NodeId, u16) -> bool) -> Sent {
+        let mut sum = Sent::default();
+        for ((from, to, kind), sent) in &self.sent {
+            if chosen(*from, *to, *kind) {
+                sum.messages += sent.messages;
+                sum.bytes += sent.bytes;
+            }
+        }
+        sum
+    }
+}
+
+struct LedgerObserver {
+    ledger: Rc<RefCell<Ledger>>,
+    service: &'static dyn AnyService,
+    judges_order: bool,
+    counts_traffic: bool,
+}
+
+/// Creates the ledger of a run. It stays empty if the scenario has no script.
+pub(crate) fn attach_ledger(
+    kernel: &mut Kernel,
+    scenario: &Scenario,
+    service: &'static dyn AnyService,
+    judges_order: bool,
+) -> Rc<RefCell<Ledger>> {
+    let ledger = Rc::new(RefCell::new(Ledger::default()));
+    if !scenario.script.is_empty() {
+        let counts_traffic = scenario.script.iter().any(counts_traffic);
+        let observer =
+            LedgerObserver { ledger: ledger.clone(), service, judges_order, counts_traffic };
+        kernel.add_observer(Box::new(observer));
+    }
+    ledger
+}
+
+/// Whether a step, or a nested one, measures traffic by host or by message kind.
+fn counts_traffic(step: &Step) -> bool {
+    let is_one = matches!(step, Step::Measure(measure) if measure.is_narrow());
+    is_one || step.inner().any(counts_traffic)
+}
+
+impl Observer for LedgerObserver {
+    fn observe(&mut self, seen: &ObserverEvent<'_>) -> Option<(&'static str, String)> {
+        let mut ledger = self.ledger.borrow_mut();
+        let (host, item) = match seen {
+            ObserverEvent::Left { from, to, kind, size } => {
+                if self.counts_traffic {
+                    let sent = ledger.sent.entry((*from, *to, *kind)).or_default();
+                    sent.messages += 1;
+                    sent.bytes += size;
+                }
+                return None;
+            }
+            ObserverEvent::Booted { host } => {
+                ledger.progress.entry(*host).or_default().last = None;
+                return None;
+            }
+            ObserverEvent::Delivered { host, item } => (*host, *item),
+        };
+        if let Some(index) = self.service.caught_up(item) {
+            ledger.catch_up(host, index);
+        }
+        let (index, op) = self.service.committed(item)?;
+        let wrong = ledger.check_order(host, index);
+        // Normalize the JSON, so that two spellings of one operation compare equal.
+        let op = match self.service.parse_op(&op) {
+            Ok(parsed) => self.service.op_json(&parsed),
+            Err(_) => op,
+        };
+        ledger.add(host, index, op);
+        Some((IN_ORDER, wrong.filter(|_| self.judges_order)?))
+    }
+}

@@ -1,0 +1,123 @@
+//! The hosts, roles, zones and clients of a run. They do not change during the run.
+
+use std::collections::BTreeSet;
+
+use seedbed_sim::{NodeId, NodeSet, VecMap};
+
+use crate::format::{Scenario, Selector, Targets};
+
+/// The default role.
+pub(crate) const NO_ROLE: &str = "node";
+
+/// The hosts and clients of a scenario.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Topology {
+    /// The initial members, sorted.
+    pub(crate) members: NodeSet,
+    /// The members and the spare hosts.
+    pub(crate) hosts: Vec<NodeId>,
+    pub(crate) clients: u32,
+    roles: VecMap<String, Vec<NodeId>>,
+    zones: VecMap<String, Targets>,
+}
+
+impl Topology {
+    pub(crate) fn new(scenario: &Scenario, clients: u32) -> Topology {
+        let mut members = Vec::new();
+        let mut roles: VecMap<String, Vec<NodeId>> = VecMap::new();
+        for host in scenario.nodes.hosts() {
+            let id = NodeId::host(host.number - 1);
+            members.push(id);
+            if let Some(role) = host.role {
+                roles.entry(role).or_default().push(id);
+            }
+        }
+        let mut hosts = members.clone();
+        hosts.extend(scenario.spare_hosts().map(|number| NodeId::host(number - 1)));
+        Topology {
+            members: NodeSet::new(&members),
+            hosts,
+            clients,
+            roles,
+            zones: scenario.zones.clone(),
+        }
+    }
+
+    /// Every host with its role.
+    pub(crate) fn with_roles(&self) -> Vec<(NodeId, &str)> {
+        let role_of = |host: &NodeId| {
+            let mut roles = self.roles.iter();
+            roles
+                .find(|(_, hosts)| hosts.binary_search(host).is_ok())
+                .map_or(NO_ROLE, |(role, _)| role)
+        };
+        self.members.iter().map(|host| (*host, role_of(host))).collect()
+    }
+
+    pub(crate) fn all_clients(&self) -> Vec<NodeId> {
+        (0..self.clients).map(NodeId::client).collect()
+    }
+
+    /// Every host and client.
+    pub(crate) fn endpoints(&self) -> Vec<NodeId> {
+        let mut endpoints = self.hosts.clone();
+        endpoints.extend(self.all_clients());
+        endpoints
+    }
+
+    /// Resolves a static selector. Returns `None` if the result can change during the run.
+    pub(crate) fn fixed(&self, selector: &Selector) -> Option<Vec<NodeId>> {
+        let found = match selector {
+            Selector::Host(number) => return self.fixed(&Selector::Hosts(*number, *number)),
+            Selector::Hosts(first, last) => {
+                let up_to = |number| self.hosts.partition_point(|host| host.number() < number);
+                let range = up_to(first.checked_sub(1)?)..up_to(*last);
+                self.hosts.get(range).unwrap_or_default().to_vec()
+            }
+            Selector::Client(number) => {
+                let index = number.checked_sub(1)?;
+                (index < self.clients).then(|| NodeId::client(index)).into_iter().collect()
+            }
+            Selector::All => self.hosts.clone(),
+            Selector::Clients => self.all_clients(),
+            Selector::Role(name) => self.roles.get(name).cloned().unwrap_or_default(),
+            Selector::Zone(name) => self.zone(name)?,
+            // Only in a scenario that did not go through validation.
+            Selector::Named { name, offset: 0 } => match self.roles.get(name) {
+                Some(hosts) => hosts.clone(),
+                None => self.zone(name)?,
+            },
+            Selector::Named { .. }
+            | Selector::Random
+            | Selector::Several(_)
+            | Selector::Majority
+            | Selector::Minority
+            | Selector::Rest
+            | Selector::Bound { .. }
+            | Selector::Protocol { .. } => return None,
+        };
+        Some(found)
+    }
+
+    fn zone(&self, name: &str) -> Option<Vec<NodeId>> {
+        // Zones cannot contain zones, so the recursion ends.
+        let targets = self.zones.get(name)?;
+        let is_plain = |selector: &&Selector| !matches!(selector, Selector::Zone(_));
+        Some(self.fixed_targets(&Targets(targets.0.iter().filter(is_plain).cloned().collect())))
+    }
+
+    /// The distinct matches of static selectors, in the order of the selectors.
+    pub(crate) fn fixed_targets(&self, targets: &Targets) -> Vec<NodeId> {
+        let found = targets.0.iter().filter_map(|selector| self.fixed(selector));
+        distinct(found.flatten().collect())
+    }
+}
+
+/// Removes duplicates, keeping the first occurrence.
+pub(crate) fn distinct(mut hosts: Vec<NodeId>) -> Vec<NodeId> {
+    if !hosts.is_sorted_by(|one, next| one < next) {
+        let mut seen = BTreeSet::new();
+        hosts.retain(|host| seen.insert(*host));
+    }
+    hosts
+}

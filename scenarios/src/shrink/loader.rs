@@ -1,0 +1,55 @@
+//! Runs scenarios that are given as JSON values.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::Registry;
+use crate::format::{Catalog, DiskFiles, Document, load_document};
+use crate::run::{RunOptions, RunOutput};
+use crate::sweep::{Point, Runner, Unit, plan_units};
+
+/// A runner that can also load scenarios from JSON values.
+pub trait ScenarioLoader: Runner {
+    /// Loads a scenario. Returns `None` if it is invalid.
+    ///
+    /// Input paths are not restricted, so the scenario must derive from one that was loaded before.
+    fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit>;
+}
+
+/// A runner for the protocols of a registry.
+#[derive(Debug)]
+pub struct RegistryRunner {
+    /// The protocols.
+    pub registry: Registry,
+    /// The names that scenarios may use.
+    pub catalog: Catalog,
+}
+
+impl RegistryRunner {
+    /// Creates a runner.
+    #[must_use]
+    pub fn new(registry: Registry) -> RegistryRunner {
+        RegistryRunner { catalog: registry.catalog(), registry }
+    }
+}
+
+impl Runner for RegistryRunner {
+    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
+        let output = self.registry.run(&unit.scenario, &unit.protocol, seed, options);
+        output.expect("a validated scenario names only known protocols")
+    }
+}
+
+impl ScenarioLoader for RegistryRunner {
+    fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
+        let text = scenario.to_string();
+        let files = DiskFiles { allowed: vec!["/".into()] };
+        let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
+        let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
+        self.registry.plans(&loaded.scenario).ok()?;
+        let json = loaded.scenario.given.locate(loaded.document.value());
+        let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;
+        units.into_iter().find(|unit| unit.protocol == protocol)
+    }
+}

@@ -1,0 +1,124 @@
+//! Keeps the shortest failing runs of each signature, and writes their failure files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::plan::{Job, Runner, SweepPlan, Unit};
+use crate::failure::{Build, Failure, FailureReport};
+use crate::run::{RunOptions, RunOutput, TraceLevel};
+
+/// The maximum number of failure files per signature.
+pub const FAILURES_PER_SIGNATURE: usize = 10;
+
+/// The shortest failures of each signature so far.
+#[derive(Debug, Default)]
+pub(super) struct ShortestFailures {
+    /// The inner key is `(events, seed, unit)`, so the shortest run comes first.
+    by_signature: BTreeMap<String, BTreeMap<(u64, u64, usize), Candidate>>,
+}
+
+/// A failing run. Resumed runs have no report yet.
+type Candidate = (Job, Option<Box<FailureReport>>);
+
+/// A failure file that was written.
+#[derive(Clone, Debug)]
+pub struct WrittenFailure {
+    /// The path of the file.
+    pub path: PathBuf,
+    /// The run.
+    pub job: Job,
+    /// The failure and its details.
+    pub report: FailureReport,
+}
+
+/// Runs a failing seed again, with a full trace.
+#[must_use]
+pub fn trace_failure(
+    runs: &dyn Runner,
+    unit: &Unit,
+    seed: u64,
+    build: &Build,
+) -> (RunOutput, FailureReport) {
+    let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+    let output = runs.run(unit, seed, &options);
+    let report = FailureReport::of(unit, seed, &output, build);
+    (output, report)
+}
+
+impl ShortestFailures {
+    /// Keeps a failure if it is among the shortest of its signature.
+    pub(super) fn offer(&mut self, signature: &str, events: u64, new: Candidate) {
+        let best = self.by_signature.entry(signature.to_owned()).or_default();
+        best.insert((events, new.0.seed, new.0.unit), new);
+        if best.len() > FAILURES_PER_SIGNATURE {
+            best.pop_last();
+        }
+    }
+
+    /// The kept failures by signature, shortest first.
+    pub(super) fn best(self) -> impl Iterator<Item = Candidate> {
+        self.by_signature.into_values().flat_map(BTreeMap::into_values)
+    }
+
+    pub(super) fn signatures(&self) -> usize {
+        self.by_signature.len()
+    }
+
+    /// Writes a file for each kept failure.
+    pub(super) fn write(
+        self,
+        folder: &Path,
+        plan: &SweepPlan,
+        runs: &dyn Runner,
+        build: &Build,
+    ) -> io::Result<Vec<WrittenFailure>> {
+        let mut all = Vec::new();
+        for (job, report) in self.best() {
+            let unit = &plan.units[job.unit];
+            let report = report
+                .map_or_else(|| self::trace_failure(runs, unit, job.seed, build).1, |known| *known);
+            let path = write_failure(folder, &unit.file_stem, &report.failure)?;
+            all.push(WrittenFailure { path, job, report });
+        }
+        Ok(all)
+    }
+}
+
+/// The path of a run's failure file.
+pub(super) fn failure_path(folder: &Path, file_stem: &str, seed: u64) -> PathBuf {
+    folder.join(format!("{file_stem}-{seed}.json"))
+}
+
+/// Writes a failure file atomically.
+///
+/// # Errors
+/// Fails on an I/O error.
+pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::Result<PathBuf> {
+    let named =
+        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.display()));
+    fs::create_dir_all(folder).map_err(named)?;
+    let path = failure_path(folder, file_stem, failure.seed);
+    let new = path.with_extension("json.new");
+    fs::write(&new, failure.to_text()).map_err(named)?;
+    fs::rename(&new, &path).map_err(named)?;
+    Ok(path)
+}
+
+/// Removes the files of resumed failures that are no longer among the shortest.
+pub(super) fn remove_displaced(
+    folder: &Path,
+    plan: &SweepPlan,
+    resumed: &BTreeSet<Job>,
+    written: &[WrittenFailure],
+) -> io::Result<()> {
+    let kept: BTreeSet<Job> = written.iter().map(|written| written.job).collect();
+    for job in resumed.difference(&kept) {
+        let path = failure_path(folder, &plan.units[job.unit].file_stem, job.seed);
+        if path.exists() {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}

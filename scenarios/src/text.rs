@@ -1,0 +1,49 @@
+//! Formatting of values for people.
+
+use crate::format::Nanos;
+
+/// Whether a measure is in nanoseconds.
+pub(crate) fn is_time_measure(name: &str) -> bool {
+    name.ends_with("_ns") || name.starts_with("milestones")
+}
+
+/// Rounds a value of the measure `name`. Times get a unit.
+#[must_use]
+pub fn format_measure(name: &str, value: f64) -> String {
+    match is_time_measure(name) {
+        true => Nanos(value as u64).approximate(),
+        false => ((value * 1e4).round() / 1e4).to_string(),
+    }
+}
+
+/// A count with its noun: `1 run`, `2 runs`.
+#[must_use]
+pub fn count_of(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
+pub(crate) fn shorten_durations(text: &str) -> String {
+    let mut short = String::with_capacity(text.len());
+    for (index, part) in text.split_inclusive('.').enumerate() {
+        let rest = part.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        let unit = rest.split(|letter: char| !letter.is_alphanumeric()).next();
+        if index > 0 && part.len() - rest.len() > 3 && matches!(unit, Some("s" | "ms")) {
+            short.extend([&part[..3], rest]);
+        } else {
+            short.push_str(part);
+        }
+    }
+    short
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_durations_are_shortened() {
+        let short = shorten_durations("Grant(2.852980745s, 1.234567ms, 1.5s, n1#1.12345)");
+        assert_eq!(short, "Grant(2.852s, 1.234ms, 1.5s, n1#1.12345)");
+    }
+}

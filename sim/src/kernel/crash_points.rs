@@ -1,0 +1,268 @@
+//! Crashes at chosen points: in the middle of a step, during a write, or right after a send.
+
+use serde::Serialize;
+
+use crate::disk::CrashModel;
+use crate::effects::RawEffect;
+use crate::id::{HoldId, NodeId};
+use crate::kernel::core::InternalEvent;
+use crate::kernel::faults::Fault;
+use crate::kernel::{Kernel, Stop};
+use crate::rng::{mix, scale};
+use crate::time::{SimTime, duration_nanos};
+
+/// The point of execution at which a host crashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum CrashTiming {
+    /// During the host's next step that has an output or a disk operation. Only a random prefix of
+    /// these actions takes effect.
+    Step,
+    /// At a random time between the request and the completion of the next sync.
+    Write,
+    /// Right after the host sends its next message, optionally of a given kind (including
+    /// [`crate::CLIENT_REPLY_KIND`]). The rest of the step is discarded. Messages to the host
+    /// itself do not count.
+    Send(Option<u16>),
+}
+
+/// The settings of a crash at a chosen point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct CrashPoint {
+    /// When the host crashes.
+    pub at: CrashTiming,
+    /// The effect on unsynced writes. `None` uses the configured default.
+    pub model: Option<CrashModel>,
+    /// Whether the disk is lost as well.
+    pub blank: bool,
+    /// The random word from which the fault derives its choices.
+    pub salt: u64,
+}
+
+/// Lanes for [`mix`], which derives independent values from the salt.
+mod lane {
+    pub(super) const KEPT: u64 = 0;
+    pub(super) const MOMENT: u64 = 1;
+}
+
+/// A crash that waits for its crash point.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PendingCrash {
+    pub(crate) hold: HoldId,
+    point: CrashPoint,
+    /// Whether the exact point in a write or a running step has been chosen.
+    pub(crate) is_scheduled: bool,
+}
+
+/// How a step ends for its host.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum StepEnd {
+    Completes,
+    /// The handler called `ctx.crash()`.
+    Crashes,
+    /// A fault crashes the host before disk operation `operation`.
+    Interrupted {
+        hold: HoldId,
+        operation: u64,
+    },
+}
+
+impl Kernel {
+    pub(super) fn arm(&mut self, id: NodeId, hold: HoldId, point: CrashPoint) {
+        self.core.hosts[id.index()].fault_state().armed.push(PendingCrash {
+            hold,
+            point,
+            is_scheduled: false,
+        });
+        self.watch_for_faults();
+    }
+
+    pub(super) fn disarm(&mut self, id: NodeId, hold: HoldId) {
+        if let Some(fault_state) = self.core.hosts[id.index()].existing_fault_state() {
+            fault_state.armed.retain(|armed| armed.hold != hold);
+        }
+        self.watch_for_faults();
+    }
+
+    /// Whether every step must take the slow path, even without disk access or busy time.
+    pub(super) fn watches_steps(&self) -> bool {
+        self.has_slow_hosts || self.holds.watching_steps > 0
+    }
+
+    /// Enables the hooks on steps, disk operations and sends that the active faults need.
+    pub(super) fn watch_for_faults(&mut self) {
+        let sends = self.holds.watching_sends > 0;
+        self.core.shared.marks_disk = self.holds.watching_disks > 0;
+        self.watches_sends = sends || self.core.tracer.is_some() || !self.core.observers.is_empty();
+        self.always_slow = self.watches_steps();
+    }
+
+    /// The host's first matching crash whose exact point is not chosen yet.
+    fn armed(&self, id: NodeId, is_it: impl Fn(CrashTiming) -> bool) -> Option<PendingCrash> {
+        let fault_state = self.core.hosts[id.index()].cold.as_ref()?.fault_state.as_ref()?;
+        fault_state.armed.iter().find(|armed| !armed.is_scheduled && is_it(armed.point.at)).copied()
+    }
+
+    /// Truncates the step that just ran if a mid-step crash is pending.
+    pub(super) fn arm_step(&mut self, id: NodeId) {
+        if self.core.shared.marks_disk {
+            let operation = self.core.hosts[id.index()].machine.disk.operation_next();
+            self.core.effects.push(RawEffect::DiskAt(operation));
+        }
+        if let Some(armed) = self.armed(id, |at| at == CrashTiming::Step) {
+            self.cut_step(id, &armed);
+        }
+    }
+
+    /// Keeps a random prefix of the step's outputs and disk operations, and replaces the remaining
+    /// effects with a crash.
+    fn cut_step(&mut self, id: NodeId, armed: &PendingCrash) {
+        let list = std::mem::take(&mut self.core.effects);
+        let mut list = self.expand_broadcasts(id, list);
+        let outputs = list.iter().filter(|effect| is_output(effect)).count() as u64;
+        let operations = marks(&list).last().unwrap_or(0) - marks(&list).next().unwrap_or(0);
+        let all = outputs + operations;
+        if all == 0 {
+            self.core.effects = list;
+            return;
+        }
+        let kept = scale(mix(armed.point.salt, lane::KEPT), all + 1);
+        let (index, operation) = truncation_point(&list, kept);
+        let dropped = list.split_off(index);
+        self.drop_effects(dropped);
+        list.push(RawEffect::Cut { hold: armed.hold, operation });
+        self.core.effects = list;
+        self.core.hosts[id.index()].fault_state().mark_scheduled(armed.hold);
+    }
+
+    /// Replaces each broadcast with one send per peer.
+    fn expand_broadcasts(&mut self, id: NodeId, list: Vec<RawEffect>) -> Vec<RawEffect> {
+        let mut expanded = Vec::with_capacity(list.len());
+        for effect in list {
+            let RawEffect::Broadcast { mut message } = effect else {
+                expanded.push(effect);
+                continue;
+            };
+            // Keep one extra reference and discard it below, because there may be no peers.
+            let peers = || self.core.shared.members.iter().filter(|host| **host != id);
+            message.payload = self.nodes.share(message.payload, peers().count() as u32);
+            expanded.extend(peers().map(|&to| RawEffect::Send { to, message }));
+            self.nodes.discard(message.payload);
+        }
+        expanded
+    }
+
+    /// Whether a crash waits for the next message of the host.
+    pub(super) fn awaits_send(&self, id: NodeId) -> bool {
+        self.armed(id, |at| matches!(at, CrashTiming::Send(_))).is_some()
+    }
+
+    /// Triggers a crash that waits for this send, if there is one.
+    #[cold]
+    pub(super) fn note_sent(&mut self, from: NodeId, kind: u16) {
+        if from.is_client() || self.triggered.is_some() {
+            return;
+        }
+        let is_it =
+            |at| matches!(at, CrashTiming::Send(wanted) if wanted.is_none_or(|it| it == kind));
+        self.triggered = self.armed(from, is_it).map(|armed| (from, armed.hold));
+    }
+
+    /// Applies the effects of a step, and stops early if a send triggers a crash.
+    pub(super) fn apply_until_sent(&mut self, id: NodeId) {
+        let list = std::mem::take(&mut self.core.effects);
+        let mut list = self.expand_broadcasts(id, list).into_iter();
+        let (mut gate, mut end) = (None, StepEnd::Completes);
+        while let Some(effect) = list.next() {
+            self.apply_one(id, effect, &mut gate, &mut end);
+            if self.triggered.is_some() {
+                let rest: Vec<_> = list.collect();
+                let operation = marks(&rest).next();
+                self.drop_effects(rest);
+                return self.crash_sender(operation);
+            }
+        }
+        self.conclude_step(id, gate, end);
+    }
+
+    /// Applies the crash that a send triggered.
+    pub(super) fn crash_sender(&mut self, operation: Option<u64>) {
+        if let Some((host, hold)) = self.triggered.take() {
+            self.trigger_crash(host, hold, operation);
+        }
+    }
+
+    /// Schedules a pending mid-write crash between now and `done`.
+    #[cold]
+    pub(super) fn write_begins(&mut self, id: NodeId, done: SimTime) {
+        let Some(armed) = self.armed(id, |at| at == CrashTiming::Write) else {
+            return;
+        };
+        self.core.hosts[id.index()].fault_state().mark_scheduled(armed.hold);
+        let now = self.core.now;
+        let takes = duration_nanos(done - now);
+        let after = scale(mix(armed.point.salt, lane::MOMENT), takes.max(1));
+        let incarnation = self.core.hosts[id.index()].machine.incarnation;
+        let event = InternalEvent::MidWriteCrash { host: id, incarnation, hold: armed.hold };
+        self.core.push_internal(now.saturating_add_nanos(after), event);
+    }
+
+    /// Applies a pending crash, before disk operation `operation` if given. Its hold becomes an
+    /// ordinary crash hold.
+    pub(super) fn trigger_crash(&mut self, id: NodeId, hold: HoldId, operation: Option<u64>) {
+        self.core.running = None;
+        let Some(&Fault::CrashAt(_, point)) = self.holds.fault(hold) else {
+            return;
+        };
+        if !self.crash_at(id, point.model, operation, point.blank) {
+            return;
+        }
+        self.holds.insert(hold, Fault::Crash(id, point.model));
+        self.disarm(id, hold);
+        self.core.pending_stops.push(Stop::TookEffect(hold));
+    }
+
+    /// The disk operation at which this fault truncated the running step, if it did.
+    pub(super) fn pending_cut(&self, id: NodeId, hold: HoldId) -> Option<u64> {
+        let step = self.core.hosts[id.index()].cold.as_ref()?.step.as_ref()?;
+        step.iter().find_map(|effect| match effect {
+            RawEffect::Cut { hold: by, operation } if *by == hold => Some(*operation),
+            _ => None,
+        })
+    }
+}
+
+fn is_output(effect: &RawEffect) -> bool {
+    matches!(effect, RawEffect::Send { .. } | RawEffect::Broadcast { .. } | RawEffect::Reply { .. })
+}
+
+/// The disk operation numbers that are recorded between a step's effects.
+fn marks(list: &[RawEffect]) -> impl Iterator<Item = u64> + '_ {
+    list.iter().filter_map(|effect| match effect {
+        RawEffect::DiskAt(operation) => Some(*operation),
+        _ => None,
+    })
+}
+
+/// The effect index and disk operation at which to truncate a step, so that `kept` outputs and disk
+/// operations remain.
+fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
+    let mut left = kept;
+    let mut operation = marks(list).next().unwrap_or(u64::MAX);
+    for (index, effect) in list.iter().enumerate() {
+        if let RawEffect::DiskAt(from) = effect {
+            let to = marks(&list[index + 1..]).next().unwrap_or(*from);
+            let here = to - from;
+            if here > left {
+                return (index, from + left);
+            }
+            left -= here;
+            operation = to;
+        } else if is_output(effect) {
+            if left == 0 {
+                return (index, operation);
+            }
+            left -= 1;
+        }
+    }
+    (list.len(), operation)
+}

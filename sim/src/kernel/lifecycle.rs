@@ -1,0 +1,210 @@
+//! Host lifecycle: slowdowns, graceful stops, leaves, joins, new params and disk replacement.
+
+use std::time::Duration;
+
+use crate::config::Cpu;
+use crate::disk::{SyncRequest, SyncScope};
+use crate::id::{HoldId, NodeId};
+use crate::kernel::Kernel;
+use crate::kernel::core::InternalEvent;
+use crate::kernel::faults::{Fault, tag};
+use crate::nodes::Event;
+use crate::trace::TraceEvent;
+
+impl Kernel {
+    /// Whether `host` is an initial member or a joined spare, and has not left. It may be down.
+    pub fn takes_part(&self, host: NodeId) -> bool {
+        let known =
+            self.core.shared.members.binary_search(&host).is_ok() || self.joined.contains(&host);
+        known && !self.has_left(host)
+    }
+
+    /// Whether `host` has left, and not joined again.
+    pub fn has_left(&self, host: NodeId) -> bool {
+        self.away.contains(&host)
+    }
+
+    /// The hosts for which [`Kernel::takes_part`] is true, in order.
+    pub(super) fn current_members(&self) -> Vec<NodeId> {
+        let known = self.core.shared.members.iter().chain(&self.joined);
+        known.filter(|host| !self.has_left(**host)).copied().collect()
+    }
+
+    /// Folds `text`, which describes the new params of `host`, into the digest.
+    pub(crate) fn fold_params(&mut self, host: NodeId, text: &str) {
+        self.core.fold_fault(tag::PARAMS | u64::from(host.number()), text.len() as u64);
+        self.core.digest.fold_bytes(text.as_bytes());
+    }
+
+    /// Erases the disk of a host that is down. Returns true if any data was lost.
+    pub fn blank_disk(&mut self, host: NodeId) -> bool {
+        let Some(it) = self.core.hosts.get_mut(host.index()).filter(|it| !it.is_up) else {
+            return false;
+        };
+        let any = it.machine.disk.blank();
+        if any {
+            self.core.fold_fault(tag::BLANK, u64::from(host.number()));
+        }
+        any
+    }
+
+    /// The number of times each visited site of [`crate::Context::buggify`] returned true.
+    pub fn buggified(&self) -> std::collections::BTreeMap<&'static str, u64> {
+        let mut fired = std::collections::BTreeMap::new();
+        for host in &self.core.hosts {
+            for (name, times) in host.machine.buggified() {
+                *fired.entry(name).or_default() += times;
+            }
+        }
+        fired
+    }
+}
+
+/// Slow processors.
+impl Kernel {
+    /// Slows the host down. The fault counts as effective once it lengthens a step.
+    pub(super) fn begin_slow(&mut self, id: NodeId, hold: HoldId, cpu: Cpu) {
+        self.core.hosts[id.index()].fault_state().pending_slowdowns.push((hold, cpu));
+        self.update_cpu(id);
+    }
+
+    pub(super) fn end_slow(&mut self, id: NodeId, hold: HoldId) {
+        self.core.hosts[id.index()]
+            .fault_state()
+            .pending_slowdowns
+            .retain(|(other, _)| *other != hold);
+        self.update_cpu(id);
+    }
+
+    fn update_cpu(&mut self, id: NodeId) {
+        let own = self.config.hosts[id.index()].cpu;
+        let cpu = self.holds.of_host(id).fold(own, |cpu, (_, fault)| match fault {
+            Fault::Slow(_, slow) => cpu.slowed_by(*slow),
+            _ => cpu,
+        });
+        self.core.hosts[id.index()].fault_state().cpu = cpu;
+        self.watch_for_faults();
+    }
+
+    /// The duration of background work on this host's processor.
+    #[inline(never)]
+    pub(super) fn time_for_work(&mut self, id: NodeId, time: Duration) -> Duration {
+        match self.core.hosts[id.index()].existing_fault_state() {
+            Some(fault_state) => {
+                let takes = Cpu { step: Duration::ZERO, ..fault_state.cpu }.takes(time);
+                fault_state.report_slowdowns(&mut self.core.pending_stops, !time.is_zero(), false);
+                takes
+            }
+            None => time,
+        }
+    }
+
+    /// Applies slowdowns and pending crashes to the step that just ran.
+    #[cold]
+    pub(super) fn apply_step_faults(&mut self, id: NodeId) {
+        let host = &mut self.core.hosts[id.index()];
+        let said = host.machine.busy;
+        if let Some(fault_state) = host.cold.as_mut().and_then(|cold| cold.fault_state.as_mut()) {
+            host.machine.busy = fault_state.cpu.takes(said);
+            let busy = !said.is_zero() || !fault_state.cpu.step.is_zero();
+            fault_state.report_slowdowns(&mut self.core.pending_stops, busy, true);
+        }
+        self.arm_step(id);
+    }
+}
+
+/// Graceful stops.
+impl Kernel {
+    /// Begins a graceful stop; see [`Fault::Stop`]. Returns false if the host is down or already
+    /// stopping.
+    pub(super) fn stop(&mut self, id: NodeId) -> bool {
+        let Some(host) = self.core.hosts.get_mut(id.index()) else {
+            return false;
+        };
+        if !host.is_up || host.cold().is_stopping() {
+            return false;
+        }
+        host.fault_state().stopping = Some(false);
+        host.update_ready();
+        true
+    }
+
+    /// Advances a graceful stop, if one is in progress.
+    #[inline]
+    pub(super) fn continue_stopping(&mut self, id: NodeId) {
+        let cold = &self.core.hosts[id.index()].cold;
+        if cold.as_ref().is_some_and(|cold| cold.is_stopping()) {
+            self.stop_when_done(id);
+        }
+    }
+
+    #[cold]
+    fn stop_when_done(&mut self, id: NodeId) {
+        let host = &mut self.core.hosts[id.index()];
+        let Some(cold) = &host.cold else { return };
+        // Wait for the pause, the running step and the pending outputs.
+        if !host.is_up || cold.pauses > 0 || cold.step.is_some() || !cold.outbox.is_empty() {
+            return;
+        }
+        // The final sync failed, and a retry could fail too. Treat unsynced writes as in a crash.
+        if cold.fault_state.as_ref().is_some_and(|fault_state| fault_state.last_sync_failed) {
+            let (streams, model) = (&self.core.shared.streams, self.core.crash_model);
+            host.machine.crash_disk(streams, id, model, None);
+            return self.finish_stopping(id);
+        }
+        match host.machine.disk.request_sync(SyncScope::All) {
+            SyncRequest::Nothing => self.finish_stopping(id),
+            request @ SyncRequest::Starts(sync) => {
+                host.fault_state().last_sync.get_or_insert(sync);
+                self.gate(id, request);
+            }
+            SyncRequest::Joins(sync) => {
+                host.fault_state().last_sync.get_or_insert(sync);
+            }
+        }
+    }
+
+    fn finish_stopping(&mut self, id: NodeId) {
+        let restarts = self.core.hosts[id.index()].fault_state().stopping.take() == Some(true);
+        self.core.fold_fault(tag::STOPPED, u64::from(id.number()));
+        self.core.trace(Some(id), TraceEvent::Stopped, &"");
+        self.take_down(id);
+        self.close_streams_of(id);
+        self.nodes.observe(Event::Crashed { host: id }, &mut self.core);
+        if restarts {
+            self.start(id);
+        }
+    }
+
+    /// Requests a restart after the graceful stop. Returns false if the host is not stopping.
+    pub(super) fn restart_when_stopped(&mut self, id: NodeId) -> bool {
+        let fault_state = self.core.hosts[id.index()].existing_fault_state();
+        let Some(restarts) = fault_state.and_then(|fault_state| fault_state.stopping.as_mut())
+        else {
+            return false;
+        };
+        *restarts = true;
+        true
+    }
+
+    pub(super) fn leave_cluster(&mut self, id: NodeId) -> bool {
+        let leaves = !self.has_left(id) && self.stop(id);
+        if leaves {
+            self.away.insert(id);
+        }
+        leaves
+    }
+
+    /// A spare host boots for the first time, or one that has left comes back.
+    pub(super) fn join(&mut self, id: NodeId) -> bool {
+        if self.away.remove(&id) {
+            return self.restart_when_stopped(id) || self.start(id);
+        }
+        let is_spare = self.core.hosts.get(id.index()).is_some_and(|host| host.is_spare);
+        let joins = is_spare && self.joined.insert(id);
+        if joins {
+            self.core.push_internal(self.core.now, InternalEvent::Boot { host: id, after: 0 });
+        }
+        joins
+    }
+}

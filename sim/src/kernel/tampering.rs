@@ -1,0 +1,88 @@
+//! Corrupted and misdirected messages. Kept out of the fast path of other messages.
+
+use crate::id::NodeId;
+use crate::kernel::Kernel;
+use crate::kernel::core::Slot;
+use crate::kernel::messages::{InFlight, copy_delivery};
+use crate::network::{Delivery, Route, Tampering, copy_word, flip_bits, other_host};
+use crate::trace::TraceEvent;
+
+impl Kernel {
+    /// Sends a message whose original or duplicate is corrupted or misdirected.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn send_tampered(&mut self, slot: u32, route: Route) {
+        let word = self.core.messages.get(slot).word;
+        // Copy the message before it is corrupted.
+        if let Some(at) = route.copy {
+            let copy = self.make_copy(slot);
+            let fate = copy_delivery(route.fate, at, self.core.now);
+            self.tamper(copy, fate, route.copy_tampering, copy_word(word));
+        }
+        self.tamper(slot, route.fate, route.tampering, word);
+    }
+
+    fn tamper(&mut self, slot: u32, mut fate: Delivery, tampering: Tampering, word: u64) {
+        let meant = self.core.messages.get(slot).link();
+        let mut link = meant;
+        if tampering.misdirected {
+            (link, fate) = self.misdirect(slot, fate, word);
+        }
+        if let Delivery::Arrives(_) | Delivery::Clogged(_) | Delivery::Queued(_) = fate {
+            let astray = self.core.messages.get(slot).to != meant.1;
+            let refused = astray && self.config.network.addressee;
+            if (tampering.corrupted && !self.corrupt(slot, word)) || refused {
+                let size = self.core.messages.get(slot).size;
+                self.core.occupy_link(meant.0, meant.1, size);
+                return self.drop_arrival(Slot::Message(slot), "undecodable");
+            }
+        }
+        self.depart(slot, link, fate);
+    }
+
+    /// Redirects the message to another host. Cuts and clogs apply on both the intended and the new
+    /// link. Returns the link on which the message may have to wait, and its outcome.
+    fn misdirect(&mut self, slot: u32, fate: Delivery, word: u64) -> ((NodeId, NodeId), Delivery) {
+        let InFlight { from, to: meant, kind, .. } = *self.core.messages.get(slot);
+        let Some(to) = other_host(&self.core.shared.members, from, meant, word) else {
+            return ((from, meant), fate);
+        };
+        let rerouted = self.core.network.reroute((from, to), kind, fate, self.core.now);
+        if rerouted == Delivery::Cut {
+            return ((from, meant), Delivery::Cut);
+        }
+        self.core.messages.get_mut(slot).to = to;
+        self.core.counts.misdirected += 1;
+        let what = TraceEvent::Misdirected { message_id: slot, meant, to };
+        self.core.trace(Some(from), what, &"");
+        // A message that waits on the intended link is released with that link.
+        (if rerouted == fate { (from, meant) } else { (from, to) }, rerouted)
+    }
+
+    /// Flips bits of the message and updates its digest. Returns false if it can no longer be
+    /// delivered.
+    fn corrupt(&mut self, slot: u32, word: u64) -> bool {
+        let InFlight { from, payload, .. } = *self.core.messages.get(slot);
+        let mut bytes = self.nodes.encode(payload);
+        if !flip_bits(&mut bytes, word) {
+            return true;
+        }
+        self.core.counts.corrupted += 1;
+        self.core.trace(Some(from), TraceEvent::Corrupted { message_id: slot }, &"");
+        if self.config.network.checksum {
+            return false;
+        }
+        let Some(changed) = self.nodes.decode(&bytes) else {
+            return false;
+        };
+        self.core.shared.may_have_invalid_ids = true;
+        // A copy that was not corrupted may share the old payload.
+        self.nodes.discard(payload);
+        let message = self.core.messages.get_mut(slot);
+        message.payload = changed.payload;
+        message.kind = changed.kind;
+        message.size = changed.size;
+        message.digest = changed.digest;
+        true
+    }
+}
