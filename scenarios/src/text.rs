@@ -24,6 +24,10 @@ pub fn count_of(count: u64, noun: &str) -> String {
 
 /// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
 pub(crate) fn shorten_durations(text: &str) -> String {
+    // Every trace line passes through here, and few contain a decimal number.
+    if !text.as_bytes().windows(2).any(|pair| pair[1] == b'.' && pair[0].is_ascii_digit()) {
+        return text.to_owned();
+    }
     let mut short = String::with_capacity(text.len());
     for (index, part) in text.split_inclusive('.').enumerate() {
         let rest = part.trim_start_matches(|letter: char| letter.is_ascii_digit());
