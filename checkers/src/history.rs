@@ -144,7 +144,7 @@ impl<O, R> Operation<O, R> {
 
 impl<O, R> Operation<O, R> {
     /// The interval as it appears in the `Display` output.
-    pub(crate) fn interval(&self) -> Interval {
+    fn interval(&self) -> Interval {
         Interval { invoked_ns: self.invoked_ns, ended_ns: self.ended_ns }
     }
 
@@ -184,7 +184,7 @@ impl<O: fmt::Display, R: fmt::Display> AnyHistory for History<O, R> {
     }
 }
 
-pub(crate) struct Interval {
+struct Interval {
     invoked_ns: u64,
     ended_ns: Option<u64>,
 }
@@ -201,13 +201,20 @@ impl fmt::Display for Interval {
 
 impl<O: fmt::Display, R: fmt::Display> fmt::Display for Operation<O, R> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.any().show(formatter)
+        self.any().show(formatter, &self.interval())
     }
 }
 
 impl AnyOperation<'_> {
-    fn show(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} {}{}", self.process, self.op, self.interval())?;
+    /// The `Display` output without the interval.
+    pub(crate) fn untimed(&self) -> String {
+        let mut text = String::new();
+        let _ = self.show(&mut text, &"");
+        text
+    }
+
+    fn show(&self, formatter: &mut dyn fmt::Write, interval: &dyn fmt::Display) -> fmt::Result {
+        write!(formatter, "{} {}{interval}", self.process, self.op)?;
         match &self.outcome {
             Outcome::Ok(ret) => write!(formatter, ": ok, {ret}"),
             Outcome::Fail => formatter.write_str(": fail"),

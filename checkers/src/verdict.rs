@@ -117,7 +117,7 @@ impl Explanation {
         let mut operations: Vec<Evidence> = Vec::new();
         for id in ids {
             if operations.iter().all(|evidence| evidence.id != id) {
-                operations.push(Evidence::new(history, id, history.any(id).to_string()));
+                operations.push(Evidence::new(history, id, "", ""));
             }
         }
         Explanation { clause: clause.to_owned(), summary, operations }
@@ -145,12 +145,21 @@ pub struct Evidence {
     /// history is filtered or translated.
     #[serde(skip)]
     pub invocation: Option<(Process, u64)>,
+    /// `line` without the interval, for histories that have no timestamps.
+    #[serde(skip)]
+    pub(crate) untimed_line: String,
 }
 
 impl Evidence {
-    pub(crate) fn new(history: &dyn AnyHistory, id: OperationId, line: String) -> Evidence {
+    /// Shows the operation between `label` and `note`.
+    pub(crate) fn new(history: &dyn AnyHistory, id: OperationId, label: &str, note: &str) -> Self {
         let operation = history.any(id);
-        Evidence { id, line, invocation: Some((operation.process, operation.invoked_ns)) }
+        Evidence {
+            id,
+            line: format!("{label}{operation}{note}"),
+            invocation: Some((operation.process, operation.invoked_ns)),
+            untimed_line: format!("{label}{}{note}", operation.untimed()),
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use seedbed_scenarios::sweep::{ActiveRun, Progress, SweepObserver, SweepPlan};
+use seedbed_scenarios::text::count_of;
 
 use crate::signals::STATUS_WANTED;
 use crate::{Console, Exit};
@@ -112,8 +113,7 @@ fn line_text(progress: &Progress, rate: f64) -> String {
 }
 
 fn failing(progress: &Progress) -> String {
-    let plural = if progress.signatures == 1 { "" } else { "s" };
-    format!("{} failing signature{plural}", progress.signatures)
+    count_of(progress.signatures as u64, "failing signature")
 }
 
 #[cfg(test)]

@@ -144,7 +144,7 @@ impl Error {
             true => format!("\x1b[{code}m{text}\x1b[0m"),
             false => text.to_owned(),
         };
-        let mut text = format!("{}\n\n", paint("31", self.kind.code()));
+        let mut text = format!("{}\n\n", paint("31", self.kind.heading()));
         let (cross, bar) = (paint("31", "×"), paint("31", "│"));
         let message = wrap(&printable(&self.to_string()), COLUMNS - 4).join(&format!("\n  {bar} "));
         let _ = writeln!(text, "  {cross} {message}");
@@ -165,13 +165,13 @@ impl Error {
 }
 
 impl ErrorKind {
-    fn code(self) -> &'static str {
+    fn heading(self) -> &'static str {
         match self {
             ErrorKind::Io => "scenario::file",
             ErrorKind::Syntax => "scenario::syntax",
             ErrorKind::Shape => "scenario::shape",
             ErrorKind::Meaning => "scenario::meaning",
-            ErrorKind::CommandLine => "command_line",
+            ErrorKind::CommandLine => "invalid setting on the command line",
         }
     }
 }

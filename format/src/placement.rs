@@ -11,16 +11,16 @@ one_key! {
     pub enum Condition: "a condition" {
         /// The milestone of this name is reached for the first time.
         Milestone(String) = "milestone",
-        /// This number of client operations has completed.
+        /// Clients have completed this many operations.
         #[range("1..1000000000000", usual = "1..1000000")]
         Operations(u64) = "operations",
-        /// A number of messages of one kind has been sent.
+        /// Hosts have sent `count` messages of one kind.
         Sent(SentCondition) = "sent",
     }
 }
 
 record! {
-    /// A number of messages of one kind has been sent, by any host.
+    /// The fields of `sent`. Messages from all hosts count.
     #[derive(Eq)]
     pub struct SentCondition {
         /// The message kind.

@@ -31,7 +31,7 @@ record! {
         /// A base file that supplies the top-level fields missing here. The path is absolute or
         /// relative to this file. Loading merges the base and removes this field.
         extends: Option<String>,
-        /// The scenario's name: `kv/cut-leader`.
+        /// The scenario's name, such as `kv/cut-leader`.
         name: String,
         /// A description in one or two sentences.
         about: String = String::new() => omitted,

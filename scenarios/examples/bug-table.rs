@@ -1,5 +1,5 @@
 //! Measures which kinds of faults find which planted bugs, and writes
-//! `docs/reference/faults-and-bugs.md`. Takes minutes, so no test runs it:
+//! `docs/reference/faults-and-bugs.md`. It takes minutes, so no test runs it:
 //!
 //! ```console
 //! $ cargo run --release -p seedbed-scenarios -F measuring --example bug-table
@@ -20,35 +20,32 @@ mod measuring;
 #[path = "measuring/search.rs"]
 mod search;
 
-use measuring::{hush_nodes, on_all_cores, reference};
+use measuring::{on_all_cores, reference, silence_node_panics};
 use search::search;
 
-/// How many seeds of a range are tried.
+/// The default number of seeds in a range.
 const BUDGET: u64 = 200;
-/// How many ranges of seeds, none of which shares a seed with another: odd, so that one of them is
-/// the median.
+/// The default number of disjoint seed ranges. It is odd, so that one range is the median.
 const RANGES: u64 = 5;
 
-/// One way to make things go wrong.
+/// One fault kind in the table.
 struct Column {
     name: String,
-    /// Where its faults are from.
     source: Source,
 }
 
 enum Source {
-    /// Nothing goes wrong.
+    /// No faults.
     Nothing,
-    /// `random` draws the kind, and nothing else.
+    /// A `random` fault that draws only this kind.
     Drawn,
-    /// The example of the catalogue: placed by hand, once.
+    /// The kind's example from the fault reference.
     Example { faults: &'static str, needs: &'static str },
     /// A scenario of the library.
     Library(PathBuf),
 }
 
-/// What the measured scenarios have in common: a network that does nothing worse than take its
-/// time, disks that take theirs, and clients.
+/// The base scenario: clients, network latency and disk latency, but no faults.
 fn base() -> Value {
     json!({
         "format_version": 1, "name": "bug-table", "protocol": "raft", "nodes": 5,
@@ -65,7 +62,7 @@ fn library() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("library/raft/faults")
 }
 
-/// Kinds that `random` draws first, then the others, each from the library or the catalogue.
+/// The columns: `none`, then the kinds that `random` can draw, then the other kinds.
 fn columns() -> Vec<Column> {
     let schema = schema();
     let drawn = schema["$defs"]["RandomKind"]["oneOf"].as_array().expect("kinds to draw");
@@ -88,19 +85,19 @@ fn columns() -> Vec<Column> {
     columns
 }
 
-/// How far a protocol is asked to bear a column's faults.
+/// How a column's faults relate to the protocol's contract.
 #[derive(Clone, Copy)]
-enum Bearing {
-    /// Within what it tolerates.
-    Plain,
-    /// The same, because messages carry checksums and the names of their addressees.
-    Shielded,
-    /// Beyond: what fails then need not be the bug.
+enum ContractFit {
+    /// Within the contract.
+    Within,
+    /// Within the contract only if the network verifies checksums and addressees.
+    WithNetworkChecks,
+    /// Beyond the contract, so a run may fail without the bug.
     Beyond,
 }
 
-/// The scenario of a cell, in the first way in which it is accepted.
-fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (RunPlan, Bearing) {
+/// Plans the scenario of a cell, with the first `ContractFit` that passes validation.
+fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (RunPlan, ContractFit) {
     let catalog = registry.catalog();
     let mut settings = vec![r#"params.election_timeout=["150ms","250ms"]"#.to_owned()];
     settings.extend(bug.map(|bug| format!("params.bug={bug}")));
@@ -122,23 +119,23 @@ fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (RunPlan, Be
         Source::Library(path) => {
             let loaded = load(path, &settings, &catalog).expect("the library loads");
             let plan = registry.plans(&loaded.scenario).expect("a plan").remove(0);
-            return (plan, Bearing::Plain);
+            return (plan, ContractFit::Within);
         }
     }
     let mut last = None;
-    for bearing in [Bearing::Plain, Bearing::Shielded, Bearing::Beyond] {
+    for fit in [ContractFit::Within, ContractFit::WithNetworkChecks, ContractFit::Beyond] {
         let mut tried = scenario.clone();
-        match bearing {
-            Bearing::Plain => {}
-            Bearing::Shielded => {
+        match fit {
+            ContractFit::Within => {}
+            ContractFit::WithNetworkChecks => {
                 tried["network"]["checksum"] = json!(true);
                 tried["network"]["addressee"] = json!(true);
             }
-            Bearing::Beyond => tried["contract"] = json!("beyond"),
+            ContractFit::Beyond => tried["contract"] = json!("beyond"),
         }
         match load_text(Path::new("cell.json"), &tried.to_string(), &settings, &catalog) {
             Ok(loaded) => {
-                return (registry.plans(&loaded.scenario).expect("a plan").remove(0), bearing);
+                return (registry.plans(&loaded.scenario).expect("a plan").remove(0), fit);
             }
             Err(errors) => last = Some(errors),
         }
@@ -146,7 +143,7 @@ fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (RunPlan, Be
     panic!("{}: {:?}", column.name, last.map(|errors| errors.reports()));
 }
 
-/// The median over the ranges of how many seeds it took to fail; none if most ranges did not.
+/// The median number of seeds until a run fails, or `None` if most ranges have no failure.
 fn seeds_to_find(plan: &RunPlan, budget: u64, ranges: u64) -> Option<u64> {
     let needed = (ranges / 2 + 1) as usize;
     let mut found = Vec::new();
@@ -164,10 +161,9 @@ fn seeds_to_find(plan: &RunPlan, budget: u64, ranges: u64) -> Option<u64> {
     found.get(needed - 1).copied()
 }
 
-/// One measurement: a row (0 is without any bug), a column, and what came of it.
+/// The median seed count for each (row, column). Row 0 is the control, without a bug.
 type Cells = BTreeMap<(usize, usize), Option<u64>>;
 
-/// Measures every cell, on all cores.
 fn measure(plans: &[Vec<RunPlan>], budget: u64, ranges: u64) -> Cells {
     let cells: Vec<(usize, usize)> = plans
         .iter()
@@ -176,7 +172,7 @@ fn measure(plans: &[Vec<RunPlan>], budget: u64, ranges: u64) -> Cells {
         .collect();
     let mut measured = Cells::new();
     let work = |&(row, column): &(usize, usize)| {
-        // Without a bug nothing is to be found: one range shows that as well.
+        // The control row should find nothing, so it needs no median and one range is enough.
         let ranges = if row == 0 { 1 } else { ranges };
         seeds_to_find(&plans[row][column], budget, ranges)
     };
@@ -190,7 +186,7 @@ fn measure(plans: &[Vec<RunPlan>], budget: u64, ranges: u64) -> Cells {
 }
 
 fn page(
-    columns: &[(Column, Bearing)],
+    columns: &[(Column, ContractFit)],
     bugs: &[&str],
     cells: &Cells,
     budget: u64,
@@ -199,25 +195,18 @@ fn page(
     let mut text = String::from("# Which faults find which planted bugs\n\n");
     let _ = write!(
         text,
-        "<!-- Measured: `cargo run --release -p seedbed-scenarios -F measuring --example \
-         bug-table` writes it. -->\n\n\
-         Rows are the bugs that `params.bug` plants into Raft (`seedbed list bugs`), columns the \
-         [kinds of faults](faults.md). A number is how many seeds it takes until a run fails: the \
-         median \
-         over {ranges} ranges of {budget} seeds each (seeds 0 to {last}, no seed in two ranges). \
-         `-` means \
-         that most ranges do not find it. The row *no bug* is the control: one range, in which \
-         nothing may \
-         fail unless the faults go beyond what Raft tolerates.\n\n\
-         Every run has five hosts, four clients that append 40 commands a second together, \
-         latencies of 8 ms \
-         in the mean, disks that take 2 to 20 ms, and no other faults than those of its column: \
-         under \
-         `none` nothing at all, so what is found there needs no fault. Kinds that `random` draws \
-         happen 6 to 10 \
-         times in 7 s, for 200 ms to 2 s each; the others come from the library or the catalogue's \
-         example, \
-         as said below the table.\n\n",
+        "<!-- Generated by `cargo run --release -p seedbed-scenarios -F measuring --example \
+         bug-table`. -->\n\n\
+         Each row is a bug that `params.bug` plants in Raft (`seedbed list bugs`). Each column \
+         is a [fault kind](faults.md). A cell shows the number of seeds until a run fails, as \
+         the median of {ranges} disjoint ranges of {budget} seeds (seeds 0 to {last}). `-` \
+         means that most ranges have no failure. The row *no bug* is the control and uses one \
+         range. It may fail only if the faults go beyond Raft's contract.\n\n\
+         The base scenario has five hosts, and four clients that append 40 commands per second \
+         in total. The mean network latency is 8 ms, and the disk latency is 2 to 20 ms.\n\n\
+         Each column adds only its own faults, so a bug found under `none` needs no fault. \
+         Faults that `random` draws occur 6 to 10 times in 7 s and last 200 ms to 2 s each. The \
+         list below the table gives the source of each column's faults.\n\n",
         last = ranges * budget - 1
     );
     let names: Vec<String> =
@@ -234,22 +223,22 @@ fn page(
         let _ = writeln!(text, "| {bug} | {} |", counts.collect::<Vec<String>>().join(" | "));
     }
     text.push('\n');
-    for (column, bearing) in columns {
+    for (column, fit) in columns {
         let source = match &column.source {
             Source::Nothing => continue,
             Source::Drawn => "drawn by `random`".to_owned(),
             Source::Example { .. } => {
-                "the example of the [catalogue](faults.md), once a run".to_owned()
+                "the example from the [fault reference](faults.md), once per run".to_owned()
             }
             Source::Library(path) => {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
                 format!("`scenarios/library/raft/faults/{name}`, with its own hosts and load")
             }
         };
-        let note = match bearing {
-            Bearing::Plain => "",
-            Bearing::Shielded => ", on a network with `checksum` and `addressee`",
-            Bearing::Beyond => ", beyond what Raft tolerates: what fails need not be the bug",
+        let note = match fit {
+            ContractFit::Within => "",
+            ContractFit::WithNetworkChecks => ", on a network with `checksum` and `addressee`",
+            ContractFit::Beyond => ", beyond Raft's contract, so a run may fail without the bug",
         };
         let _ = writeln!(text, "- `{}`: {source}{note}.", column.name);
     }
@@ -266,16 +255,16 @@ fn main() {
     let columns = columns();
     let rows = std::iter::once(None).chain(bugs.iter().copied().map(Some));
     let mut plans = Vec::new();
-    let mut bearings = Vec::new();
+    let mut fits = Vec::new();
     for bug in rows {
-        let row: Vec<(RunPlan, Bearing)> =
+        let row: Vec<(RunPlan, ContractFit)> =
             columns.iter().map(|column| plan(&registry, column, bug)).collect();
-        bearings = row.iter().map(|(_, bearing)| *bearing).collect();
+        fits = row.iter().map(|(_, fit)| *fit).collect();
         plans.push(row.into_iter().map(|(plan, _)| plan).collect::<Vec<RunPlan>>());
     }
-    hush_nodes();
+    silence_node_panics();
     let cells = measure(&plans, budget, ranges);
-    let columns: Vec<(Column, Bearing)> = columns.into_iter().zip(bearings).collect();
+    let columns: Vec<(Column, ContractFit)> = columns.into_iter().zip(fits).collect();
     let text = page(&columns, &bugs, &cells, budget, ranges);
     if numbers.is_empty() {
         std::fs::write(reference("faults-and-bugs.md"), text).expect("the page can be written");

@@ -19,7 +19,13 @@ pub fn format_measure(name: &str, value: f64) -> String {
 /// A count with its noun: `1 run`, `2 runs`.
 #[must_use]
 pub fn count_of(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+    format!("{count} {}", pluralize(count, noun))
+}
+
+/// The form of `noun` that follows `count`: `run` or `runs`.
+#[must_use]
+pub fn pluralize(count: u64, noun: &str) -> String {
+    format!("{noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.

@@ -106,9 +106,9 @@ impl Family {
             Family::Transactions => {
                 "These levels come from Adya's thesis, from Elle, and from Biswas and Enea. The \
                  `session-` and `strong-session-` levels respect the order within each process. \
-                 The `strong-` and `strict-` levels also respect real time. The check takes O(n) \
-                 if the version order is known, as with lists. Otherwise it is a search with a \
-                 budget."
+                 `strict-serializable` and the other `strong-` levels also respect real time. The \
+                 check takes O(n) if the version order is known, as with lists. Otherwise it is a \
+                 search with a budget."
             }
             Family::Rules => {
                 "These rules must hold in every interleaving. One O(n log n) pass counts \
@@ -149,9 +149,9 @@ fn about_isolation(level: Isolation) -> &'static str {
         Isolation::MonotonicAtomicView => "once a transaction is observed, its writes stay visible",
         Isolation::ReadAtomic => "a transaction's writes are visible together or not at all",
         Isolation::Causal => "a transaction is visible only with all its causal predecessors",
-        Isolation::SessionCausal => "causal, with the order of each session",
+        Isolation::SessionCausal => "causal consistency that respects sessions",
         Isolation::Prefix => "every transaction reads from a prefix of one commit order",
-        Isolation::SessionPrefix => "prefix, with the order of each session",
+        Isolation::SessionPrefix => "prefix consistency that respects sessions",
         Isolation::ConsistentView => "PL-2+: no cycle with exactly one anti-dependency (G-single)",
         Isolation::ParallelSnapshotIsolation => "PL-2+ that respects sessions",
         Isolation::SnapshotIsolation => "reads from a snapshot, and the first committer wins",
@@ -159,7 +159,7 @@ fn about_isolation(level: Isolation) -> &'static str {
         Isolation::StrongSnapshotIsolation => "snapshot isolation that respects real time",
         Isolation::RepeatableRead => "PL-2.99: no cycle of dependencies on items (G2-item)",
         Isolation::Serializable => "PL-3: as if transactions had run one after the other (G2)",
-        Isolation::StrongSessionSerializable => "serializable, with the order of each session",
+        Isolation::StrongSessionSerializable => "serializable in an order that respects sessions",
         Isolation::StrictSerializable => "serializable in an order that respects real time",
     }
 }

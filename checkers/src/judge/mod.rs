@@ -161,8 +161,7 @@ impl Judgement {
             for evidence in &mut explanation.operations {
                 evidence_lines.push(lines[evidence.id.index()]);
                 if !is_timed {
-                    let interval = history.any(evidence.id).interval().to_string();
-                    evidence.line = evidence.line.replacen(&interval, "", 1);
+                    evidence.line.clone_from(&evidence.untimed_line);
                 }
             }
         }

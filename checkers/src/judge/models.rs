@@ -109,7 +109,7 @@ pub static MODELS: &[ModelKind] = &[
     },
     ModelKind {
         name: "counter",
-        about: "a number that is read and added to",
+        about: "a counter: add, read",
         operations: CounterOp::NAMES,
         example: include_str!("examples/counter.jsonl"),
         initial: Initial::Number,

@@ -201,7 +201,7 @@ fn explanation(history: &dyn AnyHistory, violation: &Violation, summary: String)
         .iter()
         .map(|&Remaining { id, is_whole }| {
             let note = if is_whole { "" } else { " (its result does not matter)" };
-            Evidence::new(history, id, format!("{}{note}", history.any(id)))
+            Evidence::new(history, id, "", note)
         })
         .collect();
     Explanation { clause: NAME.to_owned(), summary, operations }

@@ -28,8 +28,8 @@ impl Explainer<'_, '_> {
         for &operation in operations {
             let id = OperationId::at(to_usize(operation));
             if evidence.iter().all(|known| known.id != id) {
-                let line = format!("T{operation}: {}", self.model.catalogue.history.any(id));
-                evidence.push(Evidence::new(self.model.catalogue.history, id, line));
+                let label = format!("T{operation}: ");
+                evidence.push(Evidence::new(self.model.catalogue.history, id, &label, ""));
             }
         }
         let clause = kind.to_string();

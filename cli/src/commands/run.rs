@@ -208,8 +208,13 @@ fn describe_verdict(console: &Console, record: &RunRecord) -> String {
 }
 
 fn pairs<T: Copy>(numbers: &VecMap<String, T>, show: fn(&str, T) -> String) -> String {
-    let pairs = numbers.iter().map(|(name, number)| format!("{name} {}", show(name, *number)));
+    let pairs = numbers.iter().map(|(name, number)| show(name, *number));
     pairs.collect::<Vec<String>>().join(", ")
+}
+
+/// Omits the suffix `_ns`, because a duration is shown with its own unit.
+fn describe_measure(name: &str, value: f64) -> String {
+    format!("{} {}", name.strip_suffix("_ns").unwrap_or(name), format_measure(name, value))
 }
 
 fn details(output: &RunOutput) -> String {
@@ -228,9 +233,9 @@ fn details(output: &RunOutput) -> String {
     if ok + fail + info > 0 {
         line("operations", format!("{ok} ok, {fail} fail, {info} info"));
     }
-    line("faults", pairs(&record.faults, |_, count| count.to_string()));
+    line("faults", pairs(&record.faults, |name, count| format!("{name} {count}")));
     line("swarm off", record.swarm_off.join(", "));
-    line("measures", pairs(&record.measures, format_measure));
+    line("measures", pairs(&record.measures, describe_measure));
     output.drawn.iter().for_each(|drawn| line("random", drawn.clone()));
     text
 }

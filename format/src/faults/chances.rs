@@ -95,7 +95,7 @@ fn check_between_hosts(traffic: Traffic<'_>, at: &Cursor<'_>) {
 }
 
 shaping_fault! {
-    /// Drops messages at random, in addition to `network.loss`.
+    /// Loses messages at random, in addition to `network.loss`.
     pub struct Loss {
         /// The probability per message.
         chance: Chance,
@@ -119,7 +119,7 @@ impl FaultKind for Loss {
 }
 
 shaping_fault! {
-    /// Duplicates messages at random, in addition to `network.duplicate`.
+    /// Delivers random messages twice, in addition to `network.duplicate`.
     pub struct Duplicate {
         /// The probability per message.
         chance: Chance,
@@ -146,7 +146,7 @@ shaping_fault! {
         by: Option<Latency>,
     }
     models: "Several routes of different length between two hosts. `longReordering` in the MIT \
-         6.5840 labs delays two of three replies by 0.2 to 2.2 s.",
+         6.5840 labs delays two thirds of the replies by 0.2 to 2.2 s.",
     example: r#"{ "reorder": { "at": "2s", "chance": "30%", "by": { "uniform": ["50ms", "500ms"] },
         "for": "2s" } }"#,
     evidence: "The trace shows later messages of a link arriving before earlier ones.",

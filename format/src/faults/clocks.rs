@@ -37,8 +37,8 @@ impl FaultKind for ClockStep {
 }
 
 fault! {
-    /// Speeds up or slows down both clocks of hosts, and therefore their timers. The accumulated
-    /// offset remains when the fault ends.
+    /// Makes the wall clock, monotonic clock and timers of hosts run faster or slower. The
+    /// accumulated offset remains when the fault ends.
     pub struct ClockDrift {
         /// The affected hosts.
         select: Targets,

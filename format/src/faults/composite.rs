@@ -17,7 +17,7 @@ use crate::validate::{Cursor, check_random};
 const AREA: Area = Area::Composite;
 
 fault! {
-    /// Runs faults and waits in order.
+    /// Runs a list of steps in order. Each step is a fault or a `wait`.
     pub struct Sequence {
         /// The steps. Faults in a sequence cannot have `at`, `when` or `every`.
         steps: Vec<SequenceStep>,

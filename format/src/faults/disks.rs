@@ -106,7 +106,7 @@ disk_operation_fault! {
     models: "EIO from fsync, after which the kernel marks the pages clean: ext4, XFS and Btrfs all \
              do (Rebello et al., ATC 2020; PostgreSQL's fsyncgate).",
     example: r#"{ "failed_sync": { "at": "2s", "select": "n1", "chance": "50%", "for": "2s" } }"#,
-    evidence: "`faults.failed_sync` counts disks on which a sync failed. Outputs that wait for \
+    evidence: "`faults.failed_sync` counts disks on which a sync failed. Messages that wait for \
          the sync are never sent, and by default the host crashes.",
 }
 
@@ -202,7 +202,7 @@ fault! {
         by: Option<Nanos>,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
-    models: "Fail-slow hardware: a disk 10 to 1000 times as slow that still works (Gunawi et al., \
+    models: "Fail-slow hardware: a disk that works, but 10 to 1000 times slower (Gunawi et al., \
              FAST 2018).",
     example: r#"{ "disk_slow": { "at": "2s", "select": "leader", "factor": 50, "for": "2s" } }"#,
     evidence: "The counter `faults.disk_slow`. Operations take longer.",

@@ -19,7 +19,7 @@ fault! {
     pub struct Crash {
         /// The affected hosts.
         select: Targets,
-        /// The crash model: how much unsynced data is lost, or whether the whole disk is.
+        /// The crash model: which unsynced writes are lost. `everything` erases the whole disk.
         lose: CrashLoss = CrashLoss::default(),
         /// The crash point. The fault waits up to 5 s for it. By default the host crashes
         /// immediately.
@@ -97,7 +97,7 @@ fault! {
     models: "A throttled, overcommitted or busy CPU. The host works but cannot keep up.",
     example: r#"{ "slow": { "at": "2s", "select": "leader", "step": "5ms", "factor": 0.5, "for":
         "1s" } }"#,
-    evidence: "`faults.slow` counts once a handler has taken longer; `latency` measures rise.",
+    evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
 }
 
 impl FaultKind for Slow {
@@ -173,7 +173,7 @@ fault! {
     models: "A rolling upgrade or configuration change, during which old and new settings coexist.",
     example: r#"{ "rolling_restart": { "at": "1s", "select": ["n1", "n2"], "params": { "heartbeat":
         "40ms" }, "down": "200ms", "gap": "300ms" } }"#,
-    evidence: "The trace shows each stop and each boot; the milestone `restarted`.",
+    evidence: "The milestone `restarted`. The trace shows each shutdown and boot.",
 }
 
 impl FaultKind for RollingRestart {

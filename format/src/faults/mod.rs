@@ -123,7 +123,7 @@ faults! {
     Bandwidth(Throttle) = "bandwidth",
     /// Loses, duplicates or delays one specific message.
     Message(MessageFault) = "message",
-    /// Runs faults and waits in order.
+    /// Runs a list of steps in order. Each step is a fault or a `wait`.
     Sequence(Sequence) = "sequence",
     /// Injects random faults. Each run chooses their number, kinds, times and targets.
     Random(RandomFaults) = "random",
@@ -139,7 +139,7 @@ words! {
         Pause = "pause",
         /// The handlers of a host take longer.
         Slow = "slow",
-        /// The wall clock of a host is moved.
+        /// The wall clock of a host jumps once.
         ClockStep = "clock_step",
         /// The clocks of a host run faster or slower.
         ClockDrift = "clock_drift",

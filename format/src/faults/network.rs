@@ -46,7 +46,7 @@ fault! {
         /// Selects all links to and from these hosts.
         select: Option<Targets>,
     }
-    models: "A clogged path that is free again.",
+    models: "A congested path that clears.",
     example: r#"{ "clog": { "at": "2s", "select": "n1" } }, { "unclog": { "at": "3s", "select":
         "n1" } }"#,
     evidence: "`faults.unclog` counts the unclogs that ended a clog.",

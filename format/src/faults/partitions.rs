@@ -80,7 +80,7 @@ impl FaultKind for Partition {
 }
 
 record! {
-    /// The links of one direction.
+    /// The links from some hosts to others, in one direction.
     #[derive(Eq)]
     pub struct Direction {
         /// The senders.

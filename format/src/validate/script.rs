@@ -258,7 +258,8 @@ fn check_reference(name: &str, scope: &Scope, at: &Cursor<'_>) {
     let bare = name.strip_prefix('$').unwrap_or(name);
     if !scope.submissions.contains(bare) {
         let help = suggest(bare, scope.submissions.iter().map(String::as_str));
-        let help = help.unwrap_or_else(|| "name one with `bind` of `submit` or `agree`".to_owned());
+        let help =
+            help.unwrap_or_else(|| "set `bind` in an earlier `submit` or `agree`".to_owned());
         at.key("ref").error_with_help(format!("no earlier submission is named `{bare}`"), help);
     }
 }

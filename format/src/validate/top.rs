@@ -45,7 +45,8 @@ fn check_reseeds(at: &Cursor<'_>) {
     });
     for (reseed, at) in at.each(&at.scenario.reseeds) {
         if let Some(over) = over.filter(|over| reseed.at >= *over) {
-            let message = format!("{} is not before the end of the run at {over}", reseed.at);
+            let message =
+                format!("`at` is {}, but must be before the run ends ({over})", reseed.at);
             at.key("at").error(message);
         }
     }

@@ -12,7 +12,7 @@ options! {
         /// How often a host contacts a random peer.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_millis(200),
-        /// Whether hosts send full states or deltas.
+        /// Whether hosts send full `states` or `deltas`.
         pub exchange: Exchange = Exchange::Deltas,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,

@@ -177,6 +177,10 @@ impl<P: Programs> Service for Jobs<P> {
     type Item = JobEvent;
     /// The operation id identifies the job, so retries are safe.
     const RETRY: Retry = Retry::SameOperation;
+
+    fn describe_op(op: &JobOp) -> String {
+        op.to_string()
+    }
 }
 
 impl<P: Programs> Tested for Jobs<P> {

@@ -231,6 +231,7 @@ impl FileServer {
         }
     }
 
+    /// Changes the disk before `files`, so that the two still agree after a disk error.
     fn apply(&mut self, ctx: &mut Context<'_, Directory>, op: &FileOp) -> DiskResult<FileRet> {
         let mut disk = ctx.disk();
         Ok(match op {
@@ -256,9 +257,10 @@ impl FileServer {
                 FileRet::Done
             }
             FileOp::Append(name, record) => FileRet::At(self.write(ctx, name, None, record)?),
-            FileOp::Rename(from, to) => match self.files.remove(from) {
-                Some(file) => {
+            FileOp::Rename(from, to) => match self.files.get(from) {
+                Some(_) => {
                     disk.rename(&path_of(from), &path_of(to))?;
+                    let file = self.files.remove(from).expect("found above");
                     self.files.insert(to.clone(), file);
                     FileRet::Done
                 }
@@ -266,8 +268,9 @@ impl FileServer {
                 None => FileRet::NoFile,
             },
             FileOp::Remove(name) => {
-                if self.files.remove(name).is_some() {
+                if self.files.contains_key(name) {
                     disk.remove(&path_of(name))?;
+                    self.files.remove(name);
                 }
                 FileRet::Done
             }
@@ -287,8 +290,9 @@ impl FileServer {
                     Ok(content) => content,
                     Err(extents::ChecksumError) => return Err(corruption_error(from)),
                 };
-                if self.files.remove(to).is_some() {
+                if self.files.contains_key(to) {
                     disk.remove(&path_of(to))?;
+                    self.files.remove(to);
                 }
                 self.write(ctx, to, Some(0), &content)?;
                 FileRet::Done
@@ -373,5 +377,40 @@ impl FileSystem for Directory {
             Some((path[FILES.len()..].to_owned(), extents.peek(&disk, path, 0..u64::MAX).ok()?))
         };
         disk.list(&path_of(prefix)).map(read).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use seedbed_sim::disk::{DiskFault, FailureMode, Rate};
+    use seedbed_sim::testing::NodeHarness;
+
+    use super::*;
+
+    #[test]
+    fn a_retry_after_a_disk_error_takes_effect() {
+        let (a, b) = (|| "a".to_owned(), || "b".to_owned());
+        for (op, lengths) in [
+            (FileOp::Rename(a(), b()), vec![("b", 1)]),
+            (FileOp::Remove(a()), vec![("b", 2)]),
+            (FileOp::Snapshot(a(), b()), vec![("a", 1), ("b", 1)]),
+        ] {
+            let host = NodeId::host(0);
+            let ask = |number, op| DirectoryMessage::Ask(OpId { client: host, number }, op);
+            let mut server = NodeHarness::<Directory>::new(host, 1, Params::default(), 0);
+            server.boot();
+            server.message(host, ask(1, FileOp::Append(a(), vec![1].into())));
+            server.message(host, ask(2, FileOp::Append(b(), vec![2, 2].into())));
+            server.disk_mut().hold(1, DiskFault::new(FailureMode::WriteErrors(Rate::ALWAYS), 0));
+            server.message(host, ask(3, op.clone()));
+            assert_eq!(server.disk().hits(1), 1, "{op}");
+            server.disk_mut().release(1);
+            server.message(host, ask(3, op.clone()));
+            server.step(|_, ctx| {
+                let files = FileServer::open(ctx).expect("the disk works again").files;
+                let on_disk = files.iter().map(|(name, file)| (name.as_str(), file.len()));
+                assert_eq!(on_disk.collect::<Vec<_>>(), lengths, "{op}");
+            });
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use seedbed_scenarios::format::{PlotSpec, Study};
+use seedbed_scenarios::text::pluralize;
 use serde_json::Value;
 
 use crate::figure::{Style, StyleMap, grouped};
@@ -227,8 +228,7 @@ fn source_line(sources: &[Source], groups: &[&Group], label: &str) -> String {
 
 /// `1 run`, `1,200 runs`.
 pub(super) fn count_of(count: u64, noun: &str) -> String {
-    let ending = if count == 1 { "" } else { "s" };
-    format!("{} {noun}{ending}", grouped(count))
+    format!("{} {}", grouped(count), pluralize(count, noun))
 }
 
 /// Makes a text safe for use in a file name.

@@ -1,10 +1,10 @@
-//! What the examples share that measure planted bugs.
+//! Shared code for the examples that measure planted bugs.
 
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Does the work of every item, on all cores. `done` gets each result with the item's index, in any
+/// Calls `work` on every item in parallel. `done` receives each item's index and result, in any
 /// order.
 pub fn on_all_cores<T: Sync, R>(
     items: &[T],
@@ -26,9 +26,9 @@ pub fn on_all_cores<T: Sync, R>(
     std::thread::scope(|scope| (0..cores).for_each(|_| drop(scope.spawn(worker))));
 }
 
-/// A planted bug may make a handler panic. That is a failed run, and no news: only panics of the
-/// examples themselves are told.
-pub fn hush_nodes() {
+/// Prints only panics of the examples themselves. A planted bug may make a handler panic, which is
+/// an expected way for a run to fail.
+pub fn silence_node_panics() {
     std::panic::set_hook(Box::new(|info| {
         if info.location().is_some_and(|place| place.file().contains("examples")) {
             eprintln!("{info}");
@@ -36,7 +36,7 @@ pub fn hush_nodes() {
     }));
 }
 
-/// Where a reference page is.
+/// The path of `file` in `docs/reference`.
 pub fn reference(file: &str) -> PathBuf {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference");
     PathBuf::from(docs).join(file)

@@ -1,24 +1,23 @@
-//! How many seeds a planted bug takes.
+//! Searches a seed range for a failing run.
 
 use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 
-/// How far the seeds of a range were tried: until a run failed, or all of them.
+/// The outcome of a search, which stops at the first failure or at the end of the range.
 pub struct Search {
-    /// How many seeds were tried.
+    /// The number of seeds tried.
     pub tried: u64,
-    /// The last run.
     pub last: RunOutput,
 }
 
 impl Search {
-    /// How many seeds it took until a run failed; none if no run did.
+    /// The number of seeds until a run failed, or `None` if no run failed.
     pub fn found(&self) -> Option<u64> {
         (self.last.record.verdict == Verdict::Fail).then_some(self.tried)
     }
 }
 
-/// Tries up to `budget` seeds until a run fails. Ranges of one budget share no seed.
+/// Tries up to `budget` seeds until a run fails. Ranges with the same budget are disjoint.
 pub fn search(plan: &RunPlan, range: u64, budget: u64) -> Search {
     let mut tried = 0;
     loop {

@@ -5,8 +5,8 @@ use std::fs;
 
 use crate::measuring::reference;
 
-/// Writes the reference page `file`: `head`, then the sections with these titles, in this order.
-/// What is not in `new` stays as the page has it, and what is empty there goes.
+/// Writes the reference page `file`: `head`, then the sections in the order of `titles`. A section
+/// that is missing from `new` keeps its text. A section that is empty in `new` is removed.
 pub fn write_sections(file: &str, head: &str, titles: &[String], new: &BTreeMap<String, String>) {
     let path = reference(file);
     let old = fs::read_to_string(&path).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What has been measured, one line of JSON a bug and way.
+//! Stored results, with one JSON line per task.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,24 +9,24 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Planted;
-use crate::task::{BUDGET, Way};
+use crate::task::{BUDGET, ScenarioKind};
 
-/// How soon a bug was found in one way.
+/// The result of one task.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Measured {
     pub bug: String,
-    pub way: Way,
-    /// Whether the invariants that tell early were taken out.
+    pub way: ScenarioKind,
+    /// Whether the early-warning invariants were disabled.
     pub without_early: bool,
-    /// How many seeds it took in each range; null where it was not found.
+    /// For each range, the number of seeds until a run failed, or `None` if no run failed.
     pub seeds: Vec<Option<u64>>,
-    /// Which property was the first to be violated, in how many ranges.
+    /// For each property, the number of ranges in which it was violated first.
     pub properties: BTreeMap<String, u64>,
     /// The median virtual time until the violation.
     pub time_ns: Option<u64>,
     /// The median number of events until the violation.
     pub events: Option<u64>,
-    /// In how many ranges the seed that showed the bug fails without it, too.
+    /// The number of ranges whose failing seed also fails without the bug.
     pub also_healthy: u64,
     /// A hash of the scenario, the names of the invariants and the budgets.
     pub key: String,
@@ -35,15 +35,14 @@ pub struct Measured {
 }
 
 impl Measured {
-    /// The smallest number of seeds that the given percentage of ranges did not exceed; none if
-    /// that is more than were tried.
+    /// The nearest-rank percentile of the seed counts, or `None` if it exceeds the budget.
     pub fn percentile(&self, percent: usize) -> Option<u64> {
         let mut seeds = self.seeds.clone();
         seeds.sort_unstable_by_key(|count| count.unwrap_or(u64::MAX));
         seeds.get((seeds.len() * percent).div_ceil(100).max(1) - 1).copied().flatten()
     }
 
-    /// The median and the 95th percentile, as the page says them.
+    /// The median and the 95th percentile, formatted for the page.
     pub fn seeds_text(&self) -> String {
         let shown =
             |percent| self.percentile(percent).map_or(format!("> {BUDGET}"), |it| it.to_string());
@@ -67,14 +66,14 @@ impl fmt::Display for Measured {
     }
 }
 
-/// All results, in the file and here.
+/// The results of one page, backed by its `.jsonl` file.
 pub struct Results {
     path: PathBuf,
     all: Vec<Measured>,
 }
 
 impl Results {
-    /// Reads what there is. The last line may have been cut off when somebody interrupted it.
+    /// Reads the file, if it exists. Drops a partial last line from an interrupted measurement.
     pub fn read(path: &Path) -> Result<Results, String> {
         let text = fs::read_to_string(path).unwrap_or_default();
         let whole = text.rfind('\n').map_or("", |end| &text[..end]);
@@ -90,12 +89,11 @@ impl Results {
         Ok(results)
     }
 
-    /// The result of a bug and way.
-    pub fn of(&self, bug: &str, way: Way, without_early: bool) -> Option<&Measured> {
-        let is_it = |one: &&Measured| {
+    pub fn of(&self, bug: &str, way: ScenarioKind, without_early: bool) -> Option<&Measured> {
+        let is_match = |one: &&Measured| {
             one.bug == bug && one.way == way && one.without_early == without_early
         };
-        self.all.iter().find(is_it)
+        self.all.iter().find(is_match)
     }
 
     fn keep(&mut self, measured: Measured) {
@@ -116,8 +114,8 @@ impl Results {
         self.keep(measured);
     }
 
-    /// Puts the file into the order of the bugs, with one line for each result.
-    pub fn tidy(&mut self, bugs: &[Planted]) {
+    /// Rewrites the file in the order of `bugs`, without superseded results and removed bugs.
+    pub fn compact(&mut self, bugs: &[Planted]) {
         let place = |one: &Measured| bugs.iter().position(|bug| bug.name() == one.bug);
         self.all.retain(|one| place(one).is_some());
         self.all.sort_by_key(|one| (place(one), one.without_early, one.way));

@@ -1,42 +1,41 @@
-//! The pages: protocols whose bugs are measured.
+//! The protocols and bugs that each page covers.
 
 use seedbed_protocols::Bug;
 use seedbed_scenarios::Registry;
 
-/// A protocol, or a family of them, and what its page says.
+/// The protocol or protocol family of one page.
 pub struct Subject {
     /// The name of the page.
     pub name: &'static str,
-    pub homes: &'static [Home],
+    pub locations: &'static [ProtocolFolder],
     pub title: &'static str,
-    /// Invariants that do not tell early, but show the damage: they are left when the others are
-    /// taken out.
+    /// The invariants that detect actual damage. `--without-early` disables all others.
     pub damage: &'static [&'static str],
-    /// Which those are, in words.
+    /// The phrase that describes `damage` on the page.
     pub damage_words: &'static str,
-    /// Bugs of a protocol that it hosts, which its service shows.
+    /// Hosted protocols, each with the bugs that are visible through this subject's service.
     pub inner: &'static [(&'static str, &'static [&'static str])],
     /// Published bugs that cannot be planted, as JSON.
     pub unplantable: &'static str,
 }
 
-/// Where bugs are at home.
+/// A protocol with planted bugs, and the location of its scenarios.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Home {
-    /// A protocol that has them, as scenarios name it.
+pub struct ProtocolFolder {
+    /// The protocol's name in scenario files.
     pub protocol: &'static str,
-    /// The folder of its scenarios.
+    /// The folder under `scenarios/library`.
     pub folder: &'static str,
 }
 
-const fn home(protocol: &'static str, folder: &'static str) -> Home {
-    Home { protocol, folder }
+const fn location(protocol: &'static str, folder: &'static str) -> ProtocolFolder {
+    ProtocolFolder { protocol, folder }
 }
 
 pub const SUBJECTS: [Subject; 4] = [
     Subject {
         name: "raft",
-        homes: &[home("raft", "raft")],
+        locations: &[location("raft", "raft")],
         title: "Raft",
         damage: &[
             "election-safety",
@@ -45,16 +44,16 @@ pub const SUBJECTS: [Subject; 4] = [
             "leader-completeness",
             "state-machine-safety",
         ],
-        damage_words: "only those left that figure 3 of the paper names",
+        damage_words: "only the invariants from figure 3 of the Raft paper",
         inner: &[],
         unplantable: include_str!("unplantable/raft.json"),
     },
     Subject {
         name: "kv",
-        homes: &[home("kv", "kv")],
+        locations: &[location("kv", "kv")],
         title: "the key/value store",
         damage: &[],
-        damage_words: "no invariant at all",
+        damage_words: "no invariants",
         inner: &[(
             "raft",
             &["read-before-own-commit", "read-without-round", "lease-of-longest-timeout"],
@@ -63,41 +62,41 @@ pub const SUBJECTS: [Subject; 4] = [
     },
     Subject {
         name: "gossip",
-        homes: &[
-            home("swim", "swim"),
-            home("heartbeat", "heartbeat"),
-            home("epidemic", "gossip"),
-            home("plumtree", "plumtree"),
-            home("g-counter", "crdt"),
+        locations: &[
+            location("swim", "swim"),
+            location("heartbeat", "heartbeat"),
+            location("epidemic", "gossip"),
+            location("plumtree", "plumtree"),
+            location("g-counter", "crdt"),
         ],
         title: "gossip",
         damage: &[],
-        damage_words: "no invariant at all",
+        damage_words: "no invariants",
         inner: &[],
         unplantable: include_str!("unplantable/gossip.json"),
     },
     Subject {
         name: "storage",
-        homes: &[home("mapreduce", "mapreduce"), home("gfs", "gfs")],
+        locations: &[location("mapreduce", "mapreduce"), location("gfs", "gfs")],
         title: "GFS and MapReduce",
         damage: &[],
-        damage_words: "no invariant at all",
+        damage_words: "no invariants",
         inner: &[],
         unplantable: include_str!("unplantable/storage.json"),
     },
 ];
 
-/// A bug that is planted by `params.bug`, or by that of a hosted protocol.
+/// A bug that `params.bug` plants, or `params.<hosted protocol>.bug`.
 #[derive(Clone, Copy)]
 pub struct Planted {
     pub bug: &'static Bug,
-    pub home: &'static Home,
-    /// The hosted protocol that has it.
+    pub location: &'static ProtocolFolder,
+    /// The hosted protocol that contains the bug, if any.
     pub inside: Option<&'static str>,
 }
 
 impl Planted {
-    /// Its row on the page, and its scenario: `no-sessions`, `raft/answers-on-append`.
+    /// The name of its row and scenario, such as `no-sessions` or `raft/read-without-round`.
     pub fn name(&self) -> String {
         match self.inside {
             Some(inner) => format!("{inner}/{}", self.bug.name),
@@ -105,7 +104,7 @@ impl Planted {
         }
     }
 
-    /// The setting that plants it, or nothing.
+    /// The setting that enables or disables the bug.
     pub fn setting(&self, planted: bool) -> String {
         let value = if planted { self.bug.name } else { "null" };
         match self.inside {
@@ -116,21 +115,25 @@ impl Planted {
 }
 
 impl Subject {
-    /// All bugs of the page, in its order.
+    /// All bugs, in page order.
     pub fn bugs(&self, registry: &Registry) -> Vec<Planted> {
-        let of = |home: &'static Home| {
-            registry.bugs(home.protocol).iter().map(move |bug| Planted { bug, home, inside: None })
+        let of = |location: &'static ProtocolFolder| {
+            registry.bugs(location.protocol).iter().map(move |bug| Planted {
+                bug,
+                location,
+                inside: None,
+            })
         };
-        let mut all: Vec<Planted> = self.homes.iter().flat_map(of).collect();
+        let mut all: Vec<Planted> = self.locations.iter().flat_map(of).collect();
         for (inner, names) in self.inner {
-            let home = &self.homes[0];
+            let location = &self.locations[0];
             let shown = registry.bugs(inner).iter().filter(|bug| names.contains(&bug.name));
-            all.extend(shown.map(|bug| Planted { bug, home, inside: Some(inner) }));
+            all.extend(shown.map(|bug| Planted { bug, location, inside: Some(inner) }));
         }
         all
     }
 
-    /// The name of the page, and of the results beside it, without their endings.
+    /// The file stem of the page and of its results file.
     pub fn page(&self) -> String {
         format!("{}-bugs", self.name)
     }

@@ -1,4 +1,4 @@
-//! One bug, found in one way, many times.
+//! Searches several seed ranges for one bug with one scenario.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,48 +14,49 @@ use crate::results::Measured;
 use crate::search::search;
 use crate::subject::{Planted, Subject};
 
-/// How many ranges of seeds there are; none shares a seed with another.
+/// The maximum number of disjoint seed ranges.
 pub const RANGES: u64 = 20;
-/// How many seeds of a range are tried.
+/// The number of seeds in a range.
 pub const BUDGET: u64 = 200;
 /// No new range starts after this total number of seeds.
 pub const TOTAL: u64 = 1000;
 
-/// A way to look for a bug.
+/// The scenario that a search uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Way {
-    /// By its own scenario.
+pub enum ScenarioKind {
+    /// The scenario that was written for the bug.
     Own,
-    /// By the quickstart, with the bug and nothing else.
+    /// The protocol's quickstart, with the bug planted.
     Quickstart,
-    /// The same, with `swarm`.
+    /// Like `Quickstart`, with swarm testing.
     Swarm,
 }
 
-impl Way {
-    pub const ALL: [Way; 3] = [Way::Own, Way::Quickstart, Way::Swarm];
-    /// Those that are compared with themselves without the invariants that tell early.
-    pub const WITHOUT_EARLY: [Way; 2] = [Way::Own, Way::Quickstart];
+impl ScenarioKind {
+    pub const ALL: [ScenarioKind; 3] =
+        [ScenarioKind::Own, ScenarioKind::Quickstart, ScenarioKind::Swarm];
+    /// The scenarios that `--without-early` measures.
+    pub const WITHOUT_EARLY: [ScenarioKind; 2] = [ScenarioKind::Own, ScenarioKind::Quickstart];
 
     pub fn name(self) -> &'static str {
         match self {
-            Way::Own => "own",
-            Way::Quickstart => "quickstart",
-            Way::Swarm => "swarm",
+            ScenarioKind::Own => "own",
+            ScenarioKind::Quickstart => "quickstart",
+            ScenarioKind::Swarm => "swarm",
         }
     }
 }
 
-/// One bug and one way.
+/// The measurement of one bug with one scenario.
 pub struct Task {
     pub bug: String,
-    pub way: Way,
+    pub way: ScenarioKind,
     pub without_early: bool,
     plan: RunPlan,
-    /// The same without the bug.
+    /// The same plan without the bug.
     healthy: RunPlan,
-    /// What results depend on, but for the code.
+    /// A hash of the measurement's inputs, except the code.
     key: String,
 }
 
@@ -64,31 +65,31 @@ impl Task {
         registry: &Registry,
         subject: &Subject,
         bug: &Planted,
-        way: Way,
+        way: ScenarioKind,
         without_early: bool,
     ) -> Result<Task, String> {
         let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("library");
-        let library = library.join(bug.home.folder);
+        let library = library.join(bug.location.folder);
         let (file, swarm) = match way {
-            Way::Own => (library.join("bugs").join(format!("{}.json", bug.name())), None),
-            Way::Quickstart => (library.join("quickstart.json"), None),
-            Way::Swarm => (library.join("quickstart.json"), Some("swarm=true".to_owned())),
+            ScenarioKind::Own => (library.join("bugs").join(format!("{}.json", bug.name())), None),
+            ScenarioKind::Quickstart => (library.join("quickstart.json"), None),
+            ScenarioKind::Swarm => (library.join("quickstart.json"), Some("swarm=true".to_owned())),
         };
         let catalog = registry.catalog();
-        let invariants = &catalog.protocols[bug.home.protocol].invariants;
+        let invariants = &catalog.protocols[bug.location.protocol].invariants;
         let invariants: Vec<String> = invariants.iter().map(|one| one.name.clone()).collect();
         let plan = |planted: bool| {
             let mut settings = vec![bug.setting(planted)];
             settings.extend(swarm.clone());
-            if way != Way::Own {
-                // A quickstart may be one for several protocols.
-                settings.push(format!("protocol={}", bug.home.protocol));
+            if way != ScenarioKind::Own {
+                // A quickstart may list several protocols.
+                settings.push(format!("protocol={}", bug.location.protocol));
             }
             let loaded = load(&file, &settings, &catalog);
             let mut scenario = loaded.map_err(|errors| format!("{errors:?}"))?.scenario;
             if without_early {
-                let tells_early = |name: &&String| !subject.damage.contains(&name.as_str());
-                let early = invariants.iter().filter(tells_early).cloned().collect();
+                let is_early_warning = |name: &&String| !subject.damage.contains(&name.as_str());
+                let early = invariants.iter().filter(is_early_warning).cloned().collect();
                 scenario.checks.push(Check::Without(early));
             }
             let mut plans = registry.plans(&scenario).map_err(|error| error.to_string())?;
@@ -100,9 +101,9 @@ impl Task {
         Ok(Task { bug: bug.name(), way, without_early, plan: planted, healthy, key: hex(key) })
     }
 
-    /// Whether a result would come out the same, as far as one run can tell: the last one of the
-    /// first range.
-    pub fn agrees(&self, known: &Measured) -> bool {
+    /// Whether a stored result is up to date. To detect code changes, this repeats only the last
+    /// run of the first range and compares the digests.
+    pub fn is_current(&self, known: &Measured) -> bool {
         let last = known.seeds.first().copied().flatten().unwrap_or(BUDGET) - 1;
         self.key == known.key
             && self.plan.run(last, &RunOptions::default()).record.digest == known.digest

@@ -1,4 +1,4 @@
-//! A catalog such as a registry of protocols would give, without one.
+//! A stub catalog, which keeps the format tests independent of the real protocols.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use serde_json::Value;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "only read for its mistakes")]
+#[expect(dead_code, reason = "deserialized only for validation")]
 pub struct RaftParams {
     election_timeout: Option<(Nanos, Nanos)>,
     heartbeat: Option<Nanos>,
@@ -21,7 +21,7 @@ pub struct RaftParams {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "only read for its mistakes")]
+#[expect(dead_code, reason = "deserialized only for validation")]
 struct KvParams {
     raft: Option<RaftParams>,
     bug: Option<String>,
@@ -29,7 +29,7 @@ struct KvParams {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "only read for its mistakes")]
+#[expect(dead_code, reason = "deserialized only for validation")]
 struct AppendWorkload {
     clients: u32,
     rate: Option<Rate>,
@@ -37,14 +37,14 @@ struct AppendWorkload {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "only read for its mistakes")]
+#[expect(dead_code, reason = "deserialized only for validation")]
 struct CountVerb {
     of: String,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "only read for its mistakes")]
+#[expect(dead_code, reason = "deserialized only for validation")]
 struct MessagesPerOperation {
     at_most: f64,
 }

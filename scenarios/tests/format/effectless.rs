@@ -1,20 +1,15 @@
-//! Faults that could do nothing, or more than the contract allows: pieces of the good scenario of
-//! [`crate::errors`], and what stands there instead.
+//! Cases for [`crate::errors`]: faults that have no effect or exceed the contract.
 
 /// The fault that most of the cases replace.
 const CRASH: &str = "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }";
 
-/// What is wrong, the piece of the good scenario, and what stands there instead.
+/// Each case has a title, a substring of the valid scenario, and its replacement.
 pub const CASES: &[(&str, &str, &str)] = &[
-    ("a chance of no loss", CRASH, "\"loss\": { \"at\": \"6s\", \"chance\": \"0%\" }"),
+    ("zero loss chance", CRASH, "\"loss\": { \"at\": \"6s\", \"chance\": \"0%\" }"),
+    ("zero duplicate chance", CRASH, "\"duplicate\": { \"at\": \"6s\", \"chance\": \"0%\" }"),
+    ("zero reorder chance", CRASH, "\"reorder\": { \"at\": \"6s\", \"chance\": \"0%\" }"),
     (
-        "a chance of no second delivery",
-        CRASH,
-        "\"duplicate\": { \"at\": \"6s\", \"chance\": \"0%\" }",
-    ),
-    ("a chance of no reordering", CRASH, "\"reorder\": { \"at\": \"6s\", \"chance\": \"0%\" }"),
-    (
-        "corruption and misdirection that never happen, and not to clients",
+        "corrupt and misdirect with zero chance or on client links",
         "\"loss\": \"1%\" },\n  \"workloads\": [ { \"append\": { \"clients\": 2 } } ],\n  \
          \"faults\": [",
         "\"checksum\": true, \"addressee\": true },\n  \
@@ -24,37 +19,33 @@ pub const CASES: &[(&str, &str, &str)] = &[
     { \"corrupt\": { \"at\": \"1s\", \"chance\": 1, \"kinds\": [\"client-reply\"] } },
     { \"misdirect\": { \"at\": \"1s\", \"chance\": 1, \"to\": \"clients\" } },",
     ),
-    ("a delay of nothing", CRASH, "\"delay\": { \"at\": \"6s\", \"by\": \"0s\" }"),
+    ("zero delay", CRASH, "\"delay\": { \"at\": \"6s\", \"by\": \"0s\" }"),
     (
-        "a drawn delay of nothing",
+        "zero random delay",
         CRASH,
         "\"delay\": { \"at\": \"6s\", \"by\": { \"uniform\": [\"0s\", \"0s\"] } }",
     ),
+    ("zero reorder delay", CRASH, "\"reorder\": { \"at\": \"6s\", \"chance\": 1, \"by\": \"0s\" }"),
     (
-        "reordering by nothing",
-        CRASH,
-        "\"reorder\": { \"at\": \"6s\", \"chance\": 1, \"by\": \"0s\" }",
-    ),
-    (
-        "a message delayed by nothing",
+        "zero delay of one message",
         CRASH,
         "\"message\": { \"at\": \"6s\", \"from\": \"n1\", \"to\": \"n2\", \"kind\": \"vote\", \
          \"do\": { \"delay\": \"0s\" } }",
     ),
     (
-        "clients who hear twice",
+        "duplicate with client message kinds",
         CRASH,
         "\"duplicate\": { \"at\": \"6s\", \"chance\": 1, \"kinds\": [\"client-request\", \
          \"client-reply\"] }",
     ),
     (
-        "clients whose messages go astray",
+        "duplicate on client links",
         CRASH,
         "\"duplicate\": { \"at\": \"6s\", \"chance\": 1, \"from\": \"clients\", \"to\": \
          [\"c1\", \"c2\"] }",
     ),
     (
-        "more hosts that leave than tolerated, and a heal that brings none back",
+        "too many hosts leave, followed by a heal",
         CRASH,
         "\"leave\": { \"at\": \"6s\", \"select\": [\"n1\", \"n2\", \"n3\"] } }, \
          { \"heal\": { \"at\": \"8s\" }",
@@ -66,13 +57,13 @@ pub const CASES: &[(&str, &str, &str)] = &[
          { \"leave\": { \"select\": [\"n2\", \"n3\"] } }, { \"heal\": {} } ] }",
     ),
     (
-        "hosts that leave, and a join of too few",
+        "too few hosts rejoin",
         CRASH,
         "\"leave\": { \"at\": \"6s\", \"select\": [\"n1\", \"n2\", \"n3\", \"n4\"] } }, \
          { \"join\": { \"at\": \"8s\", \"select\": \"n1\" }",
     ),
     (
-        "a disk fault by half its name",
+        "misspelled disk fault",
         CRASH,
         "\"lost_write\": { \"at\": \"6s\", \"select\": \"n1\", \"chance\": 1 }",
     ),

@@ -1,4 +1,4 @@
-//! Every sort of mistake, and what is said of it: one golden file to read.
+//! Collects the error messages for invalid scenarios in one golden file.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::effectless;
 use crate::golden::assert_golden;
 use crate::scripts;
 
-/// A scenario with nothing wrong; the cases change a piece of it.
+/// A valid scenario. Each case replaces one part of it.
 const GOOD: &str = r#"{
   "format_version": 1,
   "name": "raft/good",
@@ -30,13 +30,13 @@ const GOOD: &str = r#"{
 }
 "#;
 
-/// What is wrong, the piece of the good scenario, and what stands there instead.
+/// Each case has a title, a substring of the valid scenario, and its replacement.
 const CASES: &[(&str, &str, &str)] = &[
-    ("not JSON: a comma too many", "\"nodes\": 5,", "\"nodes\": 5,,"),
+    ("not JSON: an extra comma", "\"nodes\": 5,", "\"nodes\": 5,,"),
     ("not JSON: a comma missing", "\"nodes\": 5,", "\"nodes\": 5"),
     ("not JSON: a comment", "\"nodes\": 5,", "\"nodes\": 5, // hosts"),
-    ("a key twice", "\"nodes\": 5,", "\"nodes\": 5, \"nodes\": 3,"),
-    ("a key twice, deep", "\"at\": \"6s\"", "\"at\": \"6s\", \"at\": \"7s\""),
+    ("duplicate key", "\"nodes\": 5,", "\"nodes\": 5, \"nodes\": 3,"),
+    ("duplicate nested key", "\"at\": \"6s\"", "\"at\": \"6s\", \"at\": \"7s\""),
     ("unknown key at the top", "\"nodes\"", "\"nodez\""),
     ("unknown key in the network", "\"latency\"", "\"latancy\""),
     ("unknown key in a fault", "\"groups\"", "\"group\""),
@@ -55,14 +55,14 @@ const CASES: &[(&str, &str, &str)] = &[
     ("unknown unit", "\"at\": \"2s\"", "\"at\": \"2sec\""),
     ("chance above 1", "\"1%\"", "5"),
     (
-        "another seed after the end",
+        "reseed at the end of the run",
         "\"nodes\": 5,",
         "\"nodes\": 5, \"reseeds\": [ { \"at\": \"30s\", \"seed\": 1 } ],",
     ),
     ("chance above 100%", "\"1%\"", "\"150%\""),
-    ("two keys where one is wanted", "{ \"crash\": {", "{ \"at\": \"1s\", \"crash\": {"),
-    ("no key where one is wanted", "[ { \"wait\": \"1s\" } ]", "[ {} ]"),
-    ("a fault that there is not", "\"crash\": { \"at\": \"6s\",", "\"disk\": { \"at\": \"6s\","),
+    ("a fault with two keys", "{ \"crash\": {", "{ \"at\": \"1s\", \"crash\": {"),
+    ("a step without a key", "[ { \"wait\": \"1s\" } ]", "[ {} ]"),
+    ("an incomplete fault name", "\"crash\": { \"at\": \"6s\",", "\"disk\": { \"at\": \"6s\","),
     (
         "two forms of partition",
         "\"groups\": [[\"leader\"], [\"rest\"]]",
@@ -82,7 +82,7 @@ const CASES: &[(&str, &str, &str)] = &[
          { \"partition\": { \"at\": \"2s\", \"majorities_ring\": true",
     ),
     (
-        "clients that are hosts",
+        "hosts and clients swapped",
         "\"groups\": [[\"leader\"], [\"rest\"]]",
         "\"clients\": { \"select\": \"n1\", \"from\": [\"leader\", \"c1\"] }",
     ),
@@ -92,23 +92,23 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"flap\": { \"on\": [\"2s\", \"1s\"], \"off\": [\"1s\", \"1s\"] }",
     ),
     (
-        "kinds that are not sent there",
+        "invalid message kinds in a host partition",
         "\"groups\": [[\"leader\"], [\"rest\"]]",
         "\"halves\": true, \"kinds\": [\"vot\", \"client-request\"]",
     ),
     (
-        "kinds that clients do not know",
+        "invalid message kinds in a client partition",
         "\"groups\": [[\"leader\"], [\"rest\"]]",
         "\"clients\": { \"from\": \"all\" }, \"kinds\": [\"vote\"]",
     ),
-    ("no kind", "\"groups\": [[\"leader\"], [\"rest\"]]", "\"isolate\": \"n1\", \"kinds\": []"),
+    ("empty kinds", "\"groups\": [[\"leader\"], [\"rest\"]]", "\"isolate\": \"n1\", \"kinds\": []"),
     (
-        "a core where nothing heals",
+        "core_only without heal_at",
         "\"end\": { \"heal_at\": \"20s\", \"settle\": \"10s\" }",
         "\"end\": { \"when\": \"leader-elected\", \"at_most\": \"60s\", \"core_only\": true }",
     ),
     (
-        "a core of a protocol that names none",
+        "core_only for a protocol without a core",
         "\"protocol\": \"raft\",\n  \"params\": { \"heartbeat\": \"50ms\" },\n  \"nodes\": 5,\n  \
          \"network\": { \"latency\": \"10ms\", \"loss\": \"1%\" },\n  \
          \"workloads\": [ { \"append\": { \"clients\": 2 } } ],\n  \"faults\": [\n    \
@@ -122,7 +122,7 @@ const CASES: &[(&str, &str, &str)] = &[
          \"end\": { \"heal_at\": \"20s\", \"settle\": \"10s\", \"core_only\": true }",
     ),
     (
-        "input files of a protocol that keeps none",
+        "inputs for a protocol without files",
         "\"protocol\": \"raft\",\n  \"params\": { \"heartbeat\": \"50ms\" },\n  \"nodes\": 5,\n  \
          \"network\": { \"latency\": \"10ms\", \"loss\": \"1%\" },\n  \
          \"workloads\": [ { \"append\": { \"clients\": 2 } } ],\n  \"faults\": [\n    \
@@ -142,12 +142,12 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"swizzle_clog\": { \"at\": \"6s\" }",
     ),
     (
-        "a swizzle of no duration",
+        "zero swizzle duration",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"swizzle_clog\": { \"at\": \"6s\", \"for\": \"0\" }",
     ),
     (
-        "no time to be well",
+        "zero stable time",
         "\"faults\": [",
         "\"faults\": [ { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \
          \"kinds\": [\"crash\"], \"times\": [1, 2], \"for\": [\"1s\", \"2s\"], \
@@ -155,7 +155,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ),
     ("an incomplete latency", "\"latency\": \"10ms\"", "\"latency\": { \"pareto\": {} }"),
     (
-        "latencies that cannot be drawn",
+        "invalid latency distributions",
         "\"latency\": \"10ms\"",
         "\"latency\": { \"mixture\": [ { \"weight\": 1, \"latency\": { \"pareto\": { \"scale\": \
          \"0\", \
@@ -176,14 +176,14 @@ const CASES: &[(&str, &str, &str)] = &[
          \"weight\": 1, \
          \"latency\": { \"mixture\": [ { \"weight\": 1, \"latency\": \"1ms\" } ] } } ] } } ] }",
     ),
-    ("a mixture of nothing", "\"latency\": \"10ms\"", "\"latency\": { \"mixture\": [] }"),
-    ("bursts of nothing", "\"loss\": \"1%\"", "\"correlation\": \"25%\""),
-    ("a burst without end", "\"loss\": \"1%\"", "\"loss\": \"1%\", \"correlation\": 1"),
-    ("reordering of nothing", "\"loss\": \"1%\"", "\"reorder_by\": \"100ms\""),
+    ("empty mixture", "\"latency\": \"10ms\"", "\"latency\": { \"mixture\": [] }"),
+    ("correlation without loss", "\"loss\": \"1%\"", "\"correlation\": \"25%\""),
+    ("correlation of 1", "\"loss\": \"1%\"", "\"loss\": \"1%\", \"correlation\": 1"),
+    ("reorder_by without reorder", "\"loss\": \"1%\"", "\"reorder_by\": \"100ms\""),
     ("corruption within the contract", "\"loss\": \"1%\"", "\"corrupt\": \"1%\""),
     ("misdirection within the contract", "\"loss\": \"1%\"", "\"misdirect\": \"1%\""),
     (
-        "drawn corruption within the contract",
+        "random corruption within the contract",
         "\"faults\": [",
         "\"faults\": [ { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \
          \"kinds\": [\"corrupt\", \"misdirect\"], \"times\": [1, 2], \"for\": [\"1s\", \"2s\"] } \
@@ -191,7 +191,7 @@ const CASES: &[(&str, &str, &str)] = &[
          { \"corrupt\": { \"at\": \"1s\", \"chance\": \"1%\" } },",
     ),
     (
-        "zones that are not there",
+        "undefined zones",
         "\"loss\": \"1%\"",
         "\"zones\": { \"eats\": { \"west\": \"40ms\" } }",
     ),
@@ -215,7 +215,7 @@ const CASES: &[(&str, &str, &str)] = &[
          \"correlation\": 1 }",
     ),
     (
-        "no kind in a fault",
+        "empty kinds and a reversed range",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"reorder\": { \"at\": \"6s\", \"chance\": 1, \"kinds\": [], \"by\": { \"uniform\": \
          [\"2s\", \"1s\"] } }",
@@ -226,7 +226,7 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"lost_writes\": { \"chance\": 1, \"at\": \"6s\",",
     ),
     (
-        "a drawn disk fault beyond the contract",
+        "a random disk fault beyond the contract",
         "{ \"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" } }",
         "{ \"random\": { \"from\": \"1s\", \"until\": \"9s\", \"kinds\": [\"crash\", \
          \"torn_writes\"], \
@@ -238,13 +238,13 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"write_errors\": { \"chance\": 0, \"files\": \"\", \"at\": \"6s\",",
     ),
     (
-        "rot of nothing",
+        "bit_rot with an empty byte range",
         "\"crash\": { \"at\": \"6s\",",
         "\"bit_rot\": { \"bytes\": [9, 9], \"at\": \"6s\",",
     ),
-    ("a disk full in no way", "\"crash\": { \"at\": \"6s\",", "\"disk_full\": { \"at\": \"6s\","),
+    ("disk_full, no size", "\"crash\": { \"at\": \"6s\",", "\"disk_full\": { \"at\": \"6s\","),
     (
-        "a disk full in two ways",
+        "disk_full with both free and capacity",
         "\"crash\": { \"at\": \"6s\",",
         "\"disk_full\": { \"free\": \"1B\", \"capacity\": \"1kB\", \"at\": \"6s\",",
     ),
@@ -254,12 +254,12 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"disk_full\": { \"free\": 100, \"at\": \"6s\",",
     ),
     (
-        "a slow disk that is not",
+        "disk_slow with a factor below 1",
         "\"crash\": { \"at\": \"6s\",",
         "\"disk_slow\": { \"factor\": 0.5, \"at\": \"6s\",",
     ),
     (
-        "a slow disk as fast as ever",
+        "disk_slow with zero delay",
         "\"crash\": { \"at\": \"6s\",",
         "\"disk_slow\": { \"by\": \"0s\", \"at\": \"6s\",",
     ),
@@ -270,21 +270,21 @@ const CASES: &[(&str, &str, &str)] = &[
          \"capacity\": \"5\" } } ],",
     ),
     (
-        "settings of a disk that say nothing",
+        "empty disk settings and zero capacity",
         "\"nodes\": 5,",
         "\"nodes\": 5, \"hosts\": [ { \"select\": \"n1\", \"disk\": {} }, { \"select\": \"n2\", \
          \"disk\": { \"capacity\": \"0B\", \"throughput\": \"1MB/s\" } } ],",
     ),
     ("an unknown network setting", "\"loss\": \"1%\"", "\"preset\": \"lan\""),
-    ("streams by another name", "\"loss\": \"1%\"", "\"transpot\": \"stream\""),
+    ("misspelled transport key", "\"loss\": \"1%\"", "\"transpot\": \"stream\""),
     ("a bandwidth without a unit", "\"loss\": \"1%\"", "\"bandwidth\": 5"),
-    ("a bandwidth of another unit", "\"loss\": \"1%\"", "\"bandwidth\": \"1Mbps\""),
-    ("a bandwidth that carries nothing", "\"loss\": \"1%\"", "\"bandwidth\": \"0kbit\""),
-    ("a queue where nothing waits", "\"loss\": \"1%\"", "\"queue\": \"4KiB\""),
+    ("unknown bandwidth unit", "\"loss\": \"1%\"", "\"bandwidth\": \"1Mbps\""),
+    ("zero bandwidth", "\"loss\": \"1%\"", "\"bandwidth\": \"0kbit\""),
+    ("queue without bandwidth", "\"loss\": \"1%\"", "\"queue\": \"4KiB\""),
     ("a wrong transport", "\"loss\": \"1%\"", "\"transport\": \"steam\""),
-    ("a dead link of datagrams", "\"loss\": \"1%\"", "\"dead_link\": \"5s\""),
+    ("dead_link with datagrams", "\"loss\": \"1%\"", "\"dead_link\": \"5s\""),
     (
-        "streams with contradictions",
+        "invalid stream settings",
         "\"loss\": \"1%\"",
         "\"transport\": \"stream\", \"dead_link\": \"0\", \"duplicate\": \"1%\"",
     ),
@@ -302,31 +302,31 @@ const CASES: &[(&str, &str, &str)] = &[
              \"do\": \"duplicate\" } },",
     ),
     (
-        "a throttle without a rate",
+        "a bandwidth fault without a rate",
         "\"faults\": [",
         "\"faults\": [ { \"bandwidth\": { \"at\": \"1s\", \"queue\": \"4KiB\" } },",
     ),
     ("a port without a unit", "\"loss\": \"1%\"", "\"port\": 5, \"uplink\": \"1Gbps\""),
-    ("uplinks of no zone", "\"loss\": \"1%\"", "\"uplink\": \"1gbit\""),
-    ("inputs that are not there", "\"nodes\"", "\"inputs\": [{ \"files\": \"txets\" }], \"nodes\""),
+    ("uplink without zones", "\"loss\": \"1%\"", "\"uplink\": \"1gbit\""),
+    ("missing input files", "\"nodes\"", "\"inputs\": [{ \"files\": \"txets\" }], \"nodes\""),
     (
-        "too much text to make up",
+        "random text above the memory limit",
         "\"nodes\"",
         "\"inputs\": [{ \"random_text\": { \"files\": 9, \"size\": \"1GiB\" } }], \"nodes\"",
     ),
     (
-        "input files of one name",
+        "duplicate input file names",
         "\"nodes\"",
         "\"inputs\": [{ \"numbers\": { \"below\": 9 } }, { \"numbers\": { \"below\": 5 } }], \
          \"nodes\"",
     ),
     (
-        "no input at all",
+        "zero input files",
         "\"nodes\"",
         "\"inputs\": [{ \"blank\": { \"files\": 0, \"size\": \"1kB\" } }], \"nodes\"",
     ),
     (
-        "input of an unknown sort",
+        "unknown input kind",
         "\"nodes\"",
         "\"inputs\": [{ \"numberz\": { \"below\": 9 } }], \"nodes\"",
     ),
@@ -334,9 +334,9 @@ const CASES: &[(&str, &str, &str)] = &[
     ("unknown selector", "[\"leader\"]", "[\"laeder\"]"),
     ("unknown host", "\"select\": \"n1\"", "\"select\": \"n7\""),
     ("hosts in the wrong order", "\"select\": \"n1\"", "\"select\": \"n3..n2\""),
-    ("more hosts than there are", "\"select\": \"n1\"", "\"select\": \"n2..n40\""),
+    ("host range too large", "\"select\": \"n1\"", "\"select\": \"n2..n40\""),
     ("unknown client", "[\"leader\"]", "[\"leader\", \"c3\"]"),
-    ("no selector at all", "[\"leader\"]", "[\"a b\"]"),
+    ("malformed selector", "[\"leader\"]", "[\"a b\"]"),
     ("rest outside of a group", "\"select\": \"n1\"", "\"select\": \"rest\""),
     ("bound name in faults", "\"select\": \"n1\"", "\"select\": \"$L1\""),
     ("unknown check", "\"linearizable\"", "\"linearisable\""),
@@ -364,7 +364,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("no hosts", "\"nodes\": 5", "\"nodes\": 0"),
     ("too many spare hosts", "\"nodes\": 5", "\"nodes\": 5, \"spare\": 4000000000"),
     (
-        "a host of two roles",
+        "a host with two roles",
         "\"protocol\": \"raft\",\n  \"params\": { \"heartbeat\": \"50ms\" },\n  \"nodes\": 5,",
         "\"protocol\": \"map-reduce\",\n  \
          \"nodes\": { \"coordinator\": [\"n1\"], \"worker\": [\"n1\"] },",
@@ -375,24 +375,24 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"protocol\": \"map-reduce\",",
     ),
     ("too many hosts", "\"nodes\": 5", "\"nodes\": 4000000000"),
-    ("a role for a protocol without", "\"nodes\": 5", "\"nodes\": { \"worker\": 5 }"),
-    ("no time", "\"at\": \"6s\", ", ""),
-    ("two times", "\"at\": \"6s\"", "\"at\": \"6s\", \"every\": \"1s\""),
+    ("unsupported roles", "\"nodes\": 5", "\"nodes\": { \"worker\": 5 }"),
+    ("no start time", "\"at\": \"6s\", ", ""),
+    ("both at and every", "\"at\": \"6s\"", "\"at\": \"6s\", \"every\": \"1s\""),
     ("after without when", "\"at\": \"6s\"", "\"at\": \"6s\", \"after\": \"1s\""),
-    ("until beside every", "\"at\": \"6s\"", "\"every\": \"2s\", \"until\": \"9s\""),
+    ("until outside every", "\"at\": \"6s\"", "\"every\": \"2s\", \"until\": \"9s\""),
     (
         "until before from",
         "\"at\": \"6s\"",
         "\"every\": { \"period\": \"1s\", \"from\": \"9s\", \"until\": \"5s\" }",
     ),
     (
-        "ranges the wrong way round",
+        "reversed ranges",
         "\"faults\": [",
         "\"faults\": [ { \"random\": { \"from\": \"9s\", \"until\": \"5s\", \
          \"kinds\": [\"crash\"], \"times\": [5, 2], \"for\": [\"2s\", \"1s\"] } },",
     ),
     (
-        "a kind that cannot be drawn",
+        "unknown random kind",
         "\"faults\": [",
         "\"faults\": [ { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \
          \"kinds\": [\"crahs\"], \"times\": [1, 2], \"for\": [\"1s\", \"2s\"] } },",
@@ -406,11 +406,11 @@ const CASES: &[(&str, &str, &str)] = &[
     ),
     ("no settle", ", \"settle\": \"10s\"", ""),
     ("settle below the liveness bound", "\"settle\": \"10s\"", "\"settle\": \"1s\""),
-    ("mixed ends", "\"settle\": \"10s\"", "\"settle\": \"10s\", \"at_most\": \"60s\""),
+    ("both settle and at_most", "\"settle\": \"10s\"", "\"settle\": \"10s\", \"at_most\": \"60s\""),
     ("no seeds", "\"nodes\"", "\"seeds\": 0, \"nodes\""),
-    ("another version", "\"format_version\": 1", "\"format_version\": 2"),
+    ("unsupported version", "\"format_version\": 1", "\"format_version\": 2"),
     (
-        "two faults of one name",
+        "duplicate fault name",
         "\"for\": \"3s\" } },",
         "\"for\": \"3s\", \"name\": \"a\" } }, { \"heal\": { \"at\": \"7s\", \"name\": \"a\" } },",
     ),
@@ -420,17 +420,17 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"select\": [\"n1\", \"n2\", \"n3\"]",
     ),
     (
-        "a crash at a moment that there is not",
+        "unknown crash point",
         "\"select\": \"n1\",",
         "\"select\": \"n1\", \"in\": \"setp\",",
     ),
     (
-        "a message for a crash that waits for none",
+        "crash with a message kind but no crash point",
         "\"select\": \"n1\",",
         "\"select\": \"n1\", \"kind\": \"vote\",",
     ),
     (
-        "a crash after a message that there is not",
+        "crash after an unknown message kind",
         "\"select\": \"n1\",",
         "\"select\": \"n1\", \"in\": \"send\", \"kind\": \"votes\",",
     ),
@@ -445,27 +445,27 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"restart\": { \"at\": \"6s\", \"select\": \"n1\", \"disk\": \"blank\" }",
     ),
     (
-        "other params that are none",
+        "restart with unknown params",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"restart\": { \"at\": \"6s\", \"select\": \"n1\", \"params\": { \"heart\": \"1ms\" } }",
     ),
     (
-        "slowness that slows nothing",
+        "slow without step or factor",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"slow\": { \"at\": \"6s\", \"select\": \"n1\" }",
     ),
     (
-        "a speed of nothing",
+        "slow with a zero factor",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"slow\": { \"at\": \"6s\", \"select\": \"n1\", \"factor\": 0 }",
     ),
     (
-        "nobody who could join",
+        "join without spare hosts",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"join\": { \"at\": \"6s\", \"select\": \"n1\" }",
     ),
     (
-        "a join of those who are there",
+        "join of existing hosts",
         "\"faults\": [",
         "\"spare\": 1, \"faults\": [ { \"join\": { \"at\": \"1s\", \"select\": \"all\" } },",
     ),
@@ -481,12 +481,12 @@ const CASES: &[(&str, &str, &str)] = &[
          \"params\": { \"bug\": \"vote-thrice\" } }",
     ),
     (
-        "a step of no time",
+        "zero clock step",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"clock_step\": { \"at\": \"6s\", \"select\": \"n1\", \"by\": \"0\" }",
     ),
     (
-        "a drift of nothing",
+        "zero clock drift",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"clock_drift\": { \"at\": \"6s\", \"select\": \"n1\", \"drift\": \"0ppm\" }",
     ),
@@ -497,22 +497,22 @@ const CASES: &[(&str, &str, &str)] = &[
          \"2s\", \"for\": \"1s\" }",
     ),
     (
-        "a clock that there is not",
+        "unknown clock",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"clock_freeze\": { \"at\": \"6s\", \"select\": \"n1\", \"clock\": \"monotonic\" }",
     ),
     (
-        "uncertainty without bounds",
+        "invalid clock uncertainty",
         "\"nodes\"",
         "\"hosts\": [ { \"select\": \"n1\", \"cpu\": 0.5, \"clock\": { \"uncertainty\": { \
          \"poll\": \"0\", \"drift_bound\": \"-1ppm\" } } } ], \"nodes\"",
     ),
     (
-        "a processor that stands still",
+        "zero CPU speed",
         "\"nodes\"",
         "\"hosts\": [ { \"select\": \"n1\", \"cpu\": 0 } ], \"nodes\"",
     ),
-    ("buggify in half", "\"nodes\"", "\"buggify\": \"half\", \"nodes\""),
+    ("buggify of the wrong type", "\"nodes\"", "\"buggify\": \"half\", \"nodes\""),
     ("buggify with a wrong key", "\"nodes\"", "\"buggify\": { \"of\": \"25%\" }, \"nodes\""),
     ("a step with a time", "{ \"wait\": \"1s\" }", "{ \"heal\": { \"at\": \"1s\" } }"),
     ("an unbound name", "{ \"wait\": \"1s\" }", "{ \"crash\": { \"select\": \"$L1\" } }"),
@@ -522,7 +522,7 @@ const CASES: &[(&str, &str, &str)] = &[
         "{ \"not_committed\": { \"ref\": \"x\", \"for\": \"1s\" } }",
     ),
     (
-        "more agreement than hosts",
+        "agree on too many hosts",
         "{ \"wait\": \"1s\" }",
         "{ \"agree\": { \"op\": 1, \"on\": 6, \"within\": \"1s\" } }",
     ),
@@ -533,12 +533,12 @@ const CASES: &[(&str, &str, &str)] = &[
     ),
     ("an empty repeat", "{ \"wait\": \"1s\" }", "{ \"repeat\": { \"times\": 0, \"steps\": [] } }"),
     (
-        "several things of shape at once",
+        "several structural errors",
         "\"latency\": \"10ms\", \"loss\": \"1%\" },",
         "\"latncy\": \"10ms\", \"loss\": 3 }, \"seed\": 5, \"boot_spread\": 1,",
     ),
     (
-        "several things of meaning at once",
+        "several semantic errors",
         "[[\"leader\"], [\"rest\"]], \"for\": \"3s\"",
         "[[\"boss\"], [\"n9\"]], \"after\": \"1s\"",
     ),
@@ -555,34 +555,34 @@ fn load_memory(files: MemoryTexts<'_>, settings: &[&str]) -> Result<(), Errors> 
     load_from(&MemoryFiles(files), path, &settings, &catalog()).map(|_| ())
 }
 
-/// Writes a case: each error, and the line of the text with a caret under the column.
+/// Writes each error of a case, followed by its source line and a caret under the column.
 fn describe(title: &str, text: &str, result: Result<(), Errors>, out: &mut String) {
     let errors = result.expect_err(title);
-    writeln!(out, "## {title}").expect("a string takes all");
+    writeln!(out, "## {title}").expect("writing to a string succeeds");
     for report in errors.reports() {
-        writeln!(out, "{report}").expect("a string takes all");
+        writeln!(out, "{report}").expect("writing to a string succeeds");
         let is_shown = report.file.as_deref() == Some("scenario.json");
         if let (true, Some(line), Some(column)) = (is_shown, report.line, report.column) {
             let line_text = text.lines().nth(line - 1).unwrap_or_default();
             writeln!(out, "    {line_text}\n    {}^", " ".repeat(column - 1))
-                .expect("a string takes all");
+                .expect("writing to a string succeeds");
         }
     }
     out.push('\n');
 }
 
 #[test]
-fn the_good_scenario_is_good() {
+fn the_unmodified_scenario_is_valid() {
     if let Err(errors) = load_memory(&[("scenario.json", GOOD.as_bytes())], &[]) {
         panic!("{:#?}", errors.reports());
     }
 }
 
 #[test]
-fn mistakes_are_said_as_committed() {
+fn error_messages_match_the_golden_file() {
     let mut out = String::new();
     for (title, good, bad) in CASES.iter().chain(effectless::CASES).chain(scripts::CASES) {
-        assert_eq!(GOOD.matches(good).count(), 1, "{title}: the piece is not unique");
+        assert_eq!(GOOD.matches(good).count(), 1, "{title}: the substring must occur exactly once");
         let text = GOOD.replace(good, bad);
         let result = load_memory(&[("scenario.json", text.as_bytes())], &[]);
         describe(title, &text, result, &mut out);
@@ -636,13 +636,13 @@ fn mistakes_are_said_as_committed() {
 }
 
 #[test]
-fn reports_are_plain_data() {
+fn reports_serialize_to_json() {
     let text = GOOD.replace("\"latency\"", "\"latancy\"");
-    let errors = load_memory(&[("scenario.json", text.as_bytes())], &[]).expect_err("a mistake");
+    let errors = load_memory(&[("scenario.json", text.as_bytes())], &[]).expect_err("a typo");
     let report = &errors.reports()[0];
     assert_eq!(report.kind, ErrorKind::Shape);
     assert_eq!(
-        serde_json::to_value(report).expect("plain data"),
+        serde_json::to_value(report).expect("the report serializes"),
         serde_json::json!({
             "kind": "shape", "file": "scenario.json", "path": "network.latancy", "line": 7,
             "column": 16, "message": "unknown key `latancy`", "help": "did you mean `latency`?"
@@ -652,7 +652,7 @@ fn reports_are_plain_data() {
 }
 
 #[test]
-fn a_setting_that_makes_another_place_wrong_is_the_command_line_s_fault() {
+fn an_override_that_invalidates_another_field_is_a_command_line_error() {
     let files = MemoryFiles(VecMap::from([(PathBuf::from("a.json"), GOOD.as_bytes().to_vec())]));
     let settings = vec!["end.heal_at=5s".to_owned()];
     let errors = load_from(&files, Path::new("a.json"), &settings, &catalog()).unwrap_err();

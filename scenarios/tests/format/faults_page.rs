@@ -1,4 +1,4 @@
-//! `docs/reference/faults.md`: the catalogue of faults as a page.
+//! Generates `docs/reference/faults.md`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -19,16 +19,16 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("Disks", "hosts[..].disk", "DiskSettings"),
 ];
 
-/// Fields at the top of a scenario that are settings of the world.
+/// The top-level scenario fields that the page lists as base settings.
 const TOP_SETTINGS: &[&str] = &["boot_spread", "buggify", "contract", "spare", "swarm", "zones"];
 
 /// The heading under which the page explains a definition of the schema.
 pub fn heading_of(definition: &str) -> String {
     let settings = SETTINGS.iter().find(|(.., name)| *name == definition);
-    let placing = PLACEMENTS.iter().find(|placing| placing.definitions.contains(&definition));
-    match (settings, placing) {
+    let timing = PLACEMENTS.iter().find(|section| section.definitions.contains(&definition));
+    match (settings, timing) {
         (Some((heading, ..)), _) => (*heading).to_owned(),
-        (None, Some(placing)) => placing.title.to_owned(),
+        (None, Some(section)) => section.title.to_owned(),
         // Anchors must be unique, and the fault kind keeps the plain name.
         (None, None) => match definition_words(definition) {
             words if Fault::NAMES.contains(&words.as_str()) => format!("a {words}"),
@@ -49,7 +49,7 @@ pub fn link_to(definition: &str) -> String {
     format!("[{}](#{})", definition_words(definition), anchor(&heading_of(definition)))
 }
 
-/// The anchor that a heading of these words gets.
+/// The Markdown anchor of a heading.
 fn anchor(words: &str) -> String {
     let kept = words.chars().filter(|c| c.is_alphanumeric() || [' ', '-', '_'].contains(c));
     kept.map(|c| if c == ' ' { '-' } else { c.to_ascii_lowercase() }).collect()
@@ -100,7 +100,7 @@ impl Page<'_> {
         self.text.trim_end().to_owned() + "\n"
     }
 
-    /// A paragraph.
+    /// Appends a paragraph.
     pub fn line(&mut self, text: &str) {
         let _ = write!(self.text, "{text}\n\n");
     }
@@ -115,9 +115,9 @@ impl Page<'_> {
                 self.text.push_str(&item);
             }
         }
-        let placings: Vec<&str> = PLACEMENTS.iter().map(|placing| placing.title).collect();
+        let sections: Vec<&str> = PLACEMENTS.iter().map(|section| section.title).collect();
         self.text.push_str(&contents_line(COMMON_TITLE, &[]));
-        self.text.push_str(&contents_line(PLACEMENT_TITLE, &placings));
+        self.text.push_str(&contents_line(PLACEMENT_TITLE, &sections));
         let settings: Vec<&str> = SETTINGS.iter().map(|(heading, ..)| *heading).collect();
         self.text.push_str(&contents_line(SETTINGS_TITLE, &settings));
         self.text.push_str(&contents_line(VALUES_TITLE, &[]));
@@ -173,7 +173,7 @@ impl Page<'_> {
         self.text.push_str(&table(fields));
     }
 
-    /// The fields that say when, once for all kinds.
+    /// Writes the fields that the fault kinds share.
     fn common_fields(&mut self) {
         self.line(&format!("## {COMMON_TITLE}"));
         self.line(
@@ -188,13 +188,13 @@ impl Page<'_> {
 
     fn placements(&mut self) {
         self.line(&format!("## {PLACEMENT_TITLE}"));
-        for placing in PLACEMENTS {
-            self.line(&format!("### {}", placing.title));
-            self.line(placing.text);
-            for name in placing.definitions {
+        for section in PLACEMENTS {
+            self.line(&format!("### {}", section.title));
+            self.line(section.text);
+            for name in section.definitions {
                 self.definition(name);
             }
-            self.json(&format!("{{ {} }}", placing.example));
+            self.json(&format!("{{ {} }}", section.example));
         }
     }
 
@@ -224,9 +224,9 @@ impl Page<'_> {
         for key in TOP_SETTINGS {
             self.add_needed(&self.schema["properties"][*key], &mut needed);
         }
-        let is_told = |name: &String| {
-            SETTINGS.iter().any(|(.., told)| told == name)
-                || PLACEMENTS.iter().any(|placing| placing.definitions.contains(&name.as_str()))
+        let has_section = |name: &String| {
+            SETTINGS.iter().any(|(.., definition)| definition == name)
+                || PLACEMENTS.iter().any(|section| section.definitions.contains(&name.as_str()))
         };
         let kinds = self.schema["$defs"]["Fault"]["oneOf"].as_array().into_iter().flatten();
         let kinds: BTreeSet<&str> = kinds
@@ -236,7 +236,7 @@ impl Page<'_> {
             .collect();
         let mut values: Vec<(String, String)> = needed
             .into_iter()
-            .filter(|name| !kinds.contains(name.as_str()) && !is_told(name))
+            .filter(|name| !kinds.contains(name.as_str()) && !has_section(name))
             .map(|name| (heading_of(&name), name))
             .collect();
         values.push((heading_of("Fault"), "Fault".to_owned()));
@@ -272,7 +272,7 @@ impl Page<'_> {
             self.line(&(sentence(&description) + &words::range_sentence(definition)));
         }
         if name == "Fault" {
-            return self.line("One object with one key: any of the kinds above.");
+            return self.line("The kinds are listed [above](#contents).");
         }
         let fields = self.words.fields(definition);
         if !fields.is_empty() {
@@ -291,7 +291,7 @@ impl Page<'_> {
     }
 }
 
-/// Fields as a table, with an empty line behind it.
+/// Formats fields as a table, followed by an empty line.
 pub fn table(fields: &[Field]) -> String {
     let mut text = "| field | type | default | meaning |\n|---|---|---|---|\n".to_owned();
     for field in fields {
@@ -319,7 +319,7 @@ fn contents_line(heading: &str, inner: &[&str]) -> String {
     format!("- [{heading}](#{}){colon}{}\n", anchor(heading), inner.join(", "))
 }
 
-/// With a full stop, if it has none.
+/// Collapses whitespace, and adds a full stop unless the text ends in punctuation.
 pub fn sentence(text: &str) -> String {
     let text = text.split_whitespace().collect::<Vec<&str>>().join(" ");
     if text.ends_with(['.', ')', '!', '?']) { text } else { format!("{text}.") }

@@ -1,15 +1,15 @@
-//! Whether a value fits a schema: the few words of JSON schemas that ours uses.
+//! A minimal JSON Schema validator for the keywords that the scenario schema uses.
 
 use serde_json::Value;
 
-/// Whether a value fits a schema, as far as the words go that our schema uses.
+/// Whether a value matches a schema. Ignores `pattern`, `uniqueItems` and `range`.
 pub fn fits(value: &Value, schema: &Value, root: &Value) -> bool {
     let Some(words) = schema.as_object() else { return schema != &Value::Bool(false) };
     words.iter().all(|(word, wanted)| match word.as_str() {
         "$ref" => {
             let pointer = wanted.as_str().and_then(|text| text.strip_prefix('#'));
             let target = pointer.and_then(|pointer| root.pointer(pointer));
-            fits(value, target.expect("a reference leads somewhere"), root)
+            fits(value, target.expect("the reference resolves"), root)
         }
         "type" => match wanted {
             Value::Array(types) => types.iter().any(|one| has_type(value, one)),
@@ -53,7 +53,7 @@ pub fn fits(value: &Value, schema: &Value, root: &Value) -> bool {
         "maximum" => value.as_f64().is_none_or(|n| n <= wanted.as_f64().expect("a number")),
         "pattern" | "uniqueItems" | "$defs" | "$schema" | "title" | "description" | "default"
         | "format" | "range" => true,
-        unknown => panic!("this test does not know `{unknown}`"),
+        unknown => panic!("unsupported keyword `{unknown}`"),
     })
 }
 
@@ -74,6 +74,6 @@ fn has_type(value: &Value, name: &Value) -> bool {
         "number" => value.is_number(),
         "boolean" => value.is_boolean(),
         "null" => value.is_null(),
-        unknown => panic!("`{unknown}` is no type"),
+        unknown => panic!("unknown type `{unknown}`"),
     }
 }

@@ -1,8 +1,8 @@
-//! Text that is compared with a committed file; `UPDATE_GOLDEN=1` rewrites the file.
+//! Golden file comparison.
 
 use std::path::PathBuf;
 
-/// Compares, or rewrites.
+/// Compares `text` with a committed file. With `UPDATE_GOLDEN=1`, rewrites the file instead.
 pub fn assert_golden(file: &str, text: &str) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(file);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -14,7 +14,7 @@ pub fn assert_golden(file: &str, text: &str) {
         golden.lines().zip(text.lines()).enumerate().find(|(_, (old, new))| old != new);
     assert!(
         golden == text,
-        "{} is not current (UPDATE_GOLDEN=1 rewrites it); first difference: {difference:#?}",
+        "{} is out of date (UPDATE_GOLDEN=1 rewrites it); first difference: {difference:#?}",
         path.display()
     );
 }

@@ -1,4 +1,4 @@
-//! What loads: the sample, what it extends, what the command line sets.
+//! Loading valid scenarios, including `extends` and `--set`.
 
 use std::path::{Path, PathBuf};
 
@@ -11,12 +11,12 @@ use serde_json::Value;
 
 use crate::catalog::{catalog, standard};
 
-/// The sample that says everything.
+/// The sample that uses every top-level field, fault kind and script verb.
 pub fn sample_path() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/samples/everything.json")
 }
 
-/// Loads, or panics with what is wrong.
+/// Unwraps the result, or panics with the error reports.
 fn expect_loaded(
     result: Result<LoadedScenario, seedbed_scenarios::format::Errors>,
 ) -> LoadedScenario {
@@ -32,8 +32,8 @@ fn load_sample(settings: &[&str]) -> LoadedScenario {
 }
 
 #[test]
-fn the_sample_says_everything() {
-    let text = std::fs::read_to_string(sample_path()).expect("the sample is there");
+fn the_sample_uses_every_top_level_field_fault_and_verb() {
+    let text = std::fs::read_to_string(sample_path()).expect("the sample exists");
     let sample: Value = serde_json::from_str(&text).expect("the sample is JSON");
     let written: VecSet<&String> = sample.as_object().expect("an object").keys().collect();
     let schema = schema();
@@ -55,22 +55,22 @@ fn the_sample_says_everything() {
 }
 
 #[test]
-fn the_sample_is_read_as_it_is_meant() {
+fn the_sample_parses_to_the_expected_values() {
     let scenario = load_sample(&[]).scenario;
     let uniform = Latency::Uniform(Nanos::from_millis(1), Nanos::from_millis(10));
     assert_eq!(scenario.network.latency, Some(uniform));
     assert_eq!(scenario.network.loss, Chance::parse("1%").ok());
     let leader = |offset| Selector::Protocol { name: "leader".to_owned(), offset };
-    let Fault::Partition(partition) = &scenario.faults[1] else { panic!("a partition is second") };
+    let Fault::Partition(partition) = &scenario.faults[1] else { panic!("not a partition") };
     assert_eq!(partition.isolate.as_ref().map(|targets| &targets.0), Some(&vec![leader(1)]));
-    let common = scenario.faults[1].common().expect("it says when");
+    let common = scenario.faults[1].common().expect("the fault has timing fields");
     assert_eq!(common.placement(), Placement::At(Nanos::from_secs(6)));
     let east = &scenario.network.links[0].from.0;
     assert_eq!(east, &vec![Selector::Zone("virginia".to_owned())]);
 }
 
 #[test]
-fn what_is_written_back_is_the_same_scenario() {
+fn a_scenario_round_trips_through_json() {
     let scenario = load_sample(&[]).scenario;
     let text = serde_json::json!(scenario).to_string();
     let again = expect_loaded(load_text(Path::new("again.json"), &text, &[], &standard()));
@@ -135,7 +135,7 @@ fn comments_are_allowed_anywhere() {
 }
 
 #[test]
-fn a_byte_order_mark_is_not_seen() {
+fn a_byte_order_mark_is_ignored() {
     let text = concat!(
         "\u{feff}",
         r#"{"format_version": 1, "name": "x", "protocol": "raft", "nodes": 3,"#,
@@ -145,7 +145,7 @@ fn a_byte_order_mark_is_not_seen() {
 }
 
 #[test]
-fn several_protocols_have_params_of_their_own() {
+fn each_protocol_has_its_own_params() {
     let text = r#"{"format_version": 1, "name": "x", "protocol": ["raft", "raft2"], "nodes": 3,
         "params": {"raft": {"heartbeat": "50ms"}, "raft2": {"heartbeat": "60ms"}},
         "faults": [{"pause": {"at": "1s", "select": "leader", "for": "1s"}}],
@@ -172,13 +172,12 @@ fn hosts_are_numbered_role_by_role() {
         .collect();
     let expected = [(1, "coordinator"), (2, "worker"), (3, "worker")];
     assert_eq!(roles, expected.map(|(number, role)| (number, role.to_owned())));
-    let Fault::Crash(crash) = &scenario.faults[0] else { panic!("a crash is first") };
+    let Fault::Crash(crash) = &scenario.faults[0] else { panic!("not a crash") };
     assert_eq!(crash.select.0, [Selector::Role("worker".to_owned()), Selector::Host(4)]);
 }
 
-/// The params of a protocol that another one hosts are checked in their own place.
 #[test]
-fn inner_protocols_and_single_hosts_have_params_that_are_checked() {
+fn params_of_hosted_protocols_and_single_hosts_are_validated() {
     let load_with = |params: &str, host_params: &str| {
         let text = format!(
             r#"{{"format_version": 1, "name": "x", "protocol": "kv", "nodes": 3,
@@ -194,7 +193,7 @@ fn inner_protocols_and_single_hosts_have_params_that_are_checked() {
     assert_eq!(of_host["raft"], serde_json::json!({"bug": "vote-twice", "heartbeat": "9ms"}));
 
     let paths = |result: Result<LoadedScenario, seedbed_scenarios::format::Errors>| {
-        let errors = result.expect_err("a mistake");
+        let errors = result.expect_err("the params are invalid");
         errors.list().iter().map(|error| error.path().to_string()).collect::<Vec<_>>()
     };
     assert_eq!(paths(load_with(r#"{"bug": "vote-twice"}"#, "{}")), ["params.bug"]);

@@ -1,5 +1,4 @@
-//! Scenario files, from outside: samples that must be read, mistakes that must be found, and the
-//! reference pages, whose examples run.
+//! Tests of the scenario format: valid samples, error messages and generated reference pages.
 
 mod catalog;
 mod effectless;

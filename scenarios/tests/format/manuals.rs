@@ -1,4 +1,4 @@
-//! The examples of the catalogue of faults run, and do what they show.
+//! Runs the examples of the fault reference.
 
 use std::path::Path;
 
@@ -8,13 +8,13 @@ use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 
 use crate::placement::PLACEMENTS;
 
-/// Raft with some load, and the example's fault.
+/// Runs Raft with a workload and the example's fault.
 fn run(example: &str, needs: &str, seed: u64) -> RunRecord {
     let comma = if needs.is_empty() { "" } else { "," };
     run_fields(&format!(r#""faults": [ {example} ]{comma} {needs}"#), seed)
 }
 
-/// Raft with some load, and further fields; with an end, if they give none.
+/// Runs Raft with a workload and extra scenario fields. Adds `end` if the fields omit it.
 fn run_fields(fields: &str, seed: u64) -> RunRecord {
     let end = r#", "end": { "heal_at": "5s", "settle": "5s" }"#;
     let end = if fields.contains(r#""end""#) { "" } else { end };
@@ -37,7 +37,7 @@ fn every_kind_of_fault_has_an_example_that_takes_effect() {
     for (name, manual) in Fault::MANUALS {
         let records: Vec<RunRecord> =
             (0..3).map(|seed| run(manual.example, manual.needs, seed)).collect();
-        // What is made of other faults is counted under their names.
+        // Composite faults are counted under the kinds that they inject.
         let shown = ["sequence", "random"].contains(name)
             || manual.example.contains("\"optional\"")
             || records.iter().all(|record| record.faults.get(*name).is_some_and(|&took| took > 0));
@@ -53,13 +53,13 @@ fn every_kind_of_fault_has_an_example_that_takes_effect() {
 
 #[test]
 fn every_example_of_a_placement_passes() {
-    for placing in PLACEMENTS {
+    for section in PLACEMENTS {
         for seed in 0..3 {
-            let record = run_fields(placing.example, seed);
-            // With `swarm` a seed may have nothing left to show.
+            let record = run_fields(section.example, seed);
+            // Swarm testing may disable all of the example's faults.
             let is_fine = record.verdict == Verdict::Pass || !record.swarm_off.is_empty();
-            let told = (record.verdict, &record.property, &record.message);
-            assert!(is_fine, "{} seed {seed}: {told:?}", placing.title);
+            let outcome = (record.verdict, &record.property, &record.message);
+            assert!(is_fine, "{} seed {seed}: {outcome:?}", section.title);
         }
     }
 }

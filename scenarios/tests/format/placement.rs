@@ -2,20 +2,20 @@
 
 /// A section about the timing of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Placing {
+pub struct Section {
     /// The heading.
     pub title: &'static str,
     /// The body.
     pub text: &'static str,
-    /// Definitions of the schema whose fields belong to it.
+    /// The schema definitions that the section documents.
     pub definitions: &'static [&'static str],
-    /// Fields of a scenario that show it: JSON without the outer braces.
+    /// Example scenario fields, as JSON without the outer braces.
     pub example: &'static str,
 }
 
 /// The sections, in page order.
-pub const PLACEMENTS: &[Placing] = &[
-    Placing {
+pub const PLACEMENTS: &[Section] = &[
+    Section {
         title: "at",
         text: "The fault starts at this time after the start of the run. The time must be before \
                `heal_at`. If the selector matches no host (`leader` during an election), the \
@@ -23,7 +23,7 @@ pub const PLACEMENTS: &[Placing] = &[
         definitions: &[],
         example: r#""faults": [ { "crash": { "at": "2s", "select": "n1", "for": "500ms" } } ]"#,
     },
-    Placing {
+    Section {
         title: "when and after",
         text: "The fault starts when a condition first holds, plus the optional delay `after`. \
                If the condition never holds, the run is vacuous.",
@@ -33,7 +33,7 @@ pub const PLACEMENTS: &[Placing] = &[
             "sent": { "kind": "append-entries", "count": 20 } }, "select": "follower",
             "for": "300ms" } } ]"#,
     },
-    Placing {
+    Section {
         title: "for",
         text: "The duration of the fault. Without it, the fault holds its target until a repair \
                (`heal`, `restart`, `unclog`) or until `heal_at`. A link, host, clock or disk \
@@ -42,7 +42,7 @@ pub const PLACEMENTS: &[Placing] = &[
         example: r#""faults": [ { "clog": { "at": "1s", "from": "n1", "to": "n2" } }, { "unclog": {
             "at": "2s", "from": "n1", "to": "n2" } } ]"#,
     },
-    Placing {
+    Section {
         title: "every",
         text: "The fault repeats. Give a period, or an object that also limits the start, the \
                end and the count. All repetitions count as one fault, which has taken effect if \
@@ -51,7 +51,7 @@ pub const PLACEMENTS: &[Placing] = &[
         example: r#""faults": [ { "pause": { "every": { "period": "800ms", "from": "1s",
             "times": 3 }, "select": "random", "for": "200ms" } } ]"#,
     },
-    Placing {
+    Section {
         title: "in order",
         text: "A `sequence` starts like any other fault, then runs its steps in order. The \
                faults in it have no start time of their own. See [sequence](#sequence).",
@@ -60,7 +60,7 @@ pub const PLACEMENTS: &[Placing] = &[
             "steps": [ { "pause": { "select": "leader" } }, { "wait": "700ms" }, { "heal": {
             "select": "all" } } ] } } ]"#,
     },
-    Placing {
+    Section {
         title: "at random",
         text: "For each seed, `random` chooses the number, kinds, times, durations and targets \
                of its faults. It only picks targets on which the fault takes effect. It stays \
@@ -70,7 +70,7 @@ pub const PLACEMENTS: &[Placing] = &[
         example: r#""faults": [ { "random": { "from": "1s", "until": "4s", "kinds": ["crash",
             "clog", "loss"], "times": [2, 4], "for": ["100ms", "1s"] } } ]"#,
     },
-    Placing {
+    Section {
         title: "in a script",
         text: "Any fault except `random` can be a step of a script. It starts when the script \
                reaches it. Its selectors can use names that the script has bound.",
@@ -78,7 +78,7 @@ pub const PLACEMENTS: &[Placing] = &[
         example: r#""script": [ { "expect_leader": { "within": "3s", "bind": "L1" } }, {
             "partition": { "isolate": "$L1", "for": "1s" } }, { "wait": "2s" } ]"#,
     },
-    Placing {
+    Section {
         title: "swarm",
         text: "With `\"swarm\": true`, each seed disables a random subset of the fault kinds, so \
                that one kind cannot mask another. The record lists them in `swarm_off`. Repairs \
@@ -88,7 +88,7 @@ pub const PLACEMENTS: &[Placing] = &[
             "kinds": ["crash", "pause", "partition", "clog"], "times": [3, 5], "for": ["100ms",
             "1s"] } } ]"#,
     },
-    Placing {
+    Section {
         title: "evidence",
         text: "A fault that never takes effect makes the run vacuous, unless it is `optional`. \
                Link faults (`loss`, `delay`, `partition`, `clog`, ..) take effect as soon as \
@@ -100,7 +100,7 @@ pub const PLACEMENTS: &[Placing] = &[
             "crash": { "at": "3s", "select": "n1", "in": "write", "for": "500ms", "optional":
             "n1 may have nothing to write" } } ]"#,
     },
-    Placing {
+    Section {
         title: "contract",
         text: "Each protocol declares the faults that it tolerates. By default, a scenario must \
                stay within that contract: `check` examines the explicit faults, and `random` \
@@ -111,7 +111,7 @@ pub const PLACEMENTS: &[Placing] = &[
         example: r#""contract": "beyond", "faults": [ { "crash": { "at": "2s", "select": "all",
             "for": "500ms" } } ]"#,
     },
-    Placing {
+    Section {
         title: "crashes",
         text: "`lose` sets which unsynced writes survive a `crash`. Creating, renaming or \
                removing a file is durable only after its directory is synced. A host that \
@@ -120,7 +120,7 @@ pub const PLACEMENTS: &[Placing] = &[
         example: r#""faults": [ { "crash": { "at": "2s", "select": "n1", "lose": "reorder",
             "for": "500ms" } } ]"#,
     },
-    Placing {
+    Section {
         title: "end",
         text: "At `heal_at`, all holds are released: crashed hosts restart, paused hosts resume, \
                and all other faults stop. Disk damage and the base settings of the network \

@@ -1,4 +1,4 @@
-//! The generated reference pages are current, and what they show is right.
+//! Checks that the generated reference pages are up to date and complete.
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Area, Fault, Step};
@@ -9,17 +9,17 @@ use crate::golden::assert_golden;
 use crate::steps_page::{STEP_EXAMPLES, steps_page};
 
 #[test]
-fn the_page_of_faults_is_current() {
+fn the_faults_page_is_current() {
     assert_golden("../docs/reference/faults.md", &faults_page());
 }
 
 #[test]
-fn the_page_of_steps_is_current() {
+fn the_scripts_page_is_current() {
     assert_golden("../docs/reference/scripts.md", &steps_page());
 }
 
 #[test]
-fn every_verb_of_scripts_is_told_with_a_step_of_its_own() {
+fn every_script_verb_has_an_example() {
     let verbs: Vec<&str> = STEP_EXAMPLES.iter().map(|(verb, _)| *verb).collect();
     assert_eq!(verbs, Step::NAMES);
     for (verb, example) in STEP_EXAMPLES {
@@ -29,24 +29,24 @@ fn every_verb_of_scripts_is_told_with_a_step_of_its_own() {
 }
 
 #[test]
-fn every_kind_of_fault_is_told() {
+fn every_fault_kind_is_documented() {
     let entries = faults();
     let names: Vec<&str> = entries.iter().map(|entry| entry.name.as_str()).collect();
     assert_eq!(names, Fault::NAMES);
     for entry in &entries {
         assert!(Area::ALL.iter().any(|area| area.name() == entry.area));
         for text in [&entry.about, entry.models, entry.example, entry.evidence] {
-            assert!(!text.trim().is_empty(), "{} says too little of itself", entry.name);
+            assert!(!text.trim().is_empty(), "{} has incomplete documentation", entry.name);
         }
         for field in &entry.fields {
-            assert!(!field.about.is_empty(), "{}.{} is not told", entry.name, field.name);
+            assert!(!field.about.is_empty(), "{}.{} is undocumented", entry.name, field.name);
         }
     }
 }
 
-/// Tables break at a line break or at a bar that is not escaped; links must lead somewhere.
+/// A line break or an unescaped `|` in a cell would break its table.
 #[test]
-fn the_page_of_faults_reads_well() {
+fn the_faults_page_has_valid_tables_and_links() {
     let page = faults_page();
     let mut columns = None;
     for line in page.lines() {
@@ -65,7 +65,7 @@ fn the_page_of_faults_reads_well() {
         .map(|heading| heading.to_lowercase().replace(' ', "-").replace(',', ""))
         .collect();
     for (position, heading) in headings.iter().enumerate() {
-        assert!(!headings[..position].contains(heading), "two headings are `{heading}`");
+        assert!(!headings[..position].contains(heading), "duplicate heading `{heading}`");
     }
     for link in page.split("](#").skip(1) {
         let anchor = link.split(')').next().unwrap_or_default().to_owned();
@@ -73,41 +73,41 @@ fn the_page_of_faults_reads_well() {
     }
 }
 
-/// The cells of the rows of a table, its head and its line apart.
+/// Splits a Markdown table into its header cells and the cells of each body row.
 fn rows(table: &str) -> (Vec<String>, Vec<Vec<String>>) {
     let cells = |row: &str| -> Vec<String> {
         let row = row.trim_matches('|').replace("\\|", "\u{1}");
         row.split('|').map(|cell| cell.trim().replace('\u{1}', "|")).collect()
     };
     let mut rows = table.lines().filter(|line| line.starts_with('|')).map(cells);
-    let head = rows.next().expect("a head");
+    let head = rows.next().expect("a header row");
     (head, rows.skip(1).collect())
 }
 
 fn reference(file: &str) -> String {
     let path = format!("{}/../docs/reference/{file}", env!("CARGO_MANIFEST_DIR"));
-    std::fs::read_to_string(path).expect("the page is there")
+    std::fs::read_to_string(path).expect("the page exists")
 }
 
-/// What the first code in a cell says.
+/// The content of the first code span in a cell.
 fn code(cell: &str) -> &str {
     cell.split('`').nth(1).unwrap_or_default()
 }
 
-/// The pages are measured by `examples/planted-bugs`, in many minutes: here only that they have a
-/// row for each bug and no other, and say why the rest cannot be planted.
+/// `examples/planted-bugs` takes many minutes to generate these pages. This test checks only that
+/// they list exactly the planted bugs and the bugs that cannot be planted.
 #[test]
-fn the_pages_of_planted_bugs_have_exactly_the_bugs_that_there_are() {
+fn the_bug_pages_list_exactly_the_registered_bugs() {
     let raft = include_str!("../../examples/planted-bugs/unplantable/raft.json");
     let kv = include_str!("../../examples/planted-bugs/unplantable/kv.json");
     let gossip = include_str!("../../examples/planted-bugs/unplantable/gossip.json");
     let family = ["swim", "heartbeat", "epidemic", "plumtree", "g-counter"];
-    has_exactly_its_bugs("raft", &["raft"], raft);
-    has_exactly_its_bugs("kv", &["kv"], kv);
-    has_exactly_its_bugs("gossip", &family, gossip);
+    assert_page_lists_bugs("raft", &["raft"], raft);
+    assert_page_lists_bugs("kv", &["kv"], kv);
+    assert_page_lists_bugs("gossip", &family, gossip);
 }
 
-fn has_exactly_its_bugs(name: &str, protocols: &[&str], unplantable: &str) {
+fn assert_page_lists_bugs(name: &str, protocols: &[&str], unplantable: &str) {
     let page = reference(&format!("{name}-bugs.md"));
     let measure = "cargo run --release -p seedbed-scenarios -F measuring --example planted-bugs";
     let again = format!("{measure} -- {name} --page");
@@ -126,13 +126,13 @@ fn has_exactly_its_bugs(name: &str, protocols: &[&str], unplantable: &str) {
     let listed: Vec<&str> = listed.iter().filter_map(|bug| bug["name"].as_str()).collect();
     let left_out = sections.iter().find(|section| section.starts_with("Bugs that cannot"));
     assert_eq!(left_out.map(|section| named(section)).unwrap_or_default(), listed, "{again}");
-    assert!(listed.iter().all(|name| !planted.contains(name)), "planted, and said not to be");
+    assert!(listed.iter().all(|name| !planted.contains(name)), "an unplantable bug is planted");
     for (section, columns) in sections.iter().filter(|it| it.contains("\n|")).map(|it| rows(it)) {
         assert!(columns.iter().all(|row| row.len() == section.len()), "{section:?}");
     }
 }
 
-/// The page is measured by `examples/bug-table.rs`, in minutes: here only that nothing is missing.
+/// `examples/bug-table.rs` takes minutes to generate the page, so this checks only its structure.
 #[test]
 fn the_table_of_faults_and_bugs_has_every_row_and_column() {
     let (columns, rows) = rows(&reference("faults-and-bugs.md"));
@@ -144,17 +144,17 @@ fn the_table_of_faults_and_bugs_has_every_row_and_column() {
         assert!(columns.contains(&kind), "no column for `{kind}`: {again}");
     }
     for (kind, _) in Fault::MANUALS {
-        let mends = Fault::kind_repairs(kind);
-        let is_there = columns.contains(kind);
-        let is_made_of_others = ["sequence", "random"].contains(kind);
-        assert!(is_there || mends || is_made_of_others, "no column for `{kind}`: {again}");
+        let is_repair = Fault::kind_repairs(kind);
+        let has_column = columns.contains(kind);
+        let is_composite = ["sequence", "random"].contains(kind);
+        assert!(has_column || is_repair || is_composite, "no column for `{kind}`: {again}");
     }
-    // Not every bug has a row: those of snapshots, members and leases need more than faults.
+    // Snapshot, membership and lease bugs have no row, because faults alone do not trigger them.
     let bugs = Registry::from_iter(seedbed_protocols::standard()).bugs("raft");
     assert!(rows.len() > 20, "rows are missing: {again}");
     for row in rows.iter().filter(|row| row[0] != "*no bug*") {
         let is_planted = bugs.iter().any(|bug| bug.name == code(&row[0]));
-        assert!(is_planted, "there is no bug {}: {again}", row[0]);
+        assert!(is_planted, "unknown bug {}: {again}", row[0]);
         assert_eq!(row.len(), columns.len());
         let is_count = |cell: &String| cell == "-" || cell.parse::<u64>().is_ok_and(|it| it > 0);
         assert!(row[1..].iter().all(is_count), "{row:?}");

@@ -1,4 +1,4 @@
-//! No text makes the reader panic, and a wrong letter in any key is found where it is.
+//! The loader never panics, and reports a typo in any key at the right location.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -13,15 +13,15 @@ use crate::catalog::standard;
 use crate::loading::sample_path;
 
 fn sample_text() -> String {
-    std::fs::read_to_string(sample_path()).expect("the sample is there")
+    std::fs::read_to_string(sample_path()).expect("the sample exists")
 }
 
-/// Loads bytes in the place of the sample, so that what it extends is found.
+/// Loads bytes under the sample's path, so that `extends` resolves.
 fn load_bytes(bytes: &[u8]) -> Result<LoadedScenario, Errors> {
     load_text(&sample_path(), &String::from_utf8_lossy(bytes), &[], &standard())
 }
 
-/// Draws every error, as a terminal would: its place must lie in the text.
+/// Renders every error for a terminal, and checks that the output includes the message.
 fn draw(result: Result<LoadedScenario, Errors>) {
     let Err(errors) = result else { return };
     assert!(!errors.list().is_empty());
@@ -53,8 +53,8 @@ fn paths(value: &Value, path: &Path, found: &mut Vec<Path>) {
     }
 }
 
-/// Values that are right somewhere and wrong elsewhere.
-const STRANGE: &[&str] = &[
+/// Boundary values, and values that only some fields accept.
+const EDGE_VALUES: &[&str] = &[
     "null",
     "true",
     "0",
@@ -99,11 +99,11 @@ proptest! {
     }
 
     #[test]
-    fn exchanged_values_never_panic(
-        changes in prop::collection::vec((any::<u16>(), 0..STRANGE.len()), 1..4),
+    fn replaced_values_never_panic(
+        changes in prop::collection::vec((any::<u16>(), 0..EDGE_VALUES.len()), 1..4),
     ) {
         let mut sample: Value = serde_json::from_str(&sample_text()).expect("the sample is JSON");
-        for (place, strange) in changes {
+        for (place, choice) in changes {
             let mut found = Vec::new();
             paths(&sample, &Path::root(), &mut found);
             let path = &found[usize::from(place) % found.len()];
@@ -111,20 +111,20 @@ proptest! {
                 Segment::Key(key) => &mut value[key],
                 Segment::Index(index) => &mut value[*index],
             });
-            *target = serde_json::from_str(STRANGE[strange]).expect("these are JSON");
+            *target = serde_json::from_str(EDGE_VALUES[choice]).expect("these are JSON");
         }
         draw(load_bytes(sample.to_string().as_bytes()));
     }
 
     #[test]
-    fn cut_texts_never_panic(place: u16) {
+    fn truncated_files_never_panic(place: u16) {
         let bytes = sample_text().into_bytes();
         let place = usize::from(place) % bytes.len();
         draw(load_bytes(&bytes[..place]));
     }
 
     #[test]
-    fn exchanged_pieces_never_panic(from: u16, to: u16, length in 1_usize..40) {
+    fn duplicated_fragments_never_panic(from: u16, to: u16, length in 1_usize..40) {
         let mut bytes = sample_text().into_bytes();
         let (from, to) = (usize::from(from) % bytes.len(), usize::from(to) % bytes.len());
         let piece: Vec<u8> = bytes[from..(from + length).min(bytes.len())].to_vec();
@@ -133,19 +133,19 @@ proptest! {
     }
 
     #[test]
-    fn strange_settings_never_panic(text in "[a-z\\[\\]\"=.0-9{}]{0,24}") {
+    fn random_overrides_never_panic(text in "[a-z\\[\\]\"=.0-9{}]{0,24}") {
         draw(load(&sample_path(), &[text], &standard()));
     }
 }
 
-/// A key of the sample: where it stands and what it is.
+/// A JSON key and its location.
 struct Key {
     offset: usize,
     line: usize,
     name: String,
 }
 
-/// Every key of a text. Values never hold a quote before a colon in the sample, so this is simple.
+/// Finds all keys in a JSON text by searching for `":`.
 fn keys(text: &str) -> Vec<Key> {
     let mut found = Vec::new();
     for (line, line_text) in text.lines().enumerate() {
@@ -154,7 +154,7 @@ fn keys(text: &str) -> Vec<Key> {
         for (end, _) in pieces {
             let start = line_text[..end].rfind('"').expect("a key has an opening quote") + 1;
             let name = line_text[start..end].to_owned();
-            // Inside a text, as comments quote settings.
+            // An escaped quote is part of a string, such as a comment that quotes a setting.
             if name.ends_with('\\') {
                 continue;
             }
@@ -164,14 +164,13 @@ fn keys(text: &str) -> Vec<Key> {
     found
 }
 
-/// Keys that are names which the author chooses, or comments: another letter makes another name.
-/// What breaks then is their use.
+/// Collects the keys that the typo tests skip: user-defined names, `$comment` and `$schema`.
 fn free_names(scenario: &Value, found: &mut BTreeSet<String>) {
     found.extend(["$comment", "$schema"].map(str::to_owned));
     match scenario {
         Value::Object(fields) => {
             for (key, inner) in fields {
-                // What an operation is called, only its service knows; any word may be hidden.
+                // The service defines the keys of `op`, and `hidden` accepts any word.
                 if ["zones", "bind", "op", "hidden"].contains(&key.as_str()) {
                     found.extend(inner.as_object().into_iter().flatten().map(|(k, _)| k.clone()));
                 }
@@ -183,8 +182,8 @@ fn free_names(scenario: &Value, found: &mut BTreeSet<String>) {
     }
 }
 
-/// Puts a wrong letter into a key, and says what is wrong with what is said then: the error must
-/// name the wrong key and its line, and the help the right one.
+/// Changes one letter of a key. The error must name the misspelled key and its line, and the help
+/// must suggest a correction. Returns a description of the problem otherwise.
 fn misspell(
     path: &std::path::Path,
     text: &str,
@@ -199,7 +198,7 @@ fn misspell(
     let wrong = &changed[key.offset..key.offset + key.name.len()];
     let what = format!("{}:{}: `{wrong}` for `{}`", path.display(), key.line, key.name);
     let errors = match load_text(path, &changed, &[], catalog) {
-        Ok(_) => return Some(format!("{what} is taken")),
+        Ok(_) => return Some(format!("{what} was accepted")),
         Err(errors) => errors.reports(),
     };
     let named = errors.iter().any(|error| {
@@ -207,7 +206,7 @@ fn misspell(
             && error.path.ends_with(wrong)
             && error.message.contains(&format!("`{wrong}`"))
     });
-    // Another valid name may be as near: `zodes` is `nodes` or `zones`.
+    // Several names may be equally close: `zodes` could mean `nodes` or `zones`.
     let is_as_near = |name: &str| {
         let letters = || name.bytes().zip(wrong.bytes());
         name.len() == wrong.len() && letters().filter(|(a, b)| a != b).count() == 1
@@ -219,10 +218,10 @@ fn misspell(
 }
 
 #[test]
-fn one_wrong_letter_in_any_key_is_found() {
+fn a_typo_in_any_key_of_the_sample_is_reported() {
     let text = sample_text();
     let (path, catalog) = (sample_path(), standard());
-    // What workloads, verbs and operations are called only the sample's own catalogue knows.
+    // `append` is defined by the service, not by the format.
     let mut free = BTreeSet::from(["append".to_owned()]);
     free_names(&serde_json::from_str(&text).expect("the sample is JSON"), &mut free);
     let keys: Vec<Key> = keys(&text).into_iter().filter(|key| !free.contains(&key.name)).collect();
@@ -233,10 +232,9 @@ fn one_wrong_letter_in_any_key_is_found() {
     assert!(keys.len() > 100, "only {} keys were tried", keys.len());
 }
 
-/// The same in the scenarios of the library: each letter of a key is wrong in two places where the
-/// key stands.
+/// Changes one letter per occurrence of a key, and each letter at most twice in the whole library.
 #[test]
-fn one_wrong_letter_in_a_key_of_the_library_is_found() {
+fn a_typo_in_a_library_scenario_is_reported() {
     let catalog = seedbed_protocols::standard()
         .into_iter()
         .collect::<seedbed_scenarios::Registry>()
@@ -276,7 +274,7 @@ fn one_wrong_letter_in_a_key_of_the_library_is_found() {
 }
 
 #[test]
-fn depth_has_an_end() {
+fn deep_nesting_does_not_overflow_the_stack() {
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
     draw(load_text(std::path::Path::new("deep.json"), &deep, &[], &standard()));
     let steps = format!("{}{}", r#"{"repeat":{"times":1,"steps":["#.repeat(40), "]}}".repeat(40));

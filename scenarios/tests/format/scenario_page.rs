@@ -23,7 +23,7 @@ This page lists the [top-level fields](#top-level-fields), the options of each
 [Faults](reference/faults.md) and [scripts](reference/scripts.md) have their own pages. For
 examples, see the [tutorial](tutorial.md) and the [library](../scenarios/library).
 
-`check` refuses a number outside its *valid* range, and warns about one outside its *usual* range.";
+`check` rejects a number outside its *valid* range, and warns about one outside its *usual* range.";
 
 /// Links to the page that explains a definition.
 fn link(definition: &str) -> String {
@@ -73,7 +73,10 @@ fn the_scenario_page_is_current() {
     page.line(INTRODUCTION);
     page.line("## Top-level fields");
     page.table(&page.words.fields(&schema));
-    page.line("Any object can also have a `$comment`, which seedbed ignores.");
+    page.line(
+        "`format_version`, `name`, `protocol` and `nodes` are required, in the file or \
+         in its base. Any object can also have a `$comment`, which seedbed ignores.",
+    );
     value_types(&mut page);
     page.line("## Protocol options");
     page.line(
@@ -81,7 +84,7 @@ fn the_scenario_page_is_current() {
          protocol's selectors, milestones, invariants and planted bugs.",
     );
     for (name, protocol) in catalog.protocols.iter() {
-        page.line(&format!("### Protocol {name}\n\n{}", sentence(&protocol.about)));
+        page.line(&format!("### Protocol {name}\n\nSummary: {}", sentence(&protocol.about)));
         if let Some(service) = &protocol.service {
             page.line(&format!("Service: [{service}](#service-{service})."));
         }

@@ -14,11 +14,11 @@ fn the_committed_schema_is_current() {
 }
 
 #[test]
-fn the_committed_schema_of_studies_is_current() {
+fn the_committed_study_schema_is_current() {
     assert_golden("study.schema.json", &study_schema_text());
 }
 
-/// Editors show descriptions: every field that a person writes has one.
+/// Editors show these descriptions as help.
 #[test]
 fn every_property_is_described() {
     fn visit(schema: &serde_json::Value, path: &str, missing: &mut Vec<String>) {
@@ -38,16 +38,15 @@ fn every_property_is_described() {
     assert!(missing.is_empty(), "no description: {missing:?}");
 }
 
-/// What we load fits the schema, also as we write it ourselves; a wrong key does not fit.
 #[test]
-fn the_schema_takes_the_sample_and_no_wrong_key() {
+fn the_schema_accepts_the_sample_and_rejects_invalid_variants() {
     let schema = seedbed_scenarios::format::schema();
-    let text = std::fs::read_to_string(sample_path()).expect("the sample is there");
+    let text = std::fs::read_to_string(sample_path()).expect("the sample exists");
     let sample: Value = serde_json::from_str(&text).expect("the sample is JSON");
-    assert!(fits(&sample, &schema, &schema), "the sample does not fit");
+    assert!(fits(&sample, &schema, &schema), "the schema rejects the sample");
     let loaded = load(&sample_path(), &[], &standard()).expect("the sample loads");
     let written = serde_json::json!(loaded.scenario);
-    assert!(fits(&written, &schema, &schema), "what is written does not fit");
+    assert!(fits(&written, &schema, &schema), "the schema rejects the serialized sample");
     for (right, wrong) in [
         ("\"seeds\"", "\"seed\""),
         ("\"groups\"", "\"group\""),
@@ -60,6 +59,6 @@ fn the_schema_takes_the_sample_and_no_wrong_key() {
     ] {
         assert!(text.contains(right), "{right} is not in the sample");
         let changed = serde_json::from_str(&text.replacen(right, wrong, 1)).expect("JSON");
-        assert!(!fits(&changed, &schema, &schema), "{wrong} fits");
+        assert!(!fits(&changed, &schema, &schema), "the schema accepts {wrong}");
     }
 }

@@ -1,77 +1,68 @@
-//! Mistakes in scripts: what stands in the place of the one step of the good scenario of
-//! [`crate::errors`].
+//! Cases for [`crate::errors`]: invalid script steps.
 
 /// The step that all cases replace.
 const WAIT: &str = "{ \"wait\": \"1s\" }";
 
-/// What is wrong, the piece of the good scenario, and what stands there instead.
+/// Each case has a title, a substring of the valid scenario, and its replacement.
 pub const CASES: &[(&str, &str, &str)] = &[
     (
-        "a number of times that runs backwards",
+        "repeat with a reversed range",
         WAIT,
         r#"{ "repeat": { "times": [14, 5], "steps": [ { "wait": "1s" } ] } }"#,
     ),
-    ("a submission of no times", WAIT, r#"{ "submit": { "to": "n1", "op": 1, "times": 0 } }"#),
-    (
-        "a random value that is none",
-        WAIT,
-        r#"{ "submit": { "to": "n1", "op": { "append": "$randon" } } }"#,
-    ),
+    ("submit zero times", WAIT, r#"{ "submit": { "to": "n1", "op": 1, "times": 0 } }"#),
+    ("unknown placeholder", WAIT, r#"{ "submit": { "to": "n1", "op": { "append": "$randon" } } }"#),
     ("a random text without a size", WAIT, r#"{ "submit": { "to": "n1", "op": "$random:long" } }"#),
+    ("invalid index", WAIT, r#"{ "agree": { "op": 1, "on": 3, "within": "1s", "index": "nxt" } }"#),
     (
-        "an index that is none",
-        WAIT,
-        r#"{ "agree": { "op": 1, "on": 3, "within": "1s", "index": "nxt" } }"#,
-    ),
-    (
-        "two things committed at once",
+        "committed with both op and index",
         WAIT,
         r#"{ "committed": { "op": 1, "index": 1, "on": 9, "within": "1s" } }"#,
     ),
-    ("an end that never comes", WAIT, r#"{ "repeat": { "steps": [ { "wait": "1s" } ] } }"#),
-    ("a wait for nobody", WAIT, r#"{ "finish": {} }"#),
+    ("repeat without times", WAIT, r#"{ "repeat": { "steps": [ { "wait": "1s" } ] } }"#),
+    ("finish without beside", WAIT, r#"{ "finish": {} }"#),
     (
-        "company that has company",
+        "beside and finish inside beside",
         WAIT,
         r#"{ "beside": { "programs": 2, "steps": [
       { "beside": { "steps": [ { "wait": "1s" } ] } }, { "finish": {} } ] } }"#,
     ),
     (
-        "a name that another program has bound",
+        "a variable used outside its beside block",
         WAIT,
         r#"{ "beside": { "steps": [ { "bind": { "L": "leader" } } ] } },
     { "crash": { "select": "$L" } }"#,
     ),
-    (
-        "a round where there are none",
-        WAIT,
-        r#"{ "if": { "round": [0], "steps": [ { "wait": "1s" } ] } }"#,
-    ),
+    ("round outside repeat", WAIT, r#"{ "if": { "round": [0], "steps": [ { "wait": "1s" } ] } }"#),
     (
         "two conditions at once",
         WAIT,
         r#"{ "if": { "alive": "<3", "connected": "<3",
       "steps": [ { "wait": "1s" } ] } }"#,
     ),
-    ("no try at all", WAIT, r#"{ "in_one_term": { "tries": 0, "steps": [ { "wait": "1s" } ] } }"#),
+    ("zero tries", WAIT, r#"{ "in_one_term": { "tries": 0, "steps": [ { "wait": "1s" } ] } }"#),
     (
-        "messages that no host sends to another",
+        "measure with client message kinds",
         WAIT,
         r#"{ "measure": { "count": "messages", "at_most": 1,
       "kinds": ["client-request"], "steps": [ { "wait": "1s" } ] } }"#,
     ),
     (
-        "a disk of nobody",
+        "expect_disk on an unknown host",
         WAIT,
         r#"{ "expect_disk": { "select": "n9", "files": [], "at_most": "2kB" } }"#,
     ),
     (
-        "an answer that comes too late and too soon",
+        "not_before greater than within",
         WAIT,
         r#"{ "ask": { "op": 1, "among": "$L", "not_before": "2s", "within": "1s" } }"#,
     ),
-    ("answers to nothing", WAIT, r#"{ "answered": { "ref": "many", "within": "1s" } }"#),
-    ("a memory of nobody", WAIT, r#"{ "expect_memory": { "select": "n9", "at_most": "2kB" } }"#),
-    ("a heal of no kind", WAIT, r#"{ "heal": { "kinds": [] } }"#),
-    ("a heal of a kind that is none", WAIT, r#"{ "heal": { "kinds": ["partitions"] } }"#),
+    ("answered with an unknown ref", WAIT, r#"{ "answered": { "ref": "many", "within": "1s" } }"#),
+    (
+        "expect_memory on an unknown host",
+        WAIT,
+        r#"{ "expect_memory": { "select": "n9", "at_most": "2kB" } }"#,
+    ),
+    ("heal with empty kinds", WAIT, r#"{ "heal": { "kinds": [] } }"#),
+    ("heal with an unknown kind", WAIT, r#"{ "heal": { "kinds": ["partitions"] } }"#),
 ];

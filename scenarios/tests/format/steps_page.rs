@@ -1,4 +1,4 @@
-//! `docs/reference/scripts.md`: the steps of scripts as a page.
+//! Generates `docs/reference/scripts.md`.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::faults_page::{sentence, table};
 
-/// A step of each verb, as JSON: a test reads them.
+/// A JSON example for each verb. A test checks that they parse.
 pub const STEP_EXAMPLES: &[(&str, &str)] = &[
     (
         "submit",

@@ -1,4 +1,4 @@
-//! Values with units: what is read, what is refused, and that what is written is read back.
+//! Parsing and formatting of values with units.
 
 use proptest::prelude::*;
 use seedbed_scenarios::format::{
@@ -18,7 +18,7 @@ fn durations_are_exact() {
     for wrong in
         ["10", "", "ms", "1.5ns", "-1s", "1e3s", "1..5s", ".5s", "5parsecs", "99999999999h"]
     {
-        assert!(read(wrong).is_err(), "{wrong} was read");
+        assert!(read(wrong).is_err(), "{wrong} was accepted");
     }
 }
 
@@ -29,7 +29,7 @@ fn chances_lie_between_zero_and_one() {
     assert_eq!(Chance::parse("50%").map(|chance| chance.parts), Ok(1 << 31));
     assert_eq!(Chance::parse("1%"), Chance::parse("0.01"));
     for wrong in ["101%", "1.5", "-1%", "%", "", "NaN", "inf", "1e-3", "5 %%"] {
-        assert!(Chance::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Chance::parse(wrong).is_err(), "{wrong} was accepted");
     }
     let above = Chance::from_ratio(5.0).expect_err("5 is above 1");
     assert!(above.contains("did you mean \"5%\"?"), "{above}");
@@ -49,21 +49,21 @@ fn other_units_are_exact() {
     assert_eq!(Bandwidth::parse("64 kbit"), Ok(Bandwidth(64_000)));
     assert_eq!(Bandwidth(1_500_000).to_string(), "1500kbit");
     for wrong in ["64", "0bit", "1.5bit", "mbit", "1Mbit", "1mbps", "-1bit", "99999999999gbit"] {
-        assert!(Bandwidth::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Bandwidth::parse(wrong).is_err(), "{wrong} was accepted");
     }
     for wrong in ["20", "1.5ppm", "ppm", "--2ppm", "9999999ppm"] {
-        assert!(Drift::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Drift::parse(wrong).is_err(), "{wrong} was accepted");
     }
     for wrong in ["50", "0/s", "50/0s", "50/", "/s", "50/year", "-1/s"] {
-        assert!(Rate::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Rate::parse(wrong).is_err(), "{wrong} was accepted");
     }
     for wrong in ["64", "1.5B", "KiB", "64kb"] {
-        assert!(Size::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Size::parse(wrong).is_err(), "{wrong} was accepted");
     }
 }
 
 #[test]
-fn comparisons_hold_or_do_not() {
+fn comparisons_parse_and_evaluate() {
     let holds = |text: &str, number| Comparison::parse(text).map(|c| c.holds(number));
     assert_eq!(holds("<3", 2), Ok(true));
     assert_eq!(holds("<3", 3), Ok(false));
@@ -73,12 +73,12 @@ fn comparisons_hold_or_do_not() {
     assert_eq!(holds(">= 3", 3), Ok(true));
     assert_eq!(holds(">3", 3), Ok(false));
     for wrong in ["3", "<", "<-1", "=>3", ""] {
-        assert!(Comparison::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Comparison::parse(wrong).is_err(), "{wrong} was accepted");
     }
 }
 
 #[test]
-fn selectors_are_told_apart_by_their_text() {
+fn selectors_parse_to_the_right_variant() {
     let bound = |name: &str, offset| Selector::Bound { name: name.to_owned(), offset };
     let named = |name: &str, offset| Selector::Named { name: name.to_owned(), offset };
     assert_eq!(Selector::parse("n12"), Ok(Selector::Host(12)));
@@ -89,13 +89,13 @@ fn selectors_are_told_apart_by_their_text() {
     assert_eq!(Selector::parse("n0"), Ok(named("n0", 0)));
     assert_eq!(Selector::parse("node"), Ok(named("node", 0)));
     for wrong in ["", "$", "+1", "leader+", "leader+x", "n1+1", "all+1", "a b", "1n"] {
-        assert!(Selector::parse(wrong).is_err(), "{wrong} was read");
+        assert!(Selector::parse(wrong).is_err(), "{wrong} was accepted");
     }
 }
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back(number: u64, parts in 0..=(1_u64 << 32), signed: i64) {
+    fn values_round_trip(number: u64, parts in 0..=(1_u64 << 32), signed: i64) {
         let time = Nanos(number);
         prop_assert_eq!(Nanos::parse(&time.to_string()), Ok(time));
         let chance = Chance { parts };
@@ -109,7 +109,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_is_too_strange(text in ".{0,20}") {
+    fn parsers_never_panic(text in ".{0,20}") {
         let _ = (Nanos::parse(&text), SignedNanos::parse(&text), Chance::parse(&text));
         let _ = (Size::parse(&text), Rate::parse(&text), Drift::parse(&text));
         let _ = (Selector::parse(&text), Comparison::parse(&text));

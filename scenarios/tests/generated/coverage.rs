@@ -1,4 +1,4 @@
-//! Which of all that the schema allows a scenario says.
+//! Measures which parts of the schema the generated scenarios cover.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,10 @@ use crate::fits::fits;
 use crate::knowledge::REGIONS;
 use crate::writer::{alternatives, definition, required, type_of};
 
-/// What can be said: `Crash.lose` for a key, `Latency: uniform` for one of several forms.
+/// Units of coverage. A form is a key (`Crash.lose`) or an alternative (`Latency: uniform`).
 pub type Forms = BTreeSet<String>;
 
-/// Everything that the schema allows.
+/// Returns all forms that the schema allows.
 pub fn possible(root: &Value) -> Forms {
     let mut found = Forms::new();
     possible_of(root, "Scenario", &mut found);
@@ -23,8 +23,8 @@ pub fn possible(root: &Value) -> Forms {
     found
 }
 
-/// What must be said so that the `wanted` forms can be, and those themselves: a key that may stand
-/// only in a certain fault is never written where that fault is not.
+/// Returns `wanted` and all forms that can enclose a wanted form. For example, the generator must
+/// choose a fault before it can write that fault's keys.
 pub fn leading_to(root: &Value, wanted: &Forms) -> Forms {
     let mut leading = wanted.clone();
     loop {
@@ -67,7 +67,7 @@ fn mentions(schema: &Value, owners: &BTreeSet<String>) -> bool {
     }
 }
 
-/// The forms of selectors, which are one pattern in the schema.
+/// The selector forms. The schema describes them with a single pattern, so they are listed here.
 const SELECTORS: [&str; 15] = [
     "host",
     "hosts",
@@ -104,7 +104,7 @@ fn possible_of(schema: &Value, owner: &str, found: &mut Forms) {
     }
 }
 
-/// What tells an alternative from its neighbours.
+/// Returns the name that distinguishes an alternative from its siblings.
 pub fn label(choice: &Value) -> String {
     if let Some(key) = required(choice).first() {
         return (*key).to_owned();
@@ -118,7 +118,7 @@ pub fn label(choice: &Value) -> String {
     type_of(choice).to_owned()
 }
 
-/// Notes what a value says that fits a schema.
+/// Adds the forms that `value` uses to `found`. `value` must match `schema`.
 pub fn note(value: &Value, schema: &Value, root: &Value, owner: &str, found: &mut Forms) {
     if let Some((name, definition)) = definition(root, schema) {
         if name == "Selector" {
@@ -150,7 +150,7 @@ pub fn note(value: &Value, schema: &Value, root: &Value, owner: &str, found: &mu
 }
 
 fn selector_form(text: &str) -> &'static str {
-    match Selector::parse(text).expect("what was accepted is a selector") {
+    match Selector::parse(text).expect("a loaded scenario has valid selectors") {
         Selector::Host(_) => "host",
         Selector::Hosts(..) => "hosts",
         Selector::Client(_) => "client",
@@ -167,7 +167,7 @@ fn selector_form(text: &str) -> &'static str {
         Selector::Named { offset: 0, .. } => "protocol's own",
         Selector::Named { .. } => "protocol's own+1",
         Selector::Role(_) | Selector::Zone(_) | Selector::Protocol { .. } => {
-            unreachable!("only validation knows these")
+            unreachable!("only validation creates these selectors")
         }
     }
 }

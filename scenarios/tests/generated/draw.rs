@@ -1,6 +1,6 @@
-//! What this test draws: the same on every machine, and nothing to do with the simulator's draws.
+//! A portable random number generator that is independent of the simulator's.
 
-/// A stream of drawn numbers (splitmix64).
+/// A splitmix64 generator.
 pub struct Draw(u64);
 
 impl Draw {
@@ -15,17 +15,17 @@ impl Draw {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number from `low` to `high`, both included.
+    /// Returns a number in `low..=high`.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.word() % (high - low + 1)
     }
 
-    /// True once in `times`, on average.
+    /// Returns true with probability `1 / times`.
     pub fn once_in(&mut self, times: u64) -> bool {
         self.between(1, times) == 1
     }
 
-    /// One of some things.
+    /// Returns a random element.
     pub fn one<'a, T>(&mut self, things: &'a [T]) -> &'a T {
         &things[self.between(0, things.len() as u64 - 1) as usize]
     }

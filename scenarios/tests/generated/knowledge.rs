@@ -1,19 +1,19 @@
-//! What a schema cannot say: names, times that lie in order, and keys that exclude each other.
+//! Constraints that the schema cannot express: valid names, ordered times and exclusive keys.
 
 use serde_json::{Map, Value, json};
 
-use crate::writer::{Part, Place, Writer, alternatives, definition, distinct, required};
+use crate::writer::{Part, WalkPosition, Writer, alternatives, definition, distinct, required};
 
-/// The keys that say when a fault happens.
+/// The keys that schedule a fault.
 const WHEN: [&str; 3] = ["at", "when", "every"];
 
-/// What every fault may have beside its own keys.
+/// The keys that all faults share.
 const COMMON: [&str; 8] = ["at", "when", "after", "every", "for", "name", "optional", "$comment"];
 
-/// Verbs that hold other steps.
+/// The script steps that contain other steps.
 const OUTER_STEPS: [&str; 6] = ["repeat", "chance", "if", "measure", "in_one_term", "beside"];
 
-/// The keys of which exactly one is written, where a schema only says that each may be.
+/// Keys that are optional in the schema, but of which exactly one is required.
 const ONE_OF: &[(&str, &[&str])] = &[
     ("NotCommitted", &["op", "ref", "index"]),
     ("Committed", &["op", "ref", "index"]),
@@ -25,17 +25,17 @@ const ONE_OF: &[(&str, &[&str])] = &[
     ("DiskFull", &["free", "capacity"]),
 ];
 
-/// The keys of which one or more are written: without any of them nothing is said.
+/// Keys of which at least one is required.
 const ANY_OF: &[(&str, &[&str])] = &[
     ("Slow", &["factor", "step"]),
     ("DiskSlow", &["factor", "by"]),
     ("DiskSettings", &["latency", "throughput", "capacity"]),
 ];
 
-/// Keys that are about a form of partition, and are none.
-const ASIDE: [&str; 2] = ["kinds", "flap"];
+/// Keys that modify a partition but do not define its shape.
+const PARTITION_MODIFIERS: [&str; 2] = ["kinds", "flap"];
 
-/// Keys that mean nothing without another one.
+/// `(key, other)`: `key` requires `other`.
 const ONLY_WITH: &[(&str, &str)] = &[
     ("reorder_by", "reorder"),
     ("correlation", "loss"),
@@ -43,22 +43,22 @@ const ONLY_WITH: &[(&str, &str)] = &[
     ("after", "when"),
 ];
 
-/// Settings of streams alone.
-const OF_STREAMS: [&str; 2] = ["dead_link", "retransmit"];
+/// Settings that apply only to the stream transport.
+const STREAM_KEYS: [&str; 2] = ["dead_link", "retransmit"];
 
-/// Zones bear the names of regions, so that a measured network can be laid over them.
+/// Zones are named after regions so that the measured latencies of `wan` apply to them.
 pub const REGIONS: [&str; 3] = ["virginia", "tokyo", "ireland"];
 
-/// Keys that mean nothing beside another one.
-const NOT_BESIDE: &[(&str, &str, &str)] = &[("Clog", "to", "select"), ("Unclog", "to", "select")];
+/// `(definition, key, other)`: `key` is not allowed together with `other`.
+const CONFLICTS: &[(&str, &str, &str)] = &[("Clog", "to", "select"), ("Unclog", "to", "select")];
 
 impl<'s> Writer<'s> {
-    /// Takes keys out of those wanted that exclude each other, and adds those of which one must be.
+    /// Removes conflicting keys from `wanted` and adds required ones.
     pub fn choose(
         &mut self,
         wanted: &mut Vec<&'s str>,
         properties: &'s Map<String, Value>,
-        place: Place<'s>,
+        place: WalkPosition<'s>,
     ) {
         if WHEN.iter().all(|key| properties.contains_key(*key)) {
             self.choose_time(wanted, properties, place);
@@ -67,12 +67,12 @@ impl<'s> Writer<'s> {
             .keys()
             .map(String::as_str)
             .filter(|key| place.owner == "Partition" && !COMMON.contains(key))
-            .filter(|key| !ASIDE.contains(key))
+            .filter(|key| !PARTITION_MODIFIERS.contains(key))
             .filter(|key| *key != "majorities_ring" || self.hosts.len() > 3)
             .filter(|key| *key != "clients" || self.clients > 0)
             .collect();
         if place.owner == "Partition" {
-            wanted.retain(|key| COMMON.contains(key) || ASIDE.contains(key));
+            wanted.retain(|key| COMMON.contains(key) || PARTITION_MODIFIERS.contains(key));
         }
         self.keep_one(wanted, &own, place);
         if self.submissions.is_empty() {
@@ -81,7 +81,7 @@ impl<'s> Writer<'s> {
         if !self.is_repeated {
             wanted.retain(|key| *key != "round");
         }
-        // Only beside the script something repeats until the script ends.
+        // A `repeat` may omit `times` only inside `beside`.
         if place.owner == "Repeat" && !self.is_beside && !wanted.contains(&"times") {
             wanted.push("times");
         }
@@ -104,7 +104,7 @@ impl<'s> Writer<'s> {
                 wanted.push(*self.draw.one(&keys));
             }
         }
-        for (owner, key, beside) in NOT_BESIDE {
+        for (owner, key, beside) in CONFLICTS {
             if place.owner == *owner && wanted.contains(beside) {
                 wanted.retain(|one| one != key);
             }
@@ -121,48 +121,48 @@ impl<'s> Writer<'s> {
             wanted.retain(|key| !["zones", "wan"].contains(key));
         }
         self.choose_transport(wanted, place);
-        // Only a crash that waits for a message waits for one of a kind.
+        // `kind` requires `"in": "send"`.
         if place.owner == "Crash" {
             self.crash_of_kind = wanted.contains(&"kind");
             if self.crash_of_kind && !wanted.contains(&"in") {
                 wanted.push("in");
             }
         }
-        // A client that loses a reply gets no index.
+        // Expect only one property of a reply, because several could contradict each other.
         if place.owner == "ExpectReply" {
             self.keep_one(wanted, &["accepted", "index", "ret"], place);
         }
     }
 
-    /// Streams deliver nothing twice, and have settings of their own.
-    fn choose_transport(&mut self, wanted: &mut Vec<&'s str>, place: Place<'s>) {
+    /// Streams do not allow `duplicate`, and datagrams do not allow stream settings.
+    fn choose_transport(&mut self, wanted: &mut Vec<&'s str>, place: WalkPosition<'s>) {
         if self.is_stream && ["NetworkSettings", "LinkSettings"].contains(&place.owner) {
             wanted.retain(|key| *key != "duplicate");
         }
         if place.owner == "NetworkSettings" {
             if !self.is_stream {
-                wanted.retain(|key| !OF_STREAMS.contains(key));
+                wanted.retain(|key| !STREAM_KEYS.contains(key));
             } else if !wanted.contains(&"transport") {
                 wanted.push("transport");
             }
         }
     }
 
-    /// Keeps one of some keys: mostly one that no scenario has said yet.
-    fn keep_one(&mut self, wanted: &mut Vec<&'s str>, keys: &[&'s str], place: Place<'s>) {
+    /// Leaves exactly one of `keys` in `wanted`, and prefers an uncovered one.
+    fn keep_one(&mut self, wanted: &mut Vec<&'s str>, keys: &[&'s str], place: WalkPosition<'s>) {
         if keys.is_empty() {
             return;
         }
         wanted.retain(|key| !keys.contains(key));
-        let is_missing = |key: &&&str| self.is_unsaid(place.owner, key);
+        let is_missing = |key: &&&str| self.is_uncovered(place.owner, key);
         let missing: Vec<&'s str> = keys.iter().filter(is_missing).copied().collect();
-        let unsaid = !missing.is_empty() && !self.draw.once_in(4);
-        let chosen: &'s str = self.draw.one::<&'s str>(if unsaid { &missing } else { keys });
+        let uncovered = !missing.is_empty() && !self.draw.once_in(4);
+        let chosen: &'s str = self.draw.one::<&'s str>(if uncovered { &missing } else { keys });
         wanted.push(chosen);
     }
 
-    /// Whether no scenario has said a key of a definition yet, or something inside it.
-    fn is_unsaid(&self, owner: &str, key: &str) -> bool {
+    /// Whether the key, or a key directly inside its value, is still uncovered.
+    fn is_uncovered(&self, owner: &str, key: &str) -> bool {
         let inner = &self.schema["$defs"][owner]["properties"][key];
         let inner = alternatives(inner).into_iter().chain([inner]);
         let inside = inner.filter_map(|schema| Some(definition(self.schema, schema)?.0));
@@ -171,38 +171,38 @@ impl<'s> Writer<'s> {
             || self.missing.iter().any(|form| inside.iter().any(|name| form.starts_with(name)))
     }
 
-    /// A fault says once when it happens, and a step of a script or a sequence never.
+    /// Chooses at most one scheduling key for a fault. Steps of scripts and sequences get none.
     fn choose_time(
         &mut self,
         wanted: &mut Vec<&'s str>,
         properties: &'s Map<String, Value>,
-        place: Place<'s>,
+        place: WalkPosition<'s>,
     ) {
         wanted.retain(|key| !WHEN.contains(key) && *key != "after");
         let is_missing = |key: &str| self.missing.contains(&format!("{}.{key}", place.owner));
         let lacks_after = is_missing("after");
-        let unsaid: Vec<&'s str> = WHEN.into_iter().filter(|way| is_missing(way)).collect();
+        let uncovered: Vec<&'s str> = WHEN.into_iter().filter(|way| is_missing(way)).collect();
         let waits_itself = place.owner == "MessageFault" && self.draw.once_in(3);
         if place.part != Part::Faults || waits_itself {
             return;
         }
-        let way = match unsaid.as_slice() {
+        let way = match uncovered.as_slice() {
             _ if lacks_after && self.draw.once_in(2) => "when",
             [] => *self.draw.one(&["at", "at", "when", "every"]),
-            unsaid => *self.draw.one(unsaid),
+            uncovered => *self.draw.one(uncovered),
         };
         wanted.push(way);
         if way == "when" && (lacks_after || self.draw.once_in(2)) {
             wanted.push("after");
         }
-        // A fault that is not let go stays until the heal: for most that would be long.
+        // Without `for`, a fault lasts until the heal. Most faults should be shorter.
         if properties.contains_key("for") && !wanted.contains(&"for") && !self.draw.once_in(4) {
             wanted.push("for");
         }
     }
 
-    /// A value of a definition whose schema says too little.
-    pub fn known_definition(&mut self, name: &str, place: Place<'s>) -> Option<Value> {
+    /// Generates a value if the definition has constraints beyond its schema.
+    pub fn known_definition(&mut self, name: &str, place: WalkPosition<'s>) -> Option<Value> {
         Some(match name {
             "Nanos" => json!(self.time(place)),
             "Targets" if (place.owner, place.key) == ("ClientCut", "select") => {
@@ -223,18 +223,18 @@ impl<'s> Writer<'s> {
             "Amount" => json!("10MB"),
             "Selector" => json!(self.selector(place)),
             "Targets" if place.owner.is_empty() && place.key == "zones" => {
-                // A host is in one zone.
+                // A host can belong to only one zone.
                 json!(format!("n{}", self.zones.len()))
             }
             "Fault" => self.fault(place),
             "Step" => self.step(place),
             "SequenceStep" if self.draw.once_in(3) => json!({ "wait": self.time(place) }),
-            "SequenceStep" => self.fault(Place { part: Part::Sequence, ..place }),
+            "SequenceStep" => self.fault(WalkPosition { part: Part::Sequence, ..place }),
             "Named" => self.workload(),
             "Check" => self.check(place),
             "End" => self.end(),
             "Shape" => json!(self.draw.between(12, 30) as f64 / 10.0),
-            // Most faults are beyond what some protocol tolerates.
+            // Most faults exceed the contract of some protocol.
             "Contract" if !self.draw.once_in(4) => json!("beyond"),
             "Nodes" if self.draw.once_in(2) && self.hosts.len() != 4 => json!(self.hosts.len()),
             "Nodes" => json!(self.hosts),
@@ -242,8 +242,8 @@ impl<'s> Writer<'s> {
         })
     }
 
-    /// A value of a key whose schema says too little.
-    pub fn known_key(&mut self, schema: &'s Value, place: Place<'s>) -> Option<Value> {
+    /// Generates a value if the key has constraints beyond its schema.
+    pub fn known_key(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Option<Value> {
         let names = self.names;
         Some(match (place.owner, place.key) {
             ("Condition", "milestone") | ("MilestoneCheck", "name") => {
@@ -299,7 +299,7 @@ impl<'s> Writer<'s> {
             (_, "params") => self.params(),
             ("ExpectDisk", "files") => json!(["log", "state"]),
             (_, "files") => json!(self.draw.one(&["log", "state"])),
-            // There are many kinds, and few faults draw from them.
+            // Few faults are `random`, so each needs several kinds to cover them all.
             ("RandomFaults", "kinds") if schema["type"] == "array" => {
                 let count = self.draw.between(2, 5);
                 let kinds = (0..count).map(|_| self.value(&schema["items"], place)).collect();
@@ -310,7 +310,7 @@ impl<'s> Writer<'s> {
             ("Partition", "groups") => self.groups(place),
             (_, "steps" | "else") if schema["type"] == "array" => {
                 let count = self.draw.between(1, 2);
-                let deeper = Place { depth: place.depth + 1, ..place };
+                let deeper = WalkPosition { depth: place.depth + 1, ..place };
                 (0..count).map(|_| self.value(&schema["items"], deeper)).collect()
             }
             ("Limits", "events") => json!(self.draw.between(150_000, 200_000)),
@@ -329,8 +329,8 @@ impl<'s> Writer<'s> {
         format!("{letter}{}", self.named)
     }
 
-    /// A key where keys are names.
-    pub fn key_of_map(&mut self, place: Place<'s>) -> String {
+    /// Generates a key for an object whose keys are names.
+    pub fn key_of_map(&mut self, place: WalkPosition<'s>) -> String {
         match place.key {
             "sometimes" => self.draw.one(&self.names.milestones).clone(),
             "zones" if place.owner == "NetworkSettings" => self.draw.one(&self.zones).clone(),
@@ -340,12 +340,12 @@ impl<'s> Writer<'s> {
                 name
             }
             "bind" => self.new_name("B"),
-            other => panic!("what are the keys of `{other}`?"),
+            other => panic!("add a key generator for `{other}` to `key_of_map`"),
         }
     }
 
-    /// A time that makes sense where it stands.
-    pub fn time(&mut self, place: Place<'_>) -> String {
+    /// Generates a time in a range that suits the current key.
+    pub fn time(&mut self, place: WalkPosition<'_>) -> String {
         let end = self.faults_end_ms;
         let (low, high) = match place.key {
             "at" => (300, end - 200),
@@ -376,8 +376,8 @@ impl<'s> Writer<'s> {
         }
     }
 
-    /// A selector that may stand here.
-    fn selector(&mut self, place: Place<'_>) -> String {
+    /// Generates a selector that is valid at `place`.
+    fn selector(&mut self, place: WalkPosition<'_>) -> String {
         let mut words: Vec<String> = vec!["all".to_owned()];
         words.extend(self.hosts.iter().cloned());
         if let [first, second, _, ..] = self.hosts.as_slice() {
@@ -402,8 +402,8 @@ impl<'s> Writer<'s> {
         self.draw.one(&words).clone()
     }
 
-    /// Groups of a partition: no host stands in two of them.
-    fn groups(&mut self, place: Place<'_>) -> Value {
+    /// Generates disjoint groups for a partition.
+    fn groups(&mut self, place: WalkPosition<'_>) -> Value {
         match self.draw.between(0, 3) {
             0 => json!([["n1"], ["n2", "n3"]]),
             1 => json!(["minority", "rest"]),
@@ -415,8 +415,8 @@ impl<'s> Writer<'s> {
         }
     }
 
-    /// A fault of a drawn kind.
-    pub fn fault(&mut self, place: Place<'s>) -> Value {
+    /// Generates a fault of a random kind.
+    pub fn fault(&mut self, place: WalkPosition<'s>) -> Value {
         let kinds: Vec<&'s Value> = alternatives(&self.schema["$defs"]["Fault"])
             .into_iter()
             .filter(|kind| match (place.part, required(kind)[0]) {
@@ -431,27 +431,27 @@ impl<'s> Writer<'s> {
             })
             .collect();
         let kind = self.pick(kinds, "Fault");
-        let place = Place { owner: "Fault", ..place };
+        let place = WalkPosition { owner: "Fault", ..place };
         self.fault_of(kind, place)
     }
 
-    /// A fault of a kind, by the kind's alternative in the schema.
-    pub fn fault_of(&mut self, kind: &'s Value, place: Place<'s>) -> Value {
+    /// Generates a fault from its schema alternative `kind`.
+    pub fn fault_of(&mut self, kind: &'s Value, place: WalkPosition<'s>) -> Value {
         let key = required(kind)[0];
-        json!({ key: self.value(&kind["properties"][key], Place { key, ..place }) })
+        json!({ key: self.value(&kind["properties"][key], WalkPosition { key, ..place }) })
     }
 
-    fn step(&mut self, place: Place<'s>) -> Value {
-        let place = Place { part: Part::Script, ..place };
+    fn step(&mut self, place: WalkPosition<'s>) -> Value {
+        let place = WalkPosition { part: Part::Script, ..place };
         let steps: Vec<&'s Value> = alternatives(&self.schema["$defs"]["Step"])
             .into_iter()
-            // What a service brings has no key of its own here.
+            // Skip service-defined steps, because the schema does not list their keys.
             .filter(|step| step.get("propertyNames").is_none())
             .filter(|step| {
                 let key = required(step).first().copied().unwrap_or_default();
                 match key {
                     "beside" if self.is_beside => false,
-                    "finish" => self.has_company && !self.is_beside,
+                    "finish" => self.has_beside_step && !self.is_beside,
                     _ => !OUTER_STEPS.contains(&key) || place.depth < 2,
                 }
             })
@@ -460,15 +460,15 @@ impl<'s> Writer<'s> {
         match required(step).first() {
             Some(key) => {
                 let inner = &step["properties"][*key];
-                let inner = self.inner_of_step(inner, Place { key, owner: "Step", ..place });
+                let inner = self.inner_of_step(inner, WalkPosition { key, owner: "Step", ..place });
                 json!({ *key: inner })
             }
             None => self.fault(place),
         }
     }
 
-    /// The inside of a step: what may stand there depends on what is around it.
-    fn inner_of_step(&mut self, schema: &'s Value, place: Place<'s>) -> Value {
+    /// Generates the body of a step, and tracks the enclosing `beside` and `repeat` steps.
+    fn inner_of_step(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Value {
         let around = (self.is_beside, self.is_repeated);
         let bound = (self.bound.clone(), self.submissions.clone());
         self.is_beside |= place.key == "beside";
@@ -476,10 +476,10 @@ impl<'s> Writer<'s> {
         let mut written = self.value(schema, place);
         (self.is_beside, self.is_repeated) = around;
         if place.key == "beside" {
-            self.has_company = true;
+            self.has_beside_step = true;
             (self.bound, self.submissions) = bound;
         }
-        // What never ends should not do a thousand things a second.
+        // Throttle unbounded loops.
         if place.key == "repeat" && written.get("times").is_none() {
             let steps = written["steps"].as_array_mut().expect("steps");
             steps.push(json!({ "wait": "150ms" }));
@@ -498,7 +498,7 @@ impl<'s> Writer<'s> {
                 written.insert(key.clone(), self.draw.one(values).clone());
             }
         }
-        // Without a rate a client never rests.
+        // Without a rate, a client sends its operations back to back.
         if let Some(rates) = options.get("rate") {
             written.insert("rate".to_owned(), self.draw.one(rates).clone());
         }
@@ -506,26 +506,26 @@ impl<'s> Writer<'s> {
         json!({ name: written })
     }
 
-    fn check(&mut self, place: Place<'s>) -> Value {
+    fn check(&mut self, place: WalkPosition<'s>) -> Value {
         let kinds = alternatives(&self.schema["$defs"]["Check"]);
         let names = self.names;
         let kind = self.pick(kinds, "Check");
         match required(kind).first() {
             Some(key) => {
-                let place = Place { owner: "Check", key, ..place };
+                let place = WalkPosition { owner: "Check", key, ..place };
                 json!({ *key: self.value(&kind["properties"][*key], place) })
             }
             None if kind["type"] == "string" => json!(self.draw.one(&names.checkers)),
             None => {
                 let band = &self.schema["$defs"]["Band"];
                 let band = self.pick(alternatives(band), "Band");
-                let band = self.value(band, Place { owner: "Band", ..place });
+                let band = self.value(band, WalkPosition { owner: "Band", ..place });
                 json!({ self.draw.one(&names.bounds): band })
             }
         }
     }
 
-    /// Some of the options that scenarios of the library give the protocol.
+    /// Picks some of the protocol params that library scenarios use.
     fn params(&mut self) -> Value {
         let names = self.names;
         let mut written = Map::new();
@@ -539,7 +539,7 @@ impl<'s> Writer<'s> {
 
     fn end(&mut self) -> Value {
         if self.heals {
-            // Not every protocol settles sooner.
+            // Some protocols need 3 s to settle.
             let mut end = json!({ "heal_at": format!("{}ms", self.faults_end_ms), "settle": "3s" });
             if self.draw.once_in(6) {
                 end["core_only"] = json!(true);

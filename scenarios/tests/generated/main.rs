@@ -1,7 +1,7 @@
 //! Random scenarios, generated from the schema, with and without injected mistakes.
 //!
-//! Most of the drawn ones must run to an end, none may panic, hang, or run otherwise the second
-//! time; and of those with a mistake, almost all must be refused at the place of the mistake.
+//! Most generated scenarios must run to completion. None may panic, hang or be non-deterministic.
+//! The loader must report at least 90 % of the injected mistakes at the right location.
 
 mod coverage;
 mod draw;
@@ -25,14 +25,14 @@ use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
 
 use crate::draw::Draw;
-use crate::mistakes::{Mistake, Sort};
+use crate::mistakes::{Mistake, MistakeKind};
 use crate::names::Names;
 use crate::text::Text;
 
-/// How many scenarios are written.
+/// The number of scenarios to generate.
 const SCENARIOS: u64 = 300;
 /// The maximum number of extra scenarios, generated to fill gaps in coverage.
-const ENCORES: u64 = 200;
+const EXTRA_SCENARIOS: u64 = 200;
 
 fn load(scenario: &Value, catalog: &Catalog) -> Result<LoadedScenario, Errors> {
     load_text(Path::new("generated.json"), &format!("{scenario:#}"), &[], catalog)
@@ -43,151 +43,154 @@ fn run_twice(plan: &RunPlan, seed: u64) -> RunRecord {
     let first = plan.run(seed, &RunOptions::default()).record;
     let traced = RunOptions { trace: TraceLevel::Full, history: true, ..RunOptions::default() };
     let second = plan.run(seed, &traced).record;
-    assert_eq!(first, second, "a traced run is another run");
+    assert_eq!(first, second, "the second, traced run gave a different record");
     first
 }
 
-/// What came of one scenario.
+/// The outcome of loading and running one scenario.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
+enum Outcome {
     Refused(String),
     Ended(Verdict),
-    /// A limit, or something else that says nothing.
-    Cut(String),
+    /// The run reached a limit.
+    ReachedLimit(String),
 }
 
-fn fate_of(registry: &Registry, catalog: &Catalog, scenario: &Value, number: u64) -> Fate {
+fn load_and_run(registry: &Registry, catalog: &Catalog, scenario: &Value, number: u64) -> Outcome {
     let loaded = match load(scenario, catalog) {
         Ok(loaded) => loaded,
         Err(errors) => {
             let report = &errors.reports()[0];
-            return Fate::Refused(format!("{}: {}", report.path, report.message));
+            return Outcome::Refused(format!("{}: {}", report.path, report.message));
         }
     };
     let plan = match registry.plans(&loaded.scenario) {
         Ok(plans) => plans.into_iter().next().expect("a plan for the one protocol"),
-        Err(error) => return Fate::Refused(error.to_string()),
+        Err(error) => return Outcome::Refused(error.to_string()),
     };
     let record = run_twice(&plan, number);
     let property = record.property.unwrap_or_default();
     assert_ne!(property, "node-panicked", "{:?}", record.message);
     match record.verdict {
-        Verdict::Unknown if property == "limits" => Fate::Cut(property),
-        ended => Fate::Ended(ended),
+        Verdict::Unknown if property == "limits" => Outcome::ReachedLimit(property),
+        ended => Outcome::Ended(ended),
     }
 }
 
-/// Counts, by what is counted.
 type Tally<K> = BTreeMap<K, u64>;
 
 fn count<K: Ord>(tally: &mut Tally<K>, key: K) {
     *tally.entry(key).or_default() += 1;
 }
 
-/// What the schema allows and no scenario here can say.
-const UNSAID: &[(&str, &str)] = &[
-    ("Scenario.$schema", "it is for editors"),
-    ("Scenario.extends", "the test for it is in `format`"),
-    ("Scenario.inputs", "Raft keeps no files"),
+/// Forms that the generator cannot cover, each with the reason.
+const EXEMPT_FORMS: &[(&str, &str)] = &[
+    ("Scenario.$schema", "only editors use it"),
+    ("Scenario.extends", "the `format` tests cover it"),
+    ("Scenario.inputs", "Raft takes no input files"),
     ("Nodes: object", "no protocol of the registry has host roles yet"),
-    ("Protocols: array", "there is only one protocol yet that offers its service"),
-    ("Step: object", "no service of the registry has verbs of its own yet"),
+    ("Protocols: array", "the generator uses only one protocol"),
+    ("Step: object", "the generator skips service-defined steps"),
 ];
 
-/// What describes files that a run is given. Raft, whose scenarios these are, keeps none: the
-/// sample and the errors of `format` have them, and so have the scenarios of MapReduce.
-const OF_INPUTS: [&str; 4] = ["Input", "RandomText", "Numbers", "Blank"];
+/// Definitions of input files, which Raft does not use. The `format` tests and the MapReduce
+/// scenarios cover them.
+const INPUT_DEFINITIONS: [&str; 4] = ["Input", "RandomText", "Numbers", "Blank"];
 
-/// Whether a form needs no scenario that says it.
-fn is_excused(form: &str) -> bool {
+/// Whether a form is exempt from coverage.
+fn is_exempt(form: &str) -> bool {
     let (owner, _) = form.split_once([':', '.']).unwrap_or((form, ""));
-    // Where `$comment` is the only key beside one that names the thing, it is written by hand.
+    // The generator builds single-key objects, such as faults, without `$comment`.
     form.ends_with(".$comment")
-        || OF_INPUTS.contains(&owner)
-        || UNSAID.iter().any(|(unsaid, _)| *unsaid == form)
+        || INPUT_DEFINITIONS.contains(&owner)
+        || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)
 }
 
-/// What came of some of the scenarios.
+/// The outcomes and coverage of a batch of scenarios.
 #[derive(Default)]
-struct Harvest {
-    fates: Tally<Fate>,
-    said: coverage::Forms,
+struct Batch {
+    outcomes: Tally<Outcome>,
+    covered: coverage::Forms,
 }
 
-/// Writes and runs scenarios until they have said all that is wanted. Each prefers what leads to a
-/// form that none before it has said.
-fn harvest(numbers: impl Iterator<Item = u64>, mut wanted: coverage::Forms) -> Harvest {
+/// Generates and runs one scenario per number, and stops early once `wanted` is covered. Each
+/// scenario prefers choices that lead to uncovered forms.
+fn run_batch(numbers: impl Iterator<Item = u64>, mut wanted: coverage::Forms) -> Batch {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let catalog = registry.catalog();
     let schema = schema();
     let names = Names::new(&catalog, "raft");
-    let mut harvest = Harvest::default();
+    let mut batch = Batch::default();
     let mut missing = coverage::leading_to(&schema, &wanted);
     for number in numbers {
         if wanted.is_empty() {
             break;
         }
         let scenario = scenario::write(&schema, &names, number, &missing);
-        let run = || fate_of(&registry, &catalog, &scenario, number);
-        let fate = catch_unwind(AssertUnwindSafe(run))
+        let run = || load_and_run(&registry, &catalog, &scenario, number);
+        let outcome = catch_unwind(AssertUnwindSafe(run))
             .unwrap_or_else(|_| panic!("scenario {number} panics:\n{scenario:#}"));
-        if matches!(fate, Fate::Ended(_)) {
-            coverage::note(&scenario, &schema, &schema, "Scenario", &mut harvest.said);
+        if matches!(outcome, Outcome::Ended(_)) {
+            coverage::note(&scenario, &schema, &schema, "Scenario", &mut batch.covered);
             let left = wanted.len();
-            wanted.retain(|form| !harvest.said.contains(form));
+            wanted.retain(|form| !batch.covered.contains(form));
             if wanted.len() < left {
                 missing = coverage::leading_to(&schema, &wanted);
             }
         }
-        count(&mut harvest.fates, fate);
+        count(&mut batch.outcomes, outcome);
     }
-    harvest
+    batch
 }
 
-/// The same with two threads, each of which has every other number.
-fn harvest_both(numbers: Range<u64>, wanted: &coverage::Forms) -> Harvest {
-    let mut all = Harvest::default();
+/// Like [`run_batch`], but two threads take alternate numbers.
+fn run_batch_in_parallel(numbers: Range<u64>, wanted: &coverage::Forms) -> Batch {
+    let mut all = Batch::default();
     std::thread::scope(|scope| {
         let halves = [0, 1].map(|first| {
             let numbers = (numbers.start + first..numbers.end).step_by(2);
-            scope.spawn(move || harvest(numbers, wanted.clone()))
+            scope.spawn(move || run_batch(numbers, wanted.clone()))
         });
         for half in halves {
             let half = half.join().expect("no scenario panics");
-            half.fates.into_iter().for_each(|(fate, n)| *all.fates.entry(fate).or_default() += n);
-            all.said.extend(half.said);
+            half.outcomes
+                .into_iter()
+                .for_each(|(outcome, n)| *all.outcomes.entry(outcome).or_default() += n);
+            all.covered.extend(half.covered);
         }
     });
     all
 }
 
 #[test]
-fn scenarios_drawn_from_the_schema_run_to_an_end() {
-    let mut unsaid = coverage::possible(&schema());
-    unsaid.retain(|form| !is_excused(form));
-    let possible = unsaid.len();
-    let Harvest { fates, mut said } = harvest_both(0..SCENARIOS, &unsaid);
-    unsaid.retain(|form| !said.contains(form));
-    said.extend(harvest_both(SCENARIOS..SCENARIOS + ENCORES, &unsaid).said);
-    unsaid.retain(|form| !said.contains(form));
-    let of = |wanted: fn(&Fate) -> bool| -> u64 {
-        fates.iter().filter(|(fate, _)| wanted(fate)).map(|(_, count)| count).sum()
+fn generated_scenarios_complete_and_cover_the_schema() {
+    let mut uncovered = coverage::possible(&schema());
+    uncovered.retain(|form| !is_exempt(form));
+    let possible = uncovered.len();
+    let Batch { outcomes, mut covered } = run_batch_in_parallel(0..SCENARIOS, &uncovered);
+    uncovered.retain(|form| !covered.contains(form));
+    covered
+        .extend(run_batch_in_parallel(SCENARIOS..SCENARIOS + EXTRA_SCENARIOS, &uncovered).covered);
+    uncovered.retain(|form| !covered.contains(form));
+    let of = |wanted: fn(&Outcome) -> bool| -> u64 {
+        outcomes.iter().filter(|(outcome, _)| wanted(outcome)).map(|(_, count)| count).sum()
     };
-    let ended = of(|fate| matches!(fate, Fate::Ended(_)));
-    let cut = of(|fate| matches!(fate, Fate::Cut(_)));
-    let all: u64 = fates.values().sum();
-    println!("{fates:#?}\n{ended} of {all} run to an end");
-    assert!(ended * 100 >= all * 60, "{ended} of {all} run to an end: {fates:#?}");
-    assert_eq!(cut, 0, "a scenario of a few seconds has no end: {fates:#?}");
-    println!("{} forms of {possible} were said", possible - unsaid.len());
-    assert!(unsaid.is_empty(), "no scenario that ran says {unsaid:#?}");
+    let ended = of(|outcome| matches!(outcome, Outcome::Ended(_)));
+    let limited = of(|outcome| matches!(outcome, Outcome::ReachedLimit(_)));
+    let all: u64 = outcomes.values().sum();
+    println!("{outcomes:#?}\n{ended} of {all} completed");
+    assert!(ended * 100 >= all * 60, "only {ended} of {all} completed: {outcomes:#?}");
+    assert_eq!(limited, 0, "a short scenario reached a limit: {outcomes:#?}");
+    println!("covered {} of {possible} forms", possible - uncovered.len());
+    assert!(uncovered.is_empty(), "no completed scenario covers {uncovered:#?}");
     let stale: Vec<&str> =
-        UNSAID.iter().map(|(form, _)| *form).filter(|form| said.contains(*form)).collect();
-    assert!(stale.is_empty(), "take out of UNSAID what is said now: {stale:?}");
+        EXEMPT_FORMS.iter().map(|(form, _)| *form).filter(|form| covered.contains(*form)).collect();
+    assert!(stale.is_empty(), "remove these covered forms from EXEMPT_FORMS: {stale:?}");
 }
 
-/// Whether a mistake is reported where it is, with the word that is wrong; else what is said.
-fn judge(mistake: &Mistake, catalog: &Catalog) -> Result<(), String> {
+/// Checks that the loader reports the mistake with the right path, line and word. Otherwise returns
+/// the actual reports.
+fn check_report(mistake: &Mistake, catalog: &Catalog) -> Result<(), String> {
     let text = Text::new(&mistake.scenario);
     let Err(errors) = load_text(Path::new("mistake.json"), &text.text, &[], catalog) else {
         return Err("accepted".to_owned());
@@ -203,30 +206,30 @@ fn judge(mistake: &Mistake, catalog: &Catalog) -> Result<(), String> {
 }
 
 #[test]
-fn mistakes_are_refused_where_they_are() {
+fn mistakes_are_reported_at_their_location() {
     let catalog = Registry::from_iter(seedbed_protocols::standard()).catalog();
     let schema = schema();
     let names = Names::new(&catalog, "raft");
-    let mut made: Tally<Sort> = Tally::new();
-    let mut wrong: Tally<Sort> = Tally::new();
+    let mut made: Tally<MistakeKind> = Tally::new();
+    let mut wrong: Tally<MistakeKind> = Tally::new();
     for number in 0..SCENARIOS {
         let scenario = scenario::write(&schema, &names, number, &coverage::Forms::new());
         if load(&scenario, &catalog).is_err() {
             continue;
         }
         let mut draw = Draw::new(number);
-        for sort in Sort::ALL {
-            let Some(mistake) = mistakes::make(&scenario, &schema, sort, &mut draw) else {
+        for kind in MistakeKind::ALL {
+            let Some(mistake) = mistakes::make(&scenario, &schema, kind, &mut draw) else {
                 continue;
             };
-            count(&mut made, sort);
-            if let Err(said) = judge(&mistake, &catalog) {
-                println!("{number} {sort:?} at {}: {said}", mistake.place);
-                count(&mut wrong, sort);
+            count(&mut made, kind);
+            if let Err(reports) = check_report(&mistake, &catalog) {
+                println!("{number} {kind:?} at {}: {reports}", mistake.place);
+                count(&mut wrong, kind);
             }
         }
     }
-    println!("made {made:?}, not refused where they are {wrong:?}");
+    println!("injected {made:?}, misreported {wrong:?}");
     let (made, wrong): (u64, u64) = (made.values().sum(), wrong.values().sum());
-    assert!(made > 1_000 && wrong * 10 <= made, "{wrong} of {made} are not refused where they are");
+    assert!(made > 1_000 && wrong * 10 <= made, "{wrong} of {made} mistakes were misreported");
 }

@@ -1,4 +1,4 @@
-//! Puts one mistake into a scenario that is right, and says where it must be reported.
+//! Injects one mistake into a valid scenario and predicts where the loader reports it.
 
 use seedbed_scenarios::format::{Path, Segment};
 use serde_json::{Map, Value, json};
@@ -7,75 +7,74 @@ use crate::draw::Draw;
 use crate::fits::fits;
 use crate::writer::{alternatives, definition, required, type_of};
 
-/// What is done wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sort {
-    /// A value of another JSON type than any that is allowed there.
+pub enum MistakeKind {
+    /// A value of a JSON type that is not allowed there.
     WrongType,
-    /// A name that nothing has.
+    /// An unknown name.
     WrongName,
     /// A number or a time that is too small, too large, or without its unit.
     OutOfRange,
-    /// A key that must be there is not.
+    /// A required key is missing.
     MissingKey,
-    /// A key that nothing knows.
+    /// An unknown key.
     ExtraKey,
     /// A wrong letter in a key.
     Typo,
 }
 
-impl Sort {
-    pub const ALL: [Sort; 6] = [
-        Sort::WrongType,
-        Sort::WrongName,
-        Sort::OutOfRange,
-        Sort::MissingKey,
-        Sort::ExtraKey,
-        Sort::Typo,
+impl MistakeKind {
+    pub const ALL: [MistakeKind; 6] = [
+        MistakeKind::WrongType,
+        MistakeKind::WrongName,
+        MistakeKind::OutOfRange,
+        MistakeKind::MissingKey,
+        MistakeKind::ExtraKey,
+        MistakeKind::Typo,
     ];
 }
 
 /// A scenario with a mistake in it.
 pub struct Mistake {
     pub scenario: Value,
-    /// Where it must be reported: exactly there.
+    /// The exact path that the error must have.
     pub place: Path,
-    /// A word that the report must name, if there is one.
+    /// A word that the error message must contain.
     pub word: Option<String>,
 }
 
-/// A place in a scenario where something can be done wrong.
+/// A location where a mistake can be injected.
 #[derive(Clone, Debug)]
 struct Site<'s> {
     path: Path,
-    /// The schema of what stands there, references followed as far as there is one alternative.
+    /// The value's schema. References are resolved up to the first choice between alternatives.
     schema: &'s Value,
-    /// The innermost definition that the value itself is of.
+    /// The name of the innermost definition that contains the value.
     definition: &'s str,
-    /// The innermost key above.
+    /// The last key of `path`.
     key: String,
 }
 
-/// One mistake of a sort, if the scenario has a place for it.
-pub fn make(scenario: &Value, root: &Value, sort: Sort, draw: &mut Draw) -> Option<Mistake> {
+/// Injects one mistake of the given kind. Returns `None` if it finds no suitable site.
+pub fn make(scenario: &Value, root: &Value, kind: MistakeKind, draw: &mut Draw) -> Option<Mistake> {
     let mut sites = Vec::new();
     find_sites(scenario, root, (root, ""), &Path::root(), root, &mut sites);
-    // A few attempts: not every place has room for every mistake.
+    // Retry, because not every site suits every kind of mistake.
     (0..40).find_map(|_| {
         let site = draw.one(&sites).clone();
-        let value = site.path.find(scenario).expect("the site is there").clone();
-        match sort {
-            Sort::WrongType => wrong_type(scenario, &site, root, draw),
-            Sort::WrongName => wrong_name(scenario, &site, &value),
-            Sort::OutOfRange => out_of_range(scenario, &site, &value, draw),
-            Sort::MissingKey => missing_key(scenario, &site, &value, root, draw),
-            Sort::ExtraKey => extra_key(scenario, &site, &value),
-            Sort::Typo => typo(scenario, &site, &value, draw),
+        let value = site.path.find(scenario).expect("the site exists").clone();
+        match kind {
+            MistakeKind::WrongType => wrong_type(scenario, &site, root, draw),
+            MistakeKind::WrongName => wrong_name(scenario, &site, &value),
+            MistakeKind::OutOfRange => out_of_range(scenario, &site, &value, draw),
+            MistakeKind::MissingKey => missing_key(scenario, &site, &value, root, draw),
+            MistakeKind::ExtraKey => extra_key(scenario, &site, &value),
+            MistakeKind::Typo => typo(scenario, &site, &value, draw),
         }
     })
 }
 
-/// Every value that the schema knows more of than that it may be anything.
+/// Collects every value that the schema constrains.
 fn find_sites<'s>(
     value: &Value,
     schema: &'s Value,
@@ -87,12 +86,13 @@ fn find_sites<'s>(
     if let Some((name, definition)) = definition(root, schema) {
         return find_sites(value, definition, (definition, name), path, root, sites);
     }
-    // Of alternatives the one that is written; what stands there may be any of them, though.
+    // Descend into the matching alternative. The site keeps the schema with all alternatives,
+    // because a replacement is valid if it matches any of them.
     let choices = alternatives(schema);
     let is_top = path.0.is_empty();
     if let Some(chosen) = choices.iter().find(|one| fits(value, one, root)).filter(|_| !is_top) {
         let (inner, name) = match definition(root, chosen) {
-            // `"n1"` is a selector among several, but as wrong as a list is.
+            // Use the inner definition's name, such as `Selector` for `"n1"` in `Targets`.
             Some((inner_name, inner)) => (inner, inner_name),
             None => (*chosen, name),
         };
@@ -124,7 +124,7 @@ fn find_sites<'s>(
     }
 }
 
-/// The scenario with another value at a path.
+/// Returns a copy of the scenario with `value` at `path`.
 fn with(scenario: &Value, path: &Path, value: Value) -> Value {
     let mut changed = scenario.clone();
     *at(&mut changed, path) = value;
@@ -175,7 +175,7 @@ fn wrong_type(scenario: &Value, site: &Site<'_>, root: &Value, draw: &mut Draw) 
     is_wrong.then(|| replaced(scenario, site, value.clone())).flatten()
 }
 
-/// Keys whose values are names that others give.
+/// Keys whose values refer to names that are defined elsewhere.
 const NAME_KEYS: [&str; 4] = ["kind", "milestone", "property", "ref"];
 
 fn wrong_name(scenario: &Value, site: &Site<'_>, value: &Value) -> Option<Mistake> {
@@ -191,7 +191,7 @@ fn wrong_name(scenario: &Value, site: &Site<'_>, value: &Value) -> Option<Mistak
     replaced(scenario, site, json!(format!("{text}zzz")))
 }
 
-/// What is wrong for each sort of value.
+/// Returns invalid values for the site's type.
 fn wrong_values(site: &Site<'_>) -> Vec<Value> {
     let mut found = match site.definition {
         "Nanos" => vec![json!("5"), json!("-5ms"), json!("5 parsecs"), json!("")],
@@ -225,7 +225,7 @@ fn out_of_range(
     value: &Value,
     draw: &mut Draw,
 ) -> Option<Mistake> {
-    // A value that is one of several forms is no longer of its form when it is wrong.
+    // Replacing an object or array with a scalar would select a different alternative.
     if value.is_object() || value.is_array() {
         return None;
     }
@@ -233,7 +233,7 @@ fn out_of_range(
     (!wrong.is_empty()).then(|| replaced(scenario, site, draw.one(&wrong).clone())).flatten()
 }
 
-/// The alternative of a schema that a value is written in.
+/// Returns the schema alternative that `value` matches.
 fn written_form<'s>(site: &Site<'s>, value: &Value, root: &'s Value) -> &'s Value {
     let choices = alternatives(site.schema);
     let chosen = choices.into_iter().find(|one| fits(value, one, root)).unwrap_or(site.schema);
@@ -263,7 +263,7 @@ fn missing_key(
     Some(Mistake { word, ..replaced(scenario, site, Value::Object(fields))? })
 }
 
-/// Whether an object is one that names its one key.
+/// Whether `value` is an object whose single key selects a variant.
 fn has_one_key(value: &Value, site: &Site<'_>) -> bool {
     let of_one =
         ["Fault", "Step", "SequenceStep", "Latency", "Condition", "Check", "Named", "Band"];
@@ -280,7 +280,7 @@ fn extra_key(scenario: &Value, site: &Site<'_>, value: &Value) -> Option<Mistake
     let mistake = replaced(scenario, site, Value::Object(fields))?;
     let word = Some("superfluous".to_owned());
     if has_one_key(value, site) {
-        // Which of the two is one too many only the author knows.
+        // The loader cannot tell which of the two keys is the extra one.
         return Some(Mistake { word: None, ..mistake });
     }
     Some(Mistake { place: site.path.key("superfluous"), word, ..mistake })
@@ -288,7 +288,7 @@ fn extra_key(scenario: &Value, site: &Site<'_>, value: &Value) -> Option<Mistake
 
 fn typo(scenario: &Value, site: &Site<'_>, value: &Value, draw: &mut Draw) -> Option<Mistake> {
     let mut fields = value.as_object()?.clone();
-    // Names that the author chooses are right whatever they are.
+    // These keys are user-defined names, so any spelling is valid.
     if ["zones", "bind"].contains(&site.key.as_str()) {
         return None;
     }

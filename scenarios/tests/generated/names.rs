@@ -1,5 +1,5 @@
-//! What a generated scenario may name: all of it from the registry, so that what is added there is
-//! drawn here without a word.
+//! The names that generated scenarios can use. They come from the registry and the library, so the
+//! generator picks up new names automatically.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::format::{Catalog, Entry, Fault};
 use serde_json::Value;
 
-/// The names that a protocol gives a scenario.
+/// The names that are valid in scenarios of one protocol.
 pub struct Names {
     pub protocol: String,
     pub selectors: Vec<String>,
@@ -20,11 +20,11 @@ pub struct Names {
     /// Bounds, which take a band.
     pub bounds: Vec<String>,
     pub measures: Vec<String>,
-    /// `params` that the scenarios of the library use, key by key.
+    /// The values that library scenarios use for each key of `params`.
     pub params: BTreeMap<String, Vec<Value>>,
-    /// Workloads that the scenarios of the library use: the name, and key by key the options.
+    /// The option values that library scenarios use, by workload name and option.
     pub workloads: BTreeMap<String, BTreeMap<String, Vec<Value>>>,
-    /// The examples of the catalogue of faults, by the fault's name: alone, without other faults.
+    /// The example from each fault's manual, by fault name.
     pub examples: BTreeMap<String, Vec<Value>>,
 }
 
@@ -33,7 +33,7 @@ fn names(entries: &[Entry]) -> Vec<String> {
 }
 
 impl Names {
-    /// The names of one protocol, and what its folder of the library uses.
+    /// Collects the names of `protocol` and the option values from its library folder.
     pub fn new(catalog: &Catalog, protocol: &str) -> Names {
         let entry = &catalog.protocols[protocol];
         let service = entry.service.as_ref().map(|service| &catalog.services[service]);
@@ -71,7 +71,7 @@ impl Names {
         found
     }
 
-    /// Takes note of what only the protocol or its service can say is right.
+    /// Records a scenario's params and workload options, which the schema does not describe.
     fn learn(&mut self, scenario: &Value) {
         for (key, value) in scenario["params"].as_object().into_iter().flatten() {
             note(self.params.entry(key.clone()).or_default(), value);
@@ -93,7 +93,7 @@ fn note(known: &mut Vec<Value>, value: &Value) {
     }
 }
 
-/// Every JSON file below a folder, in the order of their names.
+/// Returns all JSON files below `folder`, sorted by path.
 pub fn json_files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];

@@ -1,4 +1,4 @@
-//! A scenario as a whole, written in the order in which one part needs another.
+//! Generates the top level of a scenario.
 
 use seedbed_scenarios::format::Fault;
 use serde_json::{Map, Value, json};
@@ -6,10 +6,9 @@ use serde_json::{Map, Value, json};
 use crate::coverage::Forms;
 use crate::draw::Draw;
 use crate::names::Names;
-use crate::writer::{Part, Place, Writer, alternatives, required};
+use crate::writer::{Part, WalkPosition, Writer, alternatives, required};
 
-/// Keys at the top in the order in which they are written: each before those that depend on it.
-/// What the schema has beyond these comes after them.
+/// The top-level keys in dependency order. Other keys of the schema are generated after these.
 const ORDER: [&str; 17] = [
     "params",
     "nodes",
@@ -30,11 +29,11 @@ const ORDER: [&str; 17] = [
     "limits",
 ];
 
-/// Keys at the top that are the same in all, or that a text on its own, or Raft, has no use for.
+/// Top-level keys that are not random: the generator sets them directly or omits them.
 const FIXED: [&str; 8] =
     ["$schema", "$comment", "extends", "format_version", "name", "about", "protocol", "inputs"];
 
-/// Writes the scenario of a number; what no other has said yet is drawn more often.
+/// Generates the scenario for seed `number`, and prefers the forms in `missing`.
 pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Value {
     let mut draw = Draw::new(number);
     let faults_end_ms = draw.between(2_500, 4_500);
@@ -59,7 +58,7 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
         bound: Vec::new(),
         submissions: Vec::new(),
         is_beside: false,
-        has_company: false,
+        has_beside_step: false,
         is_repeated: false,
         named: 0,
         missing,
@@ -87,13 +86,13 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
     scenario
 }
 
-fn place(key: &str) -> Place<'_> {
+fn place(key: &str) -> WalkPosition<'_> {
     let part = match key {
         "faults" => Part::Faults,
         "script" => Part::Script,
         _ => Part::Fixed,
     };
-    Place { part, owner: "", key, depth: 0 }
+    WalkPosition { part, owner: "", key, depth: 0 }
 }
 
 fn is_wanted(key: &str, writer: &mut Writer<'_>) -> bool {
@@ -102,14 +101,15 @@ fn is_wanted(key: &str, writer: &mut Writer<'_>) -> bool {
         "spare" => writer.draw.once_in(4),
         "workloads" => !writer.draw.once_in(4),
         "contract" => !writer.draw.once_in(6),
-        _ => writer.is_wanted(key, Place { owner: "Scenario", ..place(key) }),
+        _ => writer.is_wanted(key, WalkPosition { owner: "Scenario", ..place(key) }),
     }
 }
 
 impl<'s> Writer<'s> {
-    /// Some faults: the first of a kind whose turn it is, the others drawn.
+    /// Generates one fault of `kind`, sometimes its example, and up to two random faults.
     fn faults(&mut self, fields: &mut Map<String, Value>, kind: &'s Value) {
-        let mut faults = vec![self.fault_of(kind, Place { owner: "Fault", ..place("faults") })];
+        let mut faults =
+            vec![self.fault_of(kind, WalkPosition { owner: "Fault", ..place("faults") })];
         if self.draw.once_in(4) {
             faults.extend(self.example(fields, required(kind)[0]));
         }
@@ -119,7 +119,8 @@ impl<'s> Writer<'s> {
         fields.insert("faults".to_owned(), Value::Array(faults));
     }
 
-    /// The faults of the catalogue's example, if the scenario has, or can have, what it needs.
+    /// Returns the example faults from the manual and adds the fields that they need. Returns no
+    /// faults if the example does not suit the scenario.
     fn example(&mut self, fields: &mut Map<String, Value>, kind: &str) -> Vec<Value> {
         let manual = Fault::MANUALS.iter().find(|(name, _)| *name == kind);
         let (_, manual) = manual.expect("every kind has a manual");

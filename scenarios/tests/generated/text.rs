@@ -1,11 +1,11 @@
-//! A scenario as a text with one entry a line, and which line each entry has.
+//! Formats a scenario with one entry per line, and records each entry's line number.
 
 use std::collections::BTreeMap;
 
 use seedbed_scenarios::format::Path;
 use serde_json::Value;
 
-/// The text, and the lines (from 1) by path.
+/// JSON text with the 1-based line number of each path.
 pub struct Text {
     pub text: String,
     lines: BTreeMap<Path, usize>,
@@ -19,7 +19,7 @@ impl Text {
         written
     }
 
-    /// The line on which an entry stands: that of its key, if it has one.
+    /// Returns the line on which the entry at `path` starts.
     pub fn line(&self, path: &Path) -> usize {
         *self.lines.get(path).unwrap_or_else(|| panic!("no `{path}` in\n{}", self.text))
     }

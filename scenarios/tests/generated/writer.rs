@@ -1,8 +1,7 @@
-//! Writes scenarios by walking the JSON schema.
+//! Generates scenarios by walking the JSON schema.
 //!
-//! The walk knows nothing of what it writes: a key that the schema gains is written here from then
-//! on. What a schema cannot say (which names there are, that a fault lies before the heal, that two
-//! keys exclude each other) is in `knowledge.rs`.
+//! The walk is generic, so it picks up new keys automatically. `knowledge.rs` adds the constraints
+//! that the schema cannot express.
 
 use seedbed_scenarios::format::Nanos;
 use serde_json::{Map, Value, json};
@@ -11,29 +10,28 @@ use crate::coverage::{Forms, label};
 use crate::draw::Draw;
 use crate::names::Names;
 
-/// In which part of a scenario the walk is: what a selector may say, and whether a fault says when,
-/// depends on it.
+/// A section of a scenario. It determines the valid selectors and whether faults need a start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// What is fixed before the run: zones, hosts, links.
+    /// Static configuration, such as zones, hosts and links.
     Fixed,
-    /// The faults, which say when they happen.
+    /// The top-level faults, which have a start time or a trigger.
     Faults,
     /// The steps of a sequence.
     Sequence,
-    /// A script.
+    /// The steps of the script.
     Script,
 }
 
-/// Where the walk is.
+/// The current position of the walk.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'s> {
+pub struct WalkPosition<'s> {
     pub part: Part,
     /// The definition whose properties are being written; empty at the top.
     pub owner: &'s str,
     /// The innermost key.
     pub key: &'s str,
-    /// How many steps hold this one.
+    /// The number of enclosing steps.
     pub depth: u32,
 }
 
@@ -45,14 +43,14 @@ pub struct Writer<'s> {
     pub schema: &'s Value,
     pub names: &'s Names,
     pub draw: Draw,
-    /// The hosts that the scenario has, by name.
+    /// The host names.
     pub hosts: Vec<String>,
     pub zones: Vec<String>,
-    /// How many spare hosts there are.
+    /// The number of spare hosts.
     pub spare: u64,
-    /// Whether hosts talk by streams.
+    /// Whether the network uses the stream transport.
     pub is_stream: bool,
-    /// Whether the crash that is being written waits for a message of a kind.
+    /// Whether the current crash fault has a `kind` key.
     pub crash_of_kind: bool,
     pub clients: u64,
     /// Whether the scenario has a `heal_at`.
@@ -62,24 +60,25 @@ pub struct Writer<'s> {
     /// Names that the script has bound to hosts so far, and to submissions.
     pub bound: Vec<String>,
     pub submissions: Vec<String>,
-    /// Whether the walk is in steps beside the script, and whether any stand before it.
+    /// Whether the walk is inside a `beside` step.
     pub is_beside: bool,
-    pub has_company: bool,
-    /// Whether a `repeat` is around it.
+    /// Whether the script has an earlier `beside` step.
+    pub has_beside_step: bool,
+    /// Whether the walk is inside a `repeat` step.
     pub is_repeated: bool,
-    /// How many names of its own the scenario has made up.
+    /// A counter that makes generated names unique.
     pub named: u64,
-    /// What no scenario has said yet: it is drawn more often.
+    /// The uncovered forms, which the generator prefers.
     pub missing: &'s Forms,
 }
 
-/// The alternatives of a schema, `null` left out: an absent key says the same.
+/// Returns the alternatives of a schema except `null`, which is equivalent to an absent key.
 pub fn alternatives(schema: &Value) -> Vec<&Value> {
     let list = schema.get("anyOf").or_else(|| schema.get("oneOf")).and_then(Value::as_array);
     list.into_iter().flatten().filter(|one| one["type"] != "null").collect()
 }
 
-/// The one type that a schema names, `null` left out.
+/// Returns the schema's first type other than `null`, or `""` if it has none.
 pub fn type_of(schema: &Value) -> &str {
     match &schema["type"] {
         Value::Array(types) => {
@@ -101,19 +100,19 @@ pub fn required(schema: &Value) -> Vec<&str> {
 }
 
 impl<'s> Writer<'s> {
-    /// A value that fits a schema.
-    pub fn value(&mut self, schema: &'s Value, place: Place<'s>) -> Value {
+    /// Generates a value that matches `schema`.
+    pub fn value(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Value {
         if let Some((name, definition)) = definition(self.schema, schema) {
             return match self.known_definition(name, place) {
                 Some(value) => value,
-                None => self.plain(definition, Place { owner: name, ..place }),
+                None => self.plain(definition, WalkPosition { owner: name, ..place }),
             };
         }
         self.plain(schema, place)
     }
 
-    /// A value of a schema that is written out here.
-    fn plain(&mut self, schema: &'s Value, place: Place<'s>) -> Value {
+    /// Generates a value for a schema that is not a reference.
+    fn plain(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Value {
         if let Some(value) = self.known_key(schema, place) {
             return value;
         }
@@ -139,11 +138,11 @@ impl<'s> Writer<'s> {
             "number" => json!(self.draw.between(1, 30) as f64 / 100.0),
             "boolean" => json!(self.draw.once_in(2)),
             "string" => json!(self.text(schema, place)),
-            other => panic!("no value of type `{other}` is known: {schema} at {place:?}"),
+            other => panic!("cannot generate type `{other}`: {schema} at {place:?}"),
         }
     }
 
-    /// One of several alternatives of a definition.
+    /// Picks an alternative, and prefers uncovered ones.
     pub fn pick(&mut self, mut choices: Vec<&'s Value>, owner: &str) -> &'s Value {
         if !self.draw.once_in(4) {
             let is_missing =
@@ -157,21 +156,20 @@ impl<'s> Writer<'s> {
         choices[at as usize]
     }
 
-    /// Whether an optional key is written.
-    pub fn is_wanted(&mut self, key: &str, place: Place<'_>) -> bool {
-        // A comment may stand anywhere, and says nothing.
+    /// Decides randomly whether to write an optional key.
+    pub fn is_wanted(&mut self, key: &str, place: WalkPosition<'_>) -> bool {
+        // Comments are allowed everywhere and have no effect, so keep them rare.
         let rarity = if key == "$comment" { 12 } else { 3 };
         let is_missing = self.missing.contains(&format!("{}.{key}", place.owner));
         self.draw.once_in(rarity) || is_missing && self.draw.once_in(2)
     }
 
-    /// A text that nothing is known of: one that its description shows, if it must look like
-    /// something.
-    fn text(&mut self, schema: &Value, place: Place<'_>) -> String {
+    /// Generates a string. If the schema has a pattern, picks an example from its description.
+    fn text(&mut self, schema: &Value, place: WalkPosition<'_>) -> String {
         let Some(pattern) = schema["pattern"].as_str() else {
             return "some text".to_owned();
         };
-        // An alternative may leave the words to the definition that it is of.
+        // An alternative without a description uses the description of its definition.
         let definition = &self.schema["$defs"][place.owner];
         let described = [schema, definition].into_iter().find_map(|it| it["description"].as_str());
         let description = described.unwrap_or_default();
@@ -180,20 +178,20 @@ impl<'s> Writer<'s> {
         (*self.draw.one(&shown)).to_owned()
     }
 
-    fn array(&mut self, schema: &'s Value, place: Place<'s>) -> Value {
+    fn array(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Value {
         if let Some(items) = schema["prefixItems"].as_array() {
             let items: Vec<Value> = items.iter().map(|item| self.value(item, place)).collect();
-            return Value::Array(rising(items));
+            return Value::Array(sorted(items));
         }
         let low = schema["minItems"].as_u64().unwrap_or(1).max(1);
         let high = schema["maxItems"].as_u64().unwrap_or(u64::MAX).min(low + 2);
         let count = self.draw.between(low, high);
         let items = (0..count).map(|_| self.value(&schema["items"], place)).collect();
-        Value::Array(distinct(rising(items)))
+        Value::Array(distinct(sorted(items)))
     }
 
-    /// An object with all keys that it must have, and some that it may have.
-    fn object(&mut self, schema: &'s Value, place: Place<'s>) -> Value {
+    /// Generates an object with all required keys and some optional ones.
+    fn object(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Value {
         let Some(properties) = schema["properties"].as_object() else {
             return self.named_values(&schema["additionalProperties"], place);
         };
@@ -205,22 +203,22 @@ impl<'s> Writer<'s> {
             }
         }
         self.choose(&mut wanted, properties, place);
-        // What is bound here can be used by what is checked later.
+        // Nested steps may use the names from `bind`, but the other keys must not.
         wanted.sort_by_key(|key| BINDING_LAST.iter().position(|last| last == key));
         let mut object = Map::new();
         for key in wanted {
             let value = if key == "$comment" {
                 json!("a comment")
             } else {
-                self.value(&properties[key], Place { key, ..place })
+                self.value(&properties[key], WalkPosition { key, ..place })
             };
             object.insert(key.to_owned(), value);
         }
         Value::Object(object)
     }
 
-    /// An object whose keys are names.
-    fn named_values(&mut self, schema: &'s Value, place: Place<'s>) -> Value {
+    /// Generates an object whose keys are names.
+    fn named_values(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Value {
         let count = self.draw.between(1, 2);
         let mut object = Map::new();
         for _ in 0..count {
@@ -234,8 +232,8 @@ impl<'s> Writer<'s> {
     }
 }
 
-/// A list of times or numbers, the least first; other lists as they are.
-fn rising(mut items: Vec<Value>) -> Vec<Value> {
+/// Sorts a list of times or numbers in ascending order. Returns other lists unchanged.
+fn sorted(mut items: Vec<Value>) -> Vec<Value> {
     let size = |item: &Value| match item {
         Value::String(text) => Nanos::parse(text).ok().map(|time| time.0 as f64),
         other => other.as_f64(),
@@ -246,7 +244,7 @@ fn rising(mut items: Vec<Value>) -> Vec<Value> {
     items
 }
 
-/// A list of words with each word once; other lists as they are.
+/// Removes duplicates from a list of names. Returns other lists unchanged.
 pub fn distinct(items: Vec<Value>) -> Vec<Value> {
     let is_word = |item: &Value| item.as_str().is_some_and(|text| Nanos::parse(text).is_err());
     if !items.iter().all(is_word) {

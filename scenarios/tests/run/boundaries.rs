@@ -28,7 +28,7 @@ fn at_boundaries(value: &Value, schema: &Value, root: &Value) -> Vec<Value> {
     let default = schema["default"].to_string();
     let is_number = default.trim_start_matches(['"', '[']).starts_with(char::is_numeric);
     if let Some(name) = schema["$ref"].as_str() {
-        // These contain themselves. Their parts are tried elsewhere.
+        // These types are recursive. Other cases cover their parts.
         let is_nested = ["/SequenceStep", "/Part"].iter().any(|it| name.ends_with(it));
         let definition = root.pointer(&name[1..]).filter(|_| !is_nested);
         return definition.map(|it| at_boundaries(value, it, root)).unwrap_or_default();
@@ -42,7 +42,7 @@ fn at_boundaries(value: &Value, schema: &Value, root: &Value) -> Vec<Value> {
     for (key, option) in schema["properties"].as_object().into_iter().flatten() {
         for end in at_boundaries(&value[key], option, root) {
             let mut fields = value.as_object().cloned().unwrap_or_default();
-            // Variants of an enum exclude each other, and so do the ways to place a fault.
+            // Enum variants are mutually exclusive, and so are `at`, `when` and `every`.
             if option["description"].is_null() {
                 fields.clear();
             }
@@ -86,7 +86,7 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
     })
 }
 
-/// Runs the scenarios that are accepted, which must be most.
+/// Runs every valid scenario. More than half of the scenarios must be valid.
 fn try_all(make: fn(&Catalog) -> Vec<Value>) {
     let registry = Registry::from_iter(seedbed_protocols::standard());
     let catalog = registry.catalog();
@@ -162,7 +162,7 @@ fn options_of_faults_networks_and_hosts() {
         {
             let mut faults: Vec<Value> =
                 serde_json::from_str(&format!("[{}]", manual.example)).expect("JSON");
-            let place = faults.iter().position(|it| it.get(kind).is_some()).expect("its kind");
+            let place = faults.iter().position(|it| it.get(kind).is_some()).expect("an example");
             for fault in at_boundaries(&faults[place].clone(), form, &root) {
                 faults[place] = fault;
                 add(&format!(r#""nodes": 5, "faults": {},{}"#, json!(faults), manual.needs));

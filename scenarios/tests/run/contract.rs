@@ -1,5 +1,4 @@
-//! The contract: a core that is healed while the rest stays broken, and what is judged beyond what
-//! a protocol tolerates.
+//! Contracts: healing only a core, and which properties are checked beyond a protocol's tolerance.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{fault_lines, run, ticks, traced};
 
-/// Three hosts and a client; at 2 s a core is healed, and the run goes on for 4 s.
+/// Three hosts and a client. The core heals at 2 s, and the run continues for 4 s.
 fn with_core(core: &[u32], faults: Value) -> Value {
     json!({ "params": { "core": core }, "faults": faults,
         "workloads": [{ "adds": { "clients": 1 } }],
@@ -19,7 +18,7 @@ fn with_core(core: &[u32], faults: Value) -> Value {
 }
 
 #[test]
-fn a_core_is_healed_with_its_clients_and_the_rest_stays_broken() {
+fn core_only_heals_the_core_and_the_clients() {
     let output = traced(with_core(
         &[1, 2],
         json!([
@@ -37,7 +36,7 @@ fn a_core_is_healed_with_its_clients_and_the_rest_stays_broken() {
     );
     assert_eq!(ticks(&output, "n1", "n2", 2100..6000), 390);
     assert_eq!(ticks(&output, "n2", "n1", 2100..6000), 390);
-    // Its crash would have lasted until 2.5 s.
+    // n3 stays down, although its crash was due to end at 2.5 s.
     assert_eq!(ticks(&output, "n3", "n1", 600..6000), 0);
     assert!(output.record.operations.ok > 10);
     assert!(fault_lines(&output).contains(&(2000, "core n1 n2".to_owned())));
@@ -48,7 +47,7 @@ fn a_core_is_healed_with_its_clients_and_the_rest_stays_broken() {
 }
 
 #[test]
-fn outside_of_a_core_pauses_cuts_and_clogs_stay_and_the_healthy_live_on() {
+fn faults_outside_the_core_persist_after_the_heal() {
     let outside = |fault: Value| {
         let output = traced(with_core(&[1], json!([fault])));
         assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
@@ -63,19 +62,19 @@ fn outside_of_a_core_pauses_cuts_and_clogs_stay_and_the_healthy_live_on() {
     assert_eq!(outside(one_way), [0, all, all]);
     let clog = json!({ "clog": { "at": "1s", "from": "n2", "to": "n1", "for": "3s" } });
     assert_eq!(outside(clog), [all, 0, all]);
-    // Released in time, so nothing holds it at heal.
+    // This crash ends before the heal, so n2 keeps running.
     assert_eq!(
         outside(json!({ "crash": { "at": "1s", "select": "n2", "for": "500ms" } })),
         [all; 3]
     );
-    // A swizzle that is under way stops where it is.
+    // A swizzle in progress keeps its current clogs.
     let swizzle = json!({ "swizzle_clog": { "at": "1900ms", "select": "n2", "for": "1s" } });
     assert_eq!(outside(swizzle), [0, 0, 0]);
 }
 
-/// The planted failure of liveness: this protocol needs n1, and its core says otherwise.
+/// `tick` needs n1, so a core without n1 violates liveness.
 #[test]
-fn a_core_that_does_not_suffice_is_seen() {
+fn an_insufficient_core_fails_the_run() {
     let crash = || json!([{ "crash": { "at": "1s", "select": "n1" } }]);
     let record = run(with_core(&[2, 3], crash()));
     assert_eq!(record.verdict, Verdict::Fail);
@@ -91,9 +90,9 @@ fn raft_plan(text: &str) -> RunPlan {
     }
 }
 
-/// Two of five hosts are down for good, whichever they are; Raft goes on with the others.
+/// Each seed heals a random majority. Faults on the other two hosts are permanent.
 #[test]
-fn raft_lives_on_any_core() {
+fn raft_makes_progress_with_any_core() {
     let plan = raft_plan(
         r#"{ "format_version": 1, "name": "core", "protocol": "raft", "nodes": 5,
             "workloads": [{ "log": { "clients": 2, "rate": "40/s" } }],
@@ -114,7 +113,7 @@ fn raft_lives_on_any_core() {
     assert!(cores.len() > 5, "{cores:?}");
 }
 
-/// Whether `calm`, which breaks whatever happens, is judged.
+/// Runs a scenario that always violates `calm`, so the verdict shows whether `calm` is checked.
 fn calm(contract: &str, over: Value) -> RunRecord {
     let mut scenario = json!({ "contract": contract,
         "params": { "calm": 50, "tolerates": 1, "unpromised": ["calm"] },
@@ -126,21 +125,21 @@ fn calm(contract: &str, over: Value) -> RunRecord {
 }
 
 #[test]
-fn beyond_the_contract_only_promises_are_judged() {
+fn beyond_the_contract_only_promised_properties_are_checked() {
     let violated = |record: &RunRecord| record.property.clone().unwrap_or_default();
     let within = calm("within", json!({}));
     assert_eq!((within.verdict, violated(&within).as_str()), (Verdict::Fail, "calm"));
     assert_eq!(calm("beyond", json!({})).verdict, Verdict::Pass);
-    // It depends on what goes beyond: nothing is down here.
-    let calm_days = calm("beyond", json!({ "faults": [] }));
-    assert_eq!(calm_days.verdict, Verdict::Fail);
-    // A promise that is kept.
+    // Only crashes suspend `calm`, and this run has none.
+    let no_faults = calm("beyond", json!({ "faults": [] }));
+    assert_eq!(no_faults.verdict, Verdict::Fail);
+    // Here the protocol still promises `calm`.
     let promised = json!({ "params": { "calm": 50, "unpromised": ["clients-finished"] } });
     assert_eq!(violated(&calm("beyond", promised)), "calm");
-    // A scenario that is there to show it broken.
+    // A property is checked if the scenario expects its violation.
     let expected = json!({ "expect": { "violation": { "property": "calm", "within_seeds": 1 } } });
     assert_eq!(violated(&calm("beyond", expected)), "calm");
-    // What a script or a `random` does counts as well.
+    // Crashes in a `random`, a script or a sequence also count.
     let random = json!([{ "random": { "from": "100ms", "until": "1s", "kinds": ["crash"],
         "times": [1, 1], "for": ["50ms", "100ms"] } }]);
     assert_eq!(calm("beyond", json!({ "faults": random })).verdict, Verdict::Pass);
@@ -154,7 +153,7 @@ fn beyond_the_contract_only_promises_are_judged() {
 }
 
 #[test]
-fn beyond_the_contract_liveness_is_judged_if_it_is_promised() {
+fn beyond_the_contract_liveness_is_checked_if_promised() {
     let mute = |unpromised: Value| {
         run(json!({ "contract": "beyond", "params": { "mute": true, "unpromised": unpromised },
             "faults": [{ "crash": { "at": "100ms", "select": "n3", "for": "100ms" } }],
@@ -167,10 +166,9 @@ fn beyond_the_contract_liveness_is_judged_if_it_is_promised() {
     assert_eq!((unpromised.verdict, unpromised.virtual_time_ns), (Verdict::Pass, 6_000_000_000));
 }
 
-/// A crash of three of five, for longer than Raft likes: safety holds, and so does liveness after
-/// heal.
+/// A majority is down until the heal. Raft stays safe and makes progress after the heal.
 #[test]
-fn raft_keeps_its_promises_beyond_too_many_crashes() {
+fn raft_survives_the_crash_of_a_majority() {
     let plan = raft_plan(
         r#"{ "format_version": 1, "name": "beyond", "protocol": "raft", "nodes": 5,
             "contract": "beyond",
@@ -188,7 +186,7 @@ fn raft_keeps_its_promises_beyond_too_many_crashes() {
 }
 
 #[test]
-fn within_the_contract_crashes_for_good_are_counted() {
+fn the_contract_limits_permanent_crashes() {
     let scenario = |over: &str| {
         format!(
             r#"{{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 5, {over}
@@ -204,7 +202,7 @@ fn within_the_contract_crashes_for_good_are_counted() {
     };
     assert!(accepted(&crash(r#""n1", "n2""#, "")));
     assert!(!accepted(&crash(r#""n1", "n2", "n3""#, "")));
-    // They come back with their disks: only liveness suffers, for a while.
+    // These hosts restart with their disks, so they only interrupt progress.
     assert!(accepted(&crash(r#""n1", "n2", "n3""#, r#", "for": "1s""#)));
     let beyond = crash(r#""n1", "n2", "n3""#, "") + r#""contract": "beyond","#;
     assert!(accepted(&beyond));

@@ -1,4 +1,4 @@
-//! Disks through scenarios: settings, faults, and the atlas that keeps damage within the contract.
+//! Disk settings, disk faults, and the limit that keeps disk damage within the contract.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 
-/// Raft under load, with more fields of the scenario; and the lines of its trace about faults.
+/// Runs Raft under load with extra scenario fields. Returns the record and the fault lines.
 fn raft(fields: &str, seed: u64) -> (RunRecord, Vec<String>) {
     let text = format!(
         r#"{{ "format_version": 1, "name": "disks", "protocol": "raft", "nodes": 5,
@@ -31,7 +31,7 @@ const ROT_EVERYWHERE: &str = r#""faults": [
     { "bit_rot": { "at": "3s", "select": "all", "places": 2 } },
     { "crash": { "at": "4s", "select": "all", "for": "200ms" } } ]"#;
 
-/// Rot of all five hosts is rot of two within the contract, and the rest goes on without them.
+/// The contract limits bit rot to two of the five hosts. The other three make progress.
 #[test]
 fn damage_stays_within_the_contract() {
     for seed in 0..5 {
@@ -43,17 +43,16 @@ fn damage_stays_within_the_contract() {
     }
 }
 
-/// Beyond it, all five rot.
 #[test]
-fn damage_goes_beyond_the_contract_where_the_scenario_does() {
+fn damage_is_unlimited_beyond_the_contract() {
     let (_, lines) = raft(&format!(r#"{ROT_EVERYWHERE}, "contract": "beyond""#), 0);
     assert!(lines[0].starts_with("3000 bit rot in 2 places on n1 n2 n3 n4 n5"), "{lines:?}");
 }
 
-/// A second fault finds the contract used up, whichever hosts it names; and nothing is rotten
-/// any more once the first has let go.
+/// The second fault has no effect, because the first already damages as many hosts as the contract
+/// allows. The third takes effect, because the first has ended.
 #[test]
-fn the_atlas_counts_over_faults_and_time() {
+fn active_faults_share_the_damage_limit() {
     let faults = r#""faults": [
         { "bit_rot": { "at": "2s", "select": ["n1", "n2"], "for": "2s" } },
         { "bit_rot": { "at": "3s", "select": ["n3", "n4"], "for": "1s", "optional": "too many" } },
@@ -63,10 +62,10 @@ fn the_atlas_counts_over_faults_and_time() {
     assert_eq!(record.faults["bit_rot"], 2, "{lines:?}");
 }
 
-/// A host that finds its disk rotten is back when the mask is lifted, and one whose rot stays is
-/// waited for by no host.
+/// A host that detects bit rot rejoins when the fault ends. If the damage is permanent, the other
+/// hosts continue without it.
 #[test]
-fn a_host_is_back_when_its_rot_is_lifted() {
+fn a_host_recovers_when_its_bit_rot_ends() {
     let crash = r#"{ "crash": { "at": "3s", "select": "n1", "for": "100ms" } }"#;
     let with = |lasts: &str| {
         let rot = format!(r#"{{ "bit_rot": {{ "at": "2s", "select": "n1" {lasts} }} }}"#);
@@ -76,14 +75,14 @@ fn a_host_is_back_when_its_rot_is_lifted() {
         assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
         assert!(has_milestone(&record, "disk-damage-noticed"));
     }
-    // Only the one that came back has learned again what is committed.
+    // Only a recovered host learns the commit index again.
     assert!(has_milestone(&with(r#", "for": "2s""#), "commit-after-restart"));
     assert!(!has_milestone(&with(""), "commit-after-restart"));
 }
 
-/// A fault that strikes by chance has taken effect when it has struck, not when it took hold.
+/// A probabilistic fault takes effect at its first error, not at its start.
 #[test]
-fn what_never_strikes_has_taken_no_effect() {
+fn write_errors_take_effect_only_if_a_write_fails() {
     let with = |files: &str| {
         let fault = format!(
             r#"{{ "write_errors": {{ "at": "2s", "select": "n1", "chance": "50%", "for": "1s",
@@ -97,7 +96,6 @@ fn what_never_strikes_has_taken_no_effect() {
     assert!(has_milestone(&log, "restarted") && !has_milestone(&other, "restarted"));
 }
 
-/// Throughput and capacity are settings of hosts.
 #[test]
 fn a_disk_has_a_throughput_and_a_capacity() {
     let with = |disk: &str| {
@@ -113,6 +111,6 @@ fn a_disk_has_a_throughput_and_a_capacity() {
         slow.operations.ok,
         usual.operations.ok
     );
-    assert!(has_milestone(&full, "restarted"), "it crashes for want of room");
+    assert!(has_milestone(&full, "restarted"), "a full disk must crash the host");
     assert!(!has_milestone(&usual, "restarted"));
 }

@@ -1,4 +1,4 @@
-//! How runs end: heal and settle, milestones, limits, violations, and what is judged then.
+//! How runs end (heal and settle, milestones, limits, violations) and which checks then apply.
 
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
@@ -17,9 +17,9 @@ fn a_run_ends_when_it_has_settled_and_clients_have_finished() {
     );
     let record = &output.record;
     assert_eq!((record.verdict, record.virtual_time_ns), (Verdict::Pass, 4_000_000_000));
-    let history = output.history.expect("asked for");
+    let history = output.history.expect("the history is enabled");
     let finals = history.lines().filter(|line| line.contains("\"op\":7777"));
-    assert_eq!(finals.count(), 4, "each client adds the final number, once");
+    assert_eq!(finals.count(), 4, "expected one final invoke and result per client");
     assert!(record.operations.ok > 50 && record.measures["latency_p50_ns"] > 0.0);
     let requests = record.messages.by_kind["client-request"];
     let own = record.messages.sent - requests - record.messages.by_kind["client-reply"];
@@ -36,12 +36,12 @@ fn clients_that_do_not_finish_in_time_violate_liveness() {
         "end": { "heal_at": "1s", "settle": "5s" } }));
     assert_eq!(record.verdict, Verdict::Fail);
     assert_eq!(record.property.as_deref(), Some("clients-finished"));
-    // The bound of the protocol is 2 s.
+    // The liveness bound of `tick` is 2 s.
     assert_eq!(record.virtual_time_ns, 3_000_000_000);
 }
 
 #[test]
-fn a_milestone_ends_a_run_or_is_missed() {
+fn a_run_ends_at_its_milestone_or_fails() {
     let until = |name: &str| json!({ "end": { "when": name, "at_most": "3s" } });
     let record = run(until("heard"));
     assert_eq!((record.verdict, record.virtual_time_ns), (Verdict::Pass, 11_000_000));
@@ -66,7 +66,7 @@ fn milestones_are_checked_when_they_are_due() {
 }
 
 #[test]
-fn limits_leave_a_run_unknown() {
+fn reaching_a_limit_gives_the_verdict_unknown() {
     let record = run(json!({ "limits": { "events": 500 } }));
     assert_eq!((record.verdict, record.events), (Verdict::Unknown, 500));
     assert_eq!(record.property.as_deref(), Some("limits"));
@@ -77,25 +77,25 @@ fn limits_leave_a_run_unknown() {
 }
 
 #[test]
-fn invariants_stop_a_run_unless_it_goes_on_or_they_are_taken_out() {
+fn a_violated_invariant_stops_the_run_by_default() {
     let calm = json!({ "params": { "calm": 50 }, "workloads": clients(), "checks": ["few"] });
     let output = plan(calm.clone()).run(7, &RunOptions::default());
     let record = output.record;
     assert_eq!((record.verdict, record.property.as_deref()), (Verdict::Fail, Some("calm")));
     assert!(record.message.expect("a message").contains("has heard 50 ticks"));
-    let point = output.violation.expect("a point");
+    let point = output.violation.expect("a violation");
     assert_eq!((point.event, point.time_ns), (record.events, record.virtual_time_ns));
     let on = plan(calm).run(7, &RunOptions { keep_going: true, ..Default::default() });
     assert_eq!(on.record.virtual_time_ns, 4_000_000_000);
     assert_eq!(on.record.property.as_deref(), Some("calm"));
     assert_eq!(on.record.also, ["few"]);
-    assert_eq!(on.violation.expect("a point"), point);
+    assert_eq!(on.violation.expect("a violation"), point);
     let without = run(json!({ "params": { "calm": 50 }, "checks": [{ "without": ["calm"] }] }));
     assert_eq!(without.verdict, Verdict::Pass);
 }
 
 #[test]
-fn a_panic_is_a_violation_and_ends_even_a_run_that_goes_on() {
+fn a_panic_is_a_violation_that_overrides_keep_going() {
     let panics = json!({ "params": { "panics": 30 } });
     let options = RunOptions { keep_going: true, ..Default::default() };
     let record = plan(panics).run(7, &options).record;
@@ -105,7 +105,7 @@ fn a_panic_is_a_violation_and_ends_even_a_run_that_goes_on() {
 }
 
 #[test]
-fn checkers_and_bounds_judge_what_happened() {
+fn checkers_and_bounds_determine_the_verdict() {
     let checked = |check: Value| run(json!({ "workloads": clients(), "checks": [check] }));
     let few = checked(json!("few"));
     assert_eq!((few.verdict, few.property.as_deref()), (Verdict::Fail, Some("few")));
@@ -123,10 +123,10 @@ fn checkers_and_bounds_judge_what_happened() {
 }
 
 #[test]
-fn hosts_that_are_left_out_keep_the_numbers_of_the_others() {
+fn host_numbers_may_have_gaps() {
     let record = run(json!({ "nodes": ["n1", "n3", "n7"], "faults": [
         { "crash": { "at": "500ms", "select": "n7", "for": "50ms" } }] }));
     assert_eq!((record.verdict, record.faults["crash"]), (Verdict::Pass, 1));
-    // Three hosts, two others each: about 6 ticks each 10 ms for 4 s.
+    // Three hosts with two peers each send 6 ticks every 10 ms for 4 s.
     assert!((2350..=2400).contains(&record.messages.by_kind["tick"]));
 }

@@ -1,18 +1,18 @@
-//! Every kind of fault does what it says to the traffic of the hosts that it names.
+//! The effect of each kind of fault on the traffic of the selected hosts.
 
 use seedbed_scenarios::run::{RunOutput, Verdict};
 use serde_json::{Value, json};
 
 use super::{fault_lines, run, ticks, traced};
 
-/// A run with one fault from 500 ms to 1 s.
+/// Runs one fault with one client and asserts that the run passes.
 fn with(fault: Value) -> RunOutput {
     let output = traced(json!({ "faults": [fault], "workloads": [{ "adds": { "clients": 1 } }] }));
     assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
     output
 }
 
-/// Ticks on a link before, during and after the fault, each in 400 ms.
+/// Counts the ticks on a link in 400 ms windows before, during and after the fault.
 fn counts(output: &RunOutput, from: &str, to: &str) -> [usize; 3] {
     [50..450, 550..950, 1050..1450].map(|ms| ticks(output, from, to, ms))
 }
@@ -21,7 +21,7 @@ const NORMAL: [usize; 3] = [40, 40, 40];
 const SILENT: [usize; 3] = [40, 0, 40];
 
 #[test]
-fn groups_cannot_reach_each_other_and_clients_reach_everybody() {
+fn a_partition_separates_groups_but_not_clients() {
     let output = with(json!({ "partition":
         { "at": "500ms", "for": "500ms", "groups": [["n1"], ["rest"]] } }));
     assert_eq!(counts(&output, "n1", "n2"), SILENT);
@@ -30,13 +30,13 @@ fn groups_cannot_reach_each_other_and_clients_reach_everybody() {
     assert_eq!(output.record.faults["partition"], 1);
     assert_eq!((output.record.operations.fail, output.record.operations.info), (0, 0));
     assert!(output.record.messages.cut > 0);
-    let said: Vec<_> = fault_lines(&output);
-    assert_eq!(said[0], (500, "partition {n1}|{n2 n3} for 500ms".to_owned()));
-    assert_eq!(said[1], (1000, "partition {n1}|{n2 n3} ends".to_owned()));
+    let faults: Vec<_> = fault_lines(&output);
+    assert_eq!(faults[0], (500, "partition {n1}|{n2 n3} for 500ms".to_owned()));
+    assert_eq!(faults[1], (1000, "partition {n1}|{n2 n3} ends".to_owned()));
 }
 
 #[test]
-fn clients_are_cut_when_named() {
+fn a_partition_cuts_clients_if_it_selects_them() {
     let output = with(json!({ "partition":
         { "at": "500ms", "for": "1400ms", "groups": [["clients"], ["all"]] } }));
     assert_eq!(counts(&output, "n1", "n2"), NORMAL);
@@ -44,7 +44,7 @@ fn clients_are_cut_when_named() {
 }
 
 #[test]
-fn the_first_of_overlapping_groups_has_whom_they_share() {
+fn a_host_belongs_to_the_first_group_that_selects_it() {
     let output = with(json!({ "partition":
         { "at": "500ms", "for": "500ms", "groups": [["leader"], ["majority"], ["rest"]] } }));
     let (_, text) = &fault_lines(&output)[0];
@@ -60,7 +60,7 @@ fn one_way_cuts_one_direction() {
 }
 
 #[test]
-fn isolation_is_of_one_host_from_every_other() {
+fn isolate_cuts_a_host_from_all_others() {
     let output = with(json!({ "partition":
         { "at": "500ms", "for": "500ms", "isolate": "leader+1" } }));
     assert_eq!(counts(&output, "n2", "n3"), SILENT);
@@ -69,17 +69,17 @@ fn isolation_is_of_one_host_from_every_other() {
 }
 
 #[test]
-fn a_clog_holds_traffic_and_lets_it_go() {
+fn a_clog_queues_messages_until_it_ends() {
     let output = with(json!({ "clog": { "at": "500ms", "for": "500ms", "select": "n2" } }));
     assert_eq!(counts(&output, "n1", "n2")[1], 0);
     assert_eq!(counts(&output, "n2", "n1")[1], 0);
-    // What was held comes at once.
+    // The queued messages arrive as soon as the clog ends.
     assert!(ticks(&output, "n1", "n2", 1000..1005) >= 49);
     assert_eq!(counts(&output, "n1", "n3"), NORMAL);
 }
 
 #[test]
-fn an_unclog_lets_go_before_time() {
+fn unclog_ends_a_clog_early() {
     let output = traced(json!({ "faults": [
         { "clog": { "at": "500ms", "from": "n1", "to": "n2" } },
         { "unclog": { "at": "700ms", "from": "n1", "to": "all" } },
@@ -107,11 +107,11 @@ fn a_crash_lasts_until_a_restart_or_heal() {
     assert_eq!(ticks(&output, "n2", "n1", 550..700), 0);
     assert_eq!(ticks(&output, "n2", "n1", 750..1150), 40);
     assert_eq!(ticks(&output, "n3", "n1", 550..2000), 0);
-    assert!(ticks(&output, "n3", "n1", 2100..2500) == 40, "heal restarts");
+    assert!(ticks(&output, "n3", "n1", 2100..2500) == 40, "the heal must restart n3");
 }
 
 #[test]
-fn a_paused_host_handles_what_waited_when_it_goes_on() {
+fn a_paused_host_handles_queued_messages_when_it_resumes() {
     let output = with(json!({ "pause": { "at": "500ms", "for": "500ms", "select": "n2" } }));
     assert_eq!(counts(&output, "n2", "n1"), SILENT);
     assert_eq!(counts(&output, "n1", "n2")[1], 0);
@@ -120,7 +120,7 @@ fn a_paused_host_handles_what_waited_when_it_goes_on() {
 }
 
 #[test]
-fn loss_duplicates_and_delay_are_on_the_links_that_are_named() {
+fn loss_duplication_and_delay_affect_the_selected_links() {
     let lost = with(json!({ "loss":
         { "at": "500ms", "for": "500ms", "chance": "100%", "from": "n1", "to": "n2" } }));
     assert_eq!(counts(&lost, "n1", "n2"), SILENT);
@@ -130,7 +130,7 @@ fn loss_duplicates_and_delay_are_on_the_links_that_are_named() {
     assert_eq!(counts(&twice, "n1", "n2"), [40, 80, 40]);
     let late = with(json!({ "delay":
         { "at": "500ms", "for": "500ms", "by": "600ms", "from": "n1", "to": "n2" } }));
-    // The last five of those that come late come after what is counted.
+    // 35 of the 50 delayed ticks arrive within the last window.
     assert_eq!(counts(&late, "n1", "n2"), [40, 0, 75]);
     let mixed = with(json!({ "reorder": { "at": "500ms", "for": "500ms", "chance": "50%" } }));
     let plain = traced(json!({ "workloads": [{ "adds": { "clients": 1 } }] }));
@@ -139,7 +139,7 @@ fn loss_duplicates_and_delay_are_on_the_links_that_are_named() {
 }
 
 #[test]
-fn a_message_fault_takes_one_message() {
+fn a_message_fault_affects_one_message() {
     let losing = |nth: u64| {
         json!({ "message":
             { "from": "n1", "to": "n2", "kind": "tick", "nth": nth, "do": "lose" } })
@@ -147,13 +147,13 @@ fn a_message_fault_takes_one_message() {
     let output = traced(json!({ "faults": [losing(3)] }));
     assert_eq!((output.record.messages.lost, output.record.faults["message"]), (1, 1));
     assert_eq!(ticks(&output, "n1", "n2", 0..100), ticks(&output, "n1", "n3", 0..100) - 1);
-    // It never came: the run proves nothing about it.
+    // The run ends before this message is sent, so it is vacuous.
     let never = run(json!({ "faults": [losing(100_000)] }));
     assert_eq!((never.verdict, never.messages.lost), (Verdict::Vacuous, 0));
 }
 
 #[test]
-fn a_message_fault_takes_what_a_client_asks_or_hears() {
+fn faults_can_match_client_requests_and_replies() {
     for (kind, from, to) in [("client-request", "c1", "all"), ("client-reply", "all", "c1")] {
         let losing = json!({ "message": { "from": from, "to": to, "kind": kind, "do": "lose" } });
         let output = with(losing);
@@ -166,7 +166,7 @@ fn a_message_fault_takes_what_a_client_asks_or_hears() {
 }
 
 #[test]
-fn heal_of_one_isolated_host_leaves_the_other_alone() {
+fn healing_one_host_keeps_the_other_isolated() {
     let output = traced(json!({ "faults": [
         { "partition": { "at": "200ms", "isolate": ["n1", "n2"] } },
         { "heal": { "at": "600ms", "select": "n1" } },
@@ -180,7 +180,7 @@ fn heal_of_one_isolated_host_leaves_the_other_alone() {
 }
 
 #[test]
-fn the_sum_of_fates_is_what_was_sent() {
+fn every_sent_message_is_accounted_for() {
     let output = with(json!({ "random": { "from": "100ms", "until": "1900ms",
         "kinds": ["crash", "pause", "partition", "clog", "loss", "duplicate", "reorder", "delay"],
         "times": [10, 20], "for": ["50ms", "400ms"] } }));

@@ -1,11 +1,11 @@
-//! What the options of the epidemics do, seen in what a rumor takes.
+//! The effect of each option of `epidemic` on the spread of a rumor.
 
 use serde_json::{Value, json};
 
 use super::stores::run;
 
-/// How a rumor spreads that the first of the hosts hears: the share that never hears, copies
-/// for each host, and milliseconds until the last one hears.
+/// Starts a rumor at n1. Returns the share of hosts that never receive it, the copies per host, and
+/// the milliseconds until the last host receives it.
 fn spread(nodes: u64, params: Value) -> [f64; 3] {
     let measures = ["rumor_residue", "rumor_copies_per_host", "rumor_last_time_ns"];
     let record = run(json!({
@@ -23,13 +23,13 @@ fn rumors(rumors: Value) -> Value {
 }
 
 #[test]
-fn mail_takes_one_message_to_each() {
+fn direct_mail_reaches_all_hosts_in_one_hop() {
     let params = json!({ "direct_mail": true, "rumors": null, "anti_entropy": null });
     assert_eq!(spread(50, params), [0.0, 0.0, 1.0]);
 }
 
-/// What a host learns in a cycle it passes on from the next one on: of two hosts the second one
-/// hears in the first cycle, and tells the first one in the second that it knows.
+/// A host forwards a rumor from the cycle after it arrives. Here n2 receives the rumor in the first
+/// cycle and sends it back to n1 in the second.
 #[test]
 fn hosts_act_once_a_cycle() {
     let [residue, copies, last_ms] = spread(2, rumors(json!({ "k": 1 })));
@@ -40,21 +40,20 @@ fn hosts_act_once_a_cycle() {
 
 /// A host that pulls gets the rumor even if no host pushes.
 #[test]
-fn hosts_may_ask() {
+fn hosts_can_pull_rumors() {
     let [residue, _, last_ms] = spread(2, rumors(json!({ "exchange": "pull" })));
     assert_eq!((residue, last_ms), (0.0, 1002.0));
 }
 
-/// A blind host tells k times, whatever comes of it.
 #[test]
-fn the_blind_stop_after_so_many_contacts() {
+fn hosts_without_feedback_stop_after_k_contacts() {
     let blind = rumors(json!({ "feedback": false, "k": 3 }));
     assert_eq!(spread(2, blind)[1], 3.0);
 }
 
-/// Of several that tell the same host in one cycle, only some are heard: the rumor takes longer.
+/// A host rejects the contacts in a cycle that exceed its connection limit.
 #[test]
-fn hosts_that_accept_few_contacts_hear_later() {
+fn a_connection_limit_reduces_copies_per_host() {
     let limited =
         |connections: Value| spread(300, rumors(json!({ "k": 4, "connections": connections })))[1];
     assert!(limited(json!(1)) < limited(Value::Null));
@@ -62,7 +61,7 @@ fn hosts_that_accept_few_contacts_hear_later() {
 
 /// Anti-entropy reaches every host, with any comparison method.
 #[test]
-fn anti_entropy_reaches_everybody() {
+fn anti_entropy_reaches_every_host() {
     for exchange in ["push", "pull", "push-pull"] {
         for checksum in [false, true] {
             let compare = json!({ "exchange": exchange, "checksum": checksum });

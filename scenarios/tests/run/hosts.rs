@@ -1,4 +1,4 @@
-//! What scenarios do to hosts and their clocks, seen in the ticks of every host each 10 ms.
+//! Host and clock faults, observed through the ticks that each host sends every 10 ms.
 
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use serde_json::{Value, json};
@@ -16,14 +16,13 @@ fn with_one(fault: Value) -> RunOutput {
     with(json!([fault]))
 }
 
-/// When a host booted, crashed or stopped, in milliseconds.
-fn moments(output: &RunOutput, what: &str, host: &str) -> Vec<u64> {
-    let told = lines(output).iter();
-    let told = told.filter(|line| line.what == what && line.host.as_deref() == Some(host));
-    told.map(|line| line.time_ns / 1_000_000).collect()
+/// The times, in milliseconds, of a host's trace lines of type `what`, such as `boot`.
+fn times_of(output: &RunOutput, what: &str, host: &str) -> Vec<u64> {
+    let events = lines(output).iter();
+    let events = events.filter(|line| line.what == what && line.host.as_deref() == Some(host));
+    events.map(|line| line.time_ns / 1_000_000).collect()
 }
 
-/// The virtual time at which a client's additions were answered, one after the other.
 fn ok_operations(output: &RunOutput) -> u64 {
     output.record.operations.ok
 }
@@ -33,7 +32,7 @@ fn a_slow_host_ticks_late_and_answers_late() {
     let quick = with(json!([]));
     let slow = with_one(json!({ "slow":
         { "at": "500ms", "select": "n1", "step": "4ms", "factor": 0.5, "for": "1s" } }));
-    // A tick and what comes in take 8 ms each: of 100 ticks in a second few are sent.
+    // Each timer and each message takes 8 ms, so n1 cannot send 100 ticks per second.
     assert_eq!(ticks(&quick, "n1", "n2", 600..1400), 80);
     assert!(ticks(&slow, "n1", "n2", 600..1400) < 50);
     assert!(ok_operations(&slow) < ok_operations(&quick));
@@ -42,7 +41,7 @@ fn a_slow_host_ticks_late_and_answers_late() {
 }
 
 #[test]
-fn a_factor_says_nothing_to_handlers_that_take_no_time() {
+fn a_slowdown_factor_needs_a_nonzero_step_time() {
     let fault = json!([{ "slow": { "at": "500ms", "select": "n1", "factor": 0.1, "for": "1s" } }]);
     let record = run(json!({ "faults": fault.clone() }));
     assert_eq!(record.verdict, Verdict::Vacuous, "{:?}", record.message);
@@ -52,39 +51,39 @@ fn a_factor_says_nothing_to_handlers_that_take_no_time() {
 }
 
 #[test]
-fn the_settings_of_a_processor_slow_it_down() {
+fn cpu_settings_slow_a_host_down() {
     let hosts = json!([{ "select": "n2", "cpu": "50%", "step": "20ms" }]);
     let output = traced(json!({ "hosts": hosts }));
-    // A step takes 40 ms, and each second brings 100 timers and 200 ticks.
+    // A step takes 40 ms, so n2 runs at most 50 steps in 2 s.
     assert!(ticks(&output, "n2", "n1", 0..2000) <= 50);
     assert_eq!(ticks(&output, "n1", "n3", 0..2000), 199);
 }
 
 #[test]
-fn who_leaves_stays_away_until_it_joins() {
+fn a_host_that_leaves_stays_down_until_join_or_restart() {
     let output = with_one(json!({ "leave": { "at": "500ms", "select": "n3" } }));
-    assert_eq!(moments(&output, "stopped", "n3"), [500]);
-    assert_eq!(moments(&output, "boot", "n3"), [0], "heal does not restart a host that left");
+    assert_eq!(times_of(&output, "stopped", "n3"), [500]);
+    assert_eq!(times_of(&output, "boot", "n3"), [0], "heal does not restart a host that left");
     let back = with(json!([
         { "leave": { "at": "500ms", "select": "n3" } },
-        // `all`, `random` and `rest` are of those who are there.
+        // `all` excludes hosts that have left.
         { "pause": { "at": "600ms", "select": "all", "for": "100ms" } },
         { "join": { "at": "1s", "select": "n3" } },
     ]));
-    assert_eq!(moments(&back, "boot", "n3"), [0, 1000]);
+    assert_eq!(times_of(&back, "boot", "n3"), [0, 1000]);
     assert_eq!(ticks(&back, "n3", "n1", 1000..1900), 89);
-    let said = fault_lines(&back);
-    assert_eq!(said[0], (500, "leave n3".to_owned()));
-    assert_eq!(said[1], (600, "pause n1 n2 for 100ms".to_owned()));
+    let faults = fault_lines(&back);
+    assert_eq!(faults[0], (500, "leave n3".to_owned()));
+    assert_eq!(faults[1], (600, "pause n1 n2 for 100ms".to_owned()));
     let again = with(json!([
         { "leave": { "at": "500ms", "select": "n3" } },
         { "restart": { "at": "1s", "select": "n3" } },
     ]));
-    assert_eq!(moments(&again, "boot", "n3"), [0, 1000]);
+    assert_eq!(times_of(&again, "boot", "n3"), [0, 1000]);
 }
 
 #[test]
-fn a_spare_host_is_nobody_until_it_joins() {
+fn a_spare_does_not_run_or_match_all_until_it_joins() {
     let output = traced(json!({ "spare": 2, "faults": [
         { "pause": { "at": "200ms", "select": "all", "for": "100ms" } },
         { "join": { "at": "500ms", "select": "n4" } },
@@ -92,15 +91,15 @@ fn a_spare_host_is_nobody_until_it_joins() {
         { "crash": { "at": "900ms", "select": "n4" } },
     ] }));
     assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
-    let said = fault_lines(&output);
-    assert_eq!(said[0].1, "pause n1 n2 n3 for 100ms");
-    assert_eq!(said[2], (500, "join n4".to_owned()));
-    assert_eq!(said[3].1, "pause n1 n2 n3 n4 for 100ms");
-    // It knows the others; they do not know of it; a heal restarts it.
+    let faults = fault_lines(&output);
+    assert_eq!(faults[0].1, "pause n1 n2 n3 for 100ms");
+    assert_eq!(faults[2], (500, "join n4".to_owned()));
+    assert_eq!(faults[3].1, "pause n1 n2 n3 n4 for 100ms");
+    // n4 knows the other hosts, but they do not know n4. The heal restarts it.
     assert_eq!(ticks(&output, "n4", "n1", 500..695), 19);
     assert_eq!(ticks(&output, "n1", "n4", 0..4000), 0);
-    assert_eq!(moments(&output, "boot", "n4"), [500, 2000]);
-    assert_eq!(moments(&output, "boot", "n5"), Vec::<u64>::new());
+    assert_eq!(times_of(&output, "boot", "n4"), [500, 2000]);
+    assert_eq!(times_of(&output, "boot", "n5"), Vec::<u64>::new());
 }
 
 #[test]
@@ -119,9 +118,9 @@ fn a_lost_disk_is_blank() {
         let output = plan(scenario).run(7, &options);
         let last = output.shown[0].1["last"].as_u64().expect("a number");
         let ok = output.record.operations.ok;
-        assert_eq!(last < ok, blank, "{last} of {ok} were still known");
+        assert_eq!(last < ok, blank, "n1 kept {last} of {ok} additions");
     }
-    // At a restart, too.
+    // A restart can also erase the disk.
     let output = traced(json!({ "faults": [
         { "crash": { "at": "1s", "select": "n1" } },
         { "restart": { "at": "1100ms", "select": "n1", "disk": "blank" } },
@@ -134,28 +133,28 @@ fn a_lost_disk_is_blank() {
 }
 
 #[test]
-fn a_rolling_restart_brings_other_params_host_by_host() {
+fn a_rolling_restart_changes_params_host_by_host() {
     let output = with_one(json!({ "rolling_restart": { "at": "500ms", "select": "all",
         "params": { "seasoned": 3 }, "down": "100ms", "gap": "200ms" } }));
     for (host, stops) in [("n1", 500), ("n2", 800), ("n3", 1100)] {
-        let boots = moments(&output, "boot", host);
-        assert_eq!(moments(&output, "stopped", host).len(), 1);
+        let boots = times_of(&output, "boot", host);
+        assert_eq!(times_of(&output, "stopped", host).len(), 1);
         assert!(
-            moments(&output, "stopped", host)[0] - stops <= 20,
-            "what it wrote is synced first"
+            times_of(&output, "stopped", host)[0] - stops <= 20,
+            "a host must stop within 20 ms, including its final sync"
         );
         assert_eq!(boots, [0, stops + 100]);
     }
     assert_eq!(output.record.faults["rolling_restart"], 1);
-    // The first that had the new params heard three ticks soon.
+    // n1 boots with the new params at 600 ms and soon receives three ticks.
     let seasoned = output.record.milestones["seasoned"];
     assert!((600_000_000..640_000_000).contains(&seasoned), "{seasoned}");
-    // Heal ends it, and no host stays down.
+    // The heal ends the rolling restart, and no host stays down.
     let cut = traced(json!({ "faults": [{ "rolling_restart": { "at": "1900ms", "select": "all",
         "down": "5s" } }] }));
-    assert_eq!(moments(&cut, "boot", "n1"), [0, 2000]);
-    assert_eq!(moments(&cut, "stopped", "n2"), Vec::<u64>::new());
-    // A restart may bring other params as well.
+    assert_eq!(times_of(&cut, "boot", "n1"), [0, 2000]);
+    assert_eq!(times_of(&cut, "stopped", "n2"), Vec::<u64>::new());
+    // A plain restart can also change params.
     let record = run(json!({ "faults": [
         { "crash": { "at": "500ms", "select": "n2" } },
         { "restart": { "at": "600ms", "select": "n2", "params": { "seasoned": 3 } } } ] }));
@@ -163,7 +162,7 @@ fn a_rolling_restart_brings_other_params_host_by_host() {
 }
 
 #[test]
-fn params_that_no_host_could_boot_with_are_refused() {
+fn invalid_restart_params_are_refused() {
     use seedbed_scenarios::Registry;
     use seedbed_scenarios::format::load_text;
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
@@ -173,25 +172,29 @@ fn params_that_no_host_could_boot_with_are_refused() {
             "params": { "election_timeout": ["3s", "2s"] } } } ] } } ],
         "end": { "heal_at": "5s", "settle": "30s" } }"#;
     let loaded = load_text(std::path::Path::new("x.json"), text, &[], &registry.catalog());
-    let errors = loaded.expect_err("params that are none").to_string();
+    let errors = loaded.expect_err("the params are invalid").to_string();
     let place = "faults[0].sequence.steps[0].rolling_restart.params.election_timeout";
     assert!(errors.contains(place), "{errors}");
 }
 
 #[test]
-fn a_crash_at_a_sharp_point_waits_for_it() {
-    // n1 writes when a client asks it to, and sends ticks all the time.
+fn a_crash_can_wait_for_a_write_send_or_step() {
+    // n1 writes only when it handles a client request.
     let written = with_one(json!({ "crash":
         { "at": "500ms", "select": "n1", "in": "write", "for": "100ms" } }));
-    let crash = moments(&written, "crash", "n1");
+    let crash = times_of(&written, "crash", "n1");
     assert_eq!((crash.len(), written.record.faults["crash"]), (1, 1));
     assert!(crash[0] < 600, "{crash:?}");
-    assert_eq!(moments(&written, "boot", "n1"), [0, crash[0] + 100], "`for` counts from the crash");
+    assert_eq!(
+        times_of(&written, "boot", "n1"),
+        [0, crash[0] + 100],
+        "`for` counts from the crash"
+    );
     assert!(fault_lines(&written)[1].1.starts_with("crash n1 in a write takes effect for 100ms"));
 
     let sent = with_one(json!({ "crash":
         { "at": "500ms", "select": "n1", "in": "send", "kind": "added", "for": "100ms" } }));
-    let at = moments(&sent, "crash", "n1")[0];
+    let at = times_of(&sent, "crash", "n1")[0];
     let added = |output: &RunOutput, ms: u64| {
         lines(output)
             .iter()
@@ -199,21 +202,21 @@ fn a_crash_at_a_sharp_point_waits_for_it() {
             .filter(|line| line.time_ns / 1_000_000 == ms)
             .count()
     };
-    assert_eq!(added(&sent, at), 1, "one of the two hosts is told");
+    assert_eq!(added(&sent, at), 1, "the crash must interrupt the broadcast");
 
     let stepped = with_one(json!({ "crash":
         { "at": "500ms", "select": "n2", "in": "step", "for": "100ms" } }));
-    assert_eq!(moments(&stepped, "crash", "n2"), [500], "the next tick");
+    assert_eq!(times_of(&stepped, "crash", "n2"), [500], "n2 must crash at its next tick");
 }
 
 #[test]
-fn a_crash_whose_moment_never_comes_is_none() {
+fn a_crash_in_a_write_has_no_effect_without_a_write() {
     let record = run(json!({ "faults": [
         { "crash": { "at": "500ms", "select": "n2", "in": "write", "for": "100ms" } } ],
         "end": { "heal_at": "7s", "settle": "2s" } }));
     assert_eq!(record.verdict, Verdict::Vacuous, "{:?}", record.message);
     assert_eq!(record.faults.get("crash"), None);
-    // Nor does it fall upon somebody after the heal.
+    // The same crash passes if it is `optional`, and no host goes down.
     let healed = run(json!({ "faults": [{ "crash":
         { "at": "1900ms", "select": "n2", "in": "write", "optional": "n2 never writes" } }] }));
     assert_eq!(healed.verdict, Verdict::Pass);
@@ -221,7 +224,7 @@ fn a_crash_whose_moment_never_comes_is_none() {
 }
 
 #[test]
-fn half_of_the_drawn_crashes_fall_into_a_write() {
+fn half_of_the_random_crashes_happen_in_a_write() {
     let scenario = json!({ "workloads": [{ "adds": { "clients": 3 } }],
         "faults": [{ "random": { "from": "100ms", "until": "1400ms", "kinds": ["crash"],
             "select": "n1", "times": [1, 1], "for": ["50ms", "60ms"] } }] });
@@ -237,7 +240,7 @@ fn half_of_the_drawn_crashes_fall_into_a_write() {
 }
 
 #[test]
-fn clocks_that_drift_move_the_ticks() {
+fn only_monotonic_clock_faults_affect_timers() {
     let fast = with_one(json!({ "clock_drift":
         { "at": "500ms", "select": "n1", "drift": "900000ppm", "for": "1s" } }));
     let ticks_in = |output: &RunOutput, range| ticks(output, "n1", "n2", range);
@@ -247,7 +250,7 @@ fn clocks_that_drift_move_the_ticks() {
         with_one(json!({ "clock_freeze": { "at": "500ms", "select": "n1", "for": "500ms" } }));
     assert_eq!(ticks_in(&frozen, 502..1000), 0);
     assert!(ticks_in(&frozen, 1000..1500).abs_diff(50) <= 1);
-    // The wall clock is nothing to timers.
+    // Timers do not use the wall clock.
     for fault in [
         json!({ "clock_freeze": { "at": "500ms", "select": "n1", "clock": "wall", "for": "1s" } }),
         json!({ "clock_step": { "at": "500ms", "select": "n1", "by": "-5s" } }),
@@ -261,7 +264,7 @@ fn clocks_that_drift_move_the_ticks() {
 }
 
 #[test]
-fn heal_ends_what_holds_clocks_and_processors() {
+fn a_heal_ends_clock_and_cpu_faults() {
     for fault in [
         json!({ "clock_drift": { "at": "500ms", "select": "n1", "drift": "-900000ppm" } }),
         json!({ "clock_freeze": { "at": "500ms", "select": "n1" } }),
@@ -281,7 +284,7 @@ fn heal_ends_what_holds_clocks_and_processors() {
 }
 
 #[test]
-fn buggify_is_off_by_default_and_in_the_record_where_it_fired() {
+fn buggify_is_off_by_default_and_recorded_when_it_fires() {
     let raft = |buggify: &str| {
         let text = format!(
             r#"{{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 3, {buggify}
@@ -309,6 +312,6 @@ fn buggify_is_off_by_default_and_in_the_record_where_it_fired() {
         assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);
         on += record.faults.len();
     }
-    // A quarter of 120.
+    // About a quarter of 120 (40 seeds with 3 buggify sites each).
     assert!((16..=44).contains(&on), "{on}");
 }

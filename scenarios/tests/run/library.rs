@@ -21,22 +21,22 @@ fn scenarios(folder: &Path, found: &mut Vec<PathBuf>) {
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
-/// How many seeds of a scenario that expects a violation are tried here; the others are for sweeps.
+/// The maximum number of seeds to try for an expected violation. Sweeps cover the rest.
 const SEEDS_MAX: u64 = 60;
 
-/// How a seed of a scenario ends without the bug that it plants.
+/// The verdict of a seed with the scenario's planted bug disabled.
 fn verdict_without_bug(registry: &Registry, path: &Path, seed: u64) -> Verdict {
     let inner = if path.to_string_lossy().contains("/bugs/raft/") { "raft." } else { "" };
     let settings = [format!("params.{inner}bug=null")];
-    let loaded = load(path, &settings, &registry.catalog()).expect("a fine scenario");
+    let loaded = load(path, &settings, &registry.catalog()).expect("a valid scenario");
     registry.plans(&loaded.scenario).expect("plans")[0]
         .run(seed, &RunOptions::default())
         .record
         .verdict
 }
 
-/// What is wrong with a scenario of the library, if anything.
-fn trouble(registry: &Registry, path: &Path) -> Option<String> {
+/// Runs a library scenario. Returns an error message if it does not behave as expected.
+fn find_problem(registry: &Registry, path: &Path) -> Option<String> {
     let loaded = match load(path, &[], &registry.catalog()) {
         Ok(loaded) => loaded,
         Err(errors) => return Some(format!("{}: {errors}", path.display())),
@@ -51,54 +51,55 @@ fn trouble(registry: &Registry, path: &Path) -> Option<String> {
             let missed = seeds <= SEEDS_MAX;
             return missed.then(|| format!("{name}: no {} in {seeds} seeds", expected.property));
         };
-        // A planted bug is found only if it is to blame.
-        let is_guiltless =
+        // The planted bug must be the cause of the failure.
+        let fails_anyway =
             name.contains("/bugs/") && verdict_without_bug(registry, path, seed) == Verdict::Fail;
-        return is_guiltless.then(|| format!("{name}: seed {seed} fails without the bug as well"));
+        return fails_anyway.then(|| format!("{name}: seed {seed} fails without the bug as well"));
     }
     (0..3).map(run).find(|record| record.verdict != Verdict::Pass).map(|record| {
-        let told = (record.verdict, record.property, record.message);
-        format!("{} seed {}: {told:?}", record.scenario, record.seed)
+        let outcome = (record.verdict, record.property, record.message);
+        format!("{} seed {}: {outcome:?}", record.scenario, record.seed)
     })
 }
 
-/// Runs what is in a folder of the library, and says how many scenarios that were.
+/// Checks every scenario in a library folder and returns their number.
 fn check_folder(folder: &str) -> usize {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let mut found = Vec::new();
     scenarios(&Path::new(LIBRARY).join(folder), &mut found);
-    let wrong: Vec<String> = found.iter().filter_map(|path| trouble(&registry, path)).collect();
+    let wrong: Vec<String> =
+        found.iter().filter_map(|path| find_problem(&registry, path)).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     found.len()
 }
 
 #[test]
-fn scenarios_of_raft_show_what_they_expect() {
+fn raft_scenarios_behave_as_expected() {
     assert!(check_folder("raft") > 40);
 }
 
 #[test]
-fn scenarios_of_stores_show_what_they_expect() {
+fn store_scenarios_behave_as_expected() {
     assert!(check_folder("kv") + check_folder("baselines") > 20);
 }
 
 #[test]
-fn scenarios_of_gossip_show_what_they_expect() {
+fn gossip_scenarios_behave_as_expected() {
     assert!(check_folder("gossip") > 5);
 }
 
 /// These folders are too slow to run in full here.
 #[test]
-fn selected_scenarios_of_swim_and_gfs_show_what_they_expect() {
+fn selected_swim_and_gfs_scenarios_behave_as_expected() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     for name in ["swim/no-reconnect", "gfs/crash-in-lease", "gfs/bugs/version-logged-first"] {
-        assert_eq!(trouble(&registry, &Path::new(LIBRARY).join(format!("{name}.json"))), None);
+        assert_eq!(find_problem(&registry, &Path::new(LIBRARY).join(format!("{name}.json"))), None);
     }
 }
 
-/// Labs and papers take many seeds, or much time for each: sweeps of the library run them.
+/// These are too slow to run here. Sweeps of the library run the labs and papers.
 #[test]
-fn labs_and_papers_can_run_and_every_study_fits_its_scenario() {
+fn labs_papers_and_studies_load() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let mut found = Vec::new();
     for folder in ["labs", "papers", "studies"] {
@@ -123,47 +124,50 @@ fn labs_and_papers_can_run_and_every_study_fits_its_scenario() {
 fn two_logs_are_too_short_to_win() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/library/papers/raft/figure-16.json");
-    // Timeouts that no election outlasts: a leader who is deposed would spread its log first.
+    // The timeouts exceed the length of an election. Otherwise a short-lived leader could replicate
+    // its log to the hosts with short logs.
     let mut settings = vec![
         r#"params.election_timeout=["150ms","300ms"]"#.to_owned(),
         r#"script[11].expect_leader={"within":"10s","among":["$L1+3","$L1+4"]}"#.to_owned(),
     ];
     let mut run = |seeds: u64| {
-        let loaded = load(Path::new(path), &settings, &registry.catalog()).expect("it loads");
+        let loaded =
+            load(Path::new(path), &settings, &registry.catalog()).expect("a valid scenario");
         let plans = registry.plans(&loaded.scenario).expect("plans");
         settings[1] = settings[1].replace("+3", "+1").replace("+4", "+2");
         let verdicts = (0..seeds).map(|seed| plans[0].run(seed, &RunOptions::default()).record);
         verdicts.filter(|record| record.verdict == Verdict::Pass).count()
     };
-    assert_eq!(run(40), 40, "somebody else was elected");
-    assert_eq!(run(5), 0, "somebody was elected whose log is too short");
+    assert_eq!(run(40), 40, "a host with a long log must win");
+    assert_eq!(run(5), 0, "a host with a short log must not win");
 }
 
-/// Seeds that once failed, and what it took: they are run for ever.
+/// Regression seeds, each with the cause of its original failure.
 #[test]
 fn seeds_that_once_failed_pass() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let library = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/library/raft"));
     let failed: [(&str, &[u64]); 8] = [
-        // Final reads that a lossy network kept from clients for too long.
+        // A lossy network delayed the final reads for too long.
         ("quickstart.json", &[73, 175, 26703]),
-        // A write that failed half-way was taken for rot, and kept its host away for ever.
+        // A partial write was mistaken for bit rot, so the host never rejoined.
         ("faults/write-errors.json", &[14]),
-        // Hosts outside the core deposed its leaders, before there was pre-vote.
+        // Without pre-vote, hosts outside the core deposed the core's leaders.
         ("faults/core-only.json", &[231, 20018]),
-        // Two hosts outside the core, which one inside could not hear, led in turn for its sake.
+        // Two hosts outside the core alternated as leader, and neither could reach one core host.
         ("faults/deaf-host.json", &[88]),
-        // A host that the leader did not hear, though it heard the leader, never answered a read.
+        // A host that could receive from the leader but not send to it never answered a read.
         ("faults/unheard-host.json", &[95]),
-        // A follower's entries were gone on the leader, whose window was full of lost messages.
+        // The leader had compacted entries that a follower needed, and lost messages filled its
+        // window.
         ("snapshots.json", &[175, 170, 87, 56]),
-        // A goodbye reached no remaining member.
+        // A leave message reached no remaining member.
         ("../heartbeat/leaving.json", &[30, 147]),
         // No member contacted a host that had left and then restarted.
         ("../heartbeat/leaving.json", &[287, 578]),
     ];
     for (name, seeds) in failed {
-        let loaded = load(&library.join(name), &[], &registry.catalog()).expect("a fine scenario");
+        let loaded = load(&library.join(name), &[], &registry.catalog()).expect("a valid scenario");
         let plans = registry.plans(&loaded.scenario).expect("plans");
         for seed in seeds {
             let record = plans[0].run(*seed, &RunOptions::default()).record;
@@ -172,9 +176,9 @@ fn seeds_that_once_failed_pass() {
     }
 }
 
-/// Readers at several followers once asked their leader again with each message of its, and it
-/// answered each question with a message to all of them: more messages than any run can hold.
-/// (Found by scenarios that are drawn from the schema.)
+/// Regression test, found by scenarios generated from the schema. Followers with pending reads
+/// resent `read-index` on every message from the leader. The leader answered each request with a
+/// broadcast, so the traffic grew without bound.
 #[test]
 fn many_readers_do_not_flood_the_network() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
@@ -183,18 +187,18 @@ fn many_readers_do_not_flood_the_network() {
         "limits": { "events": 100000 },
         "end": { "heal_at": "2889ms", "settle": "3s" } }"#;
     let loaded = load_text(Path::new("readers.json"), text, &[], &registry.catalog());
-    let plans = registry.plans(&loaded.expect("a fine scenario").scenario).expect("plans");
+    let plans = registry.plans(&loaded.expect("a valid scenario").scenario).expect("plans");
     for seed in 0..10 {
         let record = plans[0].run(seed, &RunOptions::default()).record;
         assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);
         let reads = record.messages.by_kind.get("read-index").copied().unwrap_or(0);
-        assert!((1..2000).contains(&reads), "seed {seed}: {reads} questions for 14 x 5 reads");
+        assert!((1..2000).contains(&reads), "seed {seed}: {reads} requests for 14 x 5 reads");
     }
 }
 
-/// An operation that names a host which does not exist would end the run in a panic.
+/// An operation that names an unknown host would panic during the run.
 #[test]
-fn operations_name_hosts_that_there_are() {
+fn operations_with_unknown_hosts_are_refused() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     for (op, wrong) in [("{ \"lead\": \"n4\" }", "n4"), ("{ \"members\": [\"n1\", \"n7\"] }", "n7")]
     {
@@ -203,7 +207,7 @@ fn operations_name_hosts_that_there_are() {
             "script": [ {{ "submit": {{ "to": "leader", "op": {op} }} }} ] }}"#
         );
         let errors = load_text(Path::new("named.json"), &text, &[], &registry.catalog());
-        let errors = errors.expect_err("there is no such host").to_string();
+        let errors = errors.expect_err("the host is unknown").to_string();
         assert!(errors.contains(&format!("unknown host `{wrong}`")), "{errors}");
         assert!(errors.contains("script[0].submit.op"), "{errors}");
     }
@@ -214,7 +218,7 @@ fn operations_name_hosts_that_there_are() {
 fn a_slow_read_does_not_outlast_its_fault() {
     let registry = Registry::from_iter(seedbed_protocols::standard());
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library/raft/faults/disk-storm.json");
-    let scenario = load(&path, &[], &registry.catalog()).expect("it loads").scenario;
+    let scenario = load(&path, &[], &registry.catalog()).expect("a valid scenario").scenario;
     let output = registry.run(&scenario, "raft", 196, &RunOptions::default()).expect("a run");
     assert_eq!(output.record.message, None);
 }

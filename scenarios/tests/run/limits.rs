@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::run;
 
-/// The quickstart of a family with settings, or the reason why it is refused.
+/// Plans a family's quickstart with space-separated settings, or returns the error.
 fn quickstart(family: &str, settings: &str) -> Result<RunPlan, String> {
     let registry = Registry::from_iter(seedbed_protocols::standard());
     let path =
@@ -94,7 +94,7 @@ fn an_unfinished_client_is_described() {
     let plan = quickstart("raft", "network.loss=100% checks=[]").unwrap();
     let message = plan.run(0, &RunOptions::default()).record.message.unwrap();
     assert!(
-        message.contains("c1 still waits for Read. It asked n1. Attempts: 0 refused"),
+        message.contains("c1 still waits for `Read`. It asked n1. Attempts: 0 refused"),
         "{message}"
     );
     assert!(!message.contains(" 0 not answered"), "{message}");

@@ -1,4 +1,4 @@
-//! What links carry, and streams: through scenarios.
+//! Link bandwidth, queues and the stream transport, configured through scenarios.
 
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOutput, TraceLevel, Verdict};
@@ -6,59 +6,59 @@ use serde_json::{Value, json};
 
 use super::{RunOptions, fault_lines, lines, plan, run, ticks, traced};
 
-/// The bytes of a tick.
+/// The size of a tick in bytes.
 fn tick_bytes() -> u64 {
     let messages = run(json!({})).messages;
     assert_eq!(messages.bytes % messages.sent, 0);
     messages.bytes / messages.sent
 }
 
-/// A rate at which a link carries half of the ticks: 50 in a second.
+/// The bandwidth for half of a link's ticks: 50 per second.
 fn half_rate() -> String {
     format!("{}bit", tick_bytes() * 8 * 50)
 }
 
-/// Ticks on the link from n1 to n2 before, during and after a fault from 500 ms to 1 s.
+/// Counts the ticks on a link before, during and after a fault from 500 ms to 1 s.
 fn counts(output: &RunOutput, from: &str, to: &str) -> [usize; 3] {
     assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
     [50..450, 550..950, 1050..1450].map(|ms| ticks(output, from, to, ms))
 }
 
 #[test]
-fn a_throttled_link_carries_its_rate_and_then_what_waited() {
+fn a_throttled_link_queues_excess_messages() {
     let output = traced(json!({ "faults": [ { "bandwidth": { "at": "500ms", "for": "500ms",
         "rate": half_rate(), "queue": "1KiB", "from": "n1", "to": "n2" } } ] }));
     assert_eq!(counts(&output, "n1", "n2"), [40, 20, 40]);
     assert_eq!(counts(&output, "n2", "n1"), [40, 40, 40]);
-    // What still waited comes at once when it is let go.
+    // The queued messages arrive as soon as the fault ends.
     assert!(ticks(&output, "n1", "n2", 1000..1005) >= 24);
     assert_eq!(output.record.faults["bandwidth"], 1);
     assert_eq!(output.record.messages.queue_dropped, 0);
-    let told = format!("bandwidth of {} with a queue of 1KiB n1 -> n2", rate_as_told());
-    assert_eq!(fault_lines(&output)[0], (500, format!("{told} for 500ms")));
-    assert_eq!(fault_lines(&output)[1], (1000, format!("{told} ends")));
+    let text = format!("bandwidth of {} with a queue of 1KiB n1 -> n2", formatted_rate());
+    assert_eq!(fault_lines(&output)[0], (500, format!("{text} for 500ms")));
+    assert_eq!(fault_lines(&output)[1], (1000, format!("{text} ends")));
     assert!(
         lines(&output).iter().any(|line| line.what == "sent" && line.text.ends_with("(queued)"))
     );
 }
 
-fn rate_as_told() -> String {
+fn formatted_rate() -> String {
     let bits = tick_bytes() * 8 * 50;
     if bits.is_multiple_of(1000) { format!("{}kbit", bits / 1000) } else { format!("{bits}bit") }
 }
 
 #[test]
-fn a_full_queue_drops() {
+fn a_full_queue_drops_messages() {
     let queue = format!("{}B", tick_bytes() * 5);
     let output = traced(json!({ "faults": [ { "bandwidth": { "at": "500ms", "for": "500ms",
         "rate": half_rate(), "queue": queue, "from": "n1", "to": "n2" } } ] }));
     assert_eq!(counts(&output, "n1", "n2"), [40, 20, 40]);
-    // Of 50, 25 are carried and 5 wait when it ends.
+    // Of 50 ticks, 25 are delivered and 5 are still queued when the fault ends.
     assert!(output.record.messages.queue_dropped.abs_diff(20) <= 2, "{:?}", output.record.messages);
 }
 
 #[test]
-fn a_heal_of_one_end_ends_a_throttle_on_its_links() {
+fn healing_a_host_unthrottles_its_links() {
     let output = traced(json!({ "faults": [
         { "bandwidth": { "at": "500ms", "rate": half_rate() } },
         { "heal": { "at": "1s", "select": "n1" } },
@@ -66,18 +66,18 @@ fn a_heal_of_one_end_ends_a_throttle_on_its_links() {
     assert_eq!(counts(&output, "n1", "n2"), [40, 20, 40]);
     assert_eq!(counts(&output, "n3", "n1"), [40, 20, 40]);
     assert_eq!(counts(&output, "n2", "n3"), [40, 20, 20]);
-    assert_eq!(ticks(&output, "n2", "n3", 2100..2500), 40, "and at the end all are healed");
+    assert_eq!(ticks(&output, "n2", "n3", 2100..2500), 40, "all links must recover at the heal");
 }
 
 #[test]
-fn a_throttle_of_a_link_that_is_as_slow_has_no_effect() {
+fn a_throttle_at_the_existing_bandwidth_has_no_effect() {
     let record = run(json!({ "network": { "latency": "1ms", "bandwidth": "1mbit" },
         "faults": [ { "bandwidth": { "at": "500ms", "rate": "1mbit" } } ] }));
     assert_eq!(record.verdict, Verdict::Vacuous);
 }
 
 #[test]
-fn a_drawn_throttle_takes_effect() {
+fn a_random_throttle_takes_effect() {
     let output = traced(json!({ "faults": [ { "random": { "from": "100ms", "until": "1s",
         "kinds": ["bandwidth"], "times": [3, 3], "for": ["100ms", "500ms"] } } ] }));
     assert_eq!(output.record.faults["bandwidth"], 3);
@@ -85,7 +85,7 @@ fn a_drawn_throttle_takes_effect() {
 }
 
 #[test]
-fn links_and_the_network_have_a_rate_a_queue_and_a_cost() {
+fn bandwidth_and_cost_apply_to_the_network_or_one_link() {
     let slow = |network: Value| {
         let output = traced(json!({ "network": network }));
         [ticks(&output, "n1", "n2", 500..1500), ticks(&output, "n2", "n1", 500..1500)]
@@ -108,16 +108,17 @@ fn streamed(over: Value) -> RunOutput {
 }
 
 fn disconnects(output: &RunOutput) -> Vec<(u64, String, String)> {
-    let told = lines(output).iter().filter(|line| line.what == "disconnected");
-    told.map(|line| {
-        let name = |name: &Option<String>| name.clone().unwrap_or_default();
-        (line.time_ns / 1_000_000, name(&line.host), name(&line.peer))
-    })
-    .collect()
+    let events = lines(output).iter().filter(|line| line.what == "disconnected");
+    events
+        .map(|line| {
+            let name = |name: &Option<String>| name.clone().unwrap_or_default();
+            (line.time_ns / 1_000_000, name(&line.host), name(&line.peer))
+        })
+        .collect()
 }
 
 #[test]
-fn a_short_cut_of_a_stream_only_delays() {
+fn a_short_partition_only_delays_a_stream() {
     let output = streamed(json!({ "faults": [
         { "partition": { "at": "500ms", "for": "250ms", "isolate": "n1" } } ] }));
     assert_eq!(ticks(&output, "n1", "n2", 501..750), 0);
@@ -128,7 +129,7 @@ fn a_short_cut_of_a_stream_only_delays() {
 }
 
 #[test]
-fn a_long_cut_of_a_stream_is_told_to_both_ends() {
+fn a_long_partition_disconnects_both_ends_of_a_stream() {
     let output = streamed(json!({ "faults": [
         { "partition": { "at": "500ms", "for": "500ms", "groups": [["n1"], ["n2"]] } } ] }));
     let pair = |ms, one: &str, other: &str| (ms, one.to_owned(), other.to_owned());
@@ -144,17 +145,16 @@ fn a_stream_loses_nothing_and_a_crash_breaks_it() {
         { "loss": { "at": "500ms", "for": "500ms", "chance": "20%" } } ] }));
     let messages = &lossy.record.messages;
     assert_eq!((messages.lost, messages.sent), (0, messages.delivered + messages.in_flight_at_end));
-    assert!(ticks(&lossy, "n1", "n2", 500..1000) < 50, "but it is late");
+    assert!(ticks(&lossy, "n1", "n2", 500..1000) < 50, "retransmissions must delay ticks");
     let crashed = streamed(json!({ "faults": [
         { "crash": { "at": "500ms", "for": "500ms", "select": "n3" } } ] }));
-    let told = disconnects(&crashed);
-    assert_eq!(told[0], (501, "n1".to_owned(), "n3".to_owned()));
+    let events = disconnects(&crashed);
+    assert_eq!(events[0], (501, "n1".to_owned(), "n3".to_owned()));
     assert!(crashed.record.messages.host_down > 0);
 }
 
-/// Where hosts talk by datagrams there is no stream to break, and no milestone of it.
 #[test]
-fn the_milestone_of_streams_is_theirs() {
+fn the_stream_broken_milestone_requires_streams() {
     let text = |transport: &str| {
         json!({ "format_version": 1, "name": "x", "protocol": "tick", "nodes": 2,
             "network": { "transport": transport }, "contract": "beyond",

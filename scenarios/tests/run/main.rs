@@ -1,4 +1,4 @@
-//! Runs of scenarios: most of them of a protocol that is small enough to know what must happen.
+//! Scenario runs. Most use `tick`, a protocol that is simple enough to predict exactly.
 
 mod boundaries;
 mod contract;
@@ -36,15 +36,15 @@ use serde_json::{Value, json};
 
 use tick::Tick;
 
-/// A scenario of the protocol `tick` on three hosts, with more fields put over it.
-fn plan(over: Value) -> RunPlan {
+/// Plans a `tick` scenario on three hosts. `overrides` replaces top-level fields.
+fn plan(overrides: Value) -> RunPlan {
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 3,
         "network": { "latency": "1ms" }, "boot_spread": "0", "contract": "beyond",
         "end": { "heal_at": "2s", "settle": "2s" },
     });
     let fields = scenario.as_object_mut().expect("an object");
-    for (key, value) in over.as_object().expect("an object") {
+    for (key, value) in overrides.as_object().expect("an object") {
         fields.insert(key.clone(), value.clone());
     }
     if fields.get("end").is_some_and(Value::is_null) {
@@ -58,15 +58,15 @@ fn plan(over: Value) -> RunPlan {
     }
 }
 
-fn run(over: Value) -> RunRecord {
-    plan(over).run(7, &RunOptions::default()).record
+fn run(overrides: Value) -> RunRecord {
+    plan(overrides).run(7, &RunOptions::default()).record
 }
 
-fn traced(over: Value) -> RunOutput {
-    plan(over).run(7, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() })
+fn traced(overrides: Value) -> RunOutput {
+    plan(overrides).run(7, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() })
 }
 
-/// The lines about faults: when, and what was said.
+/// The time in milliseconds and the text of each fault line in the trace.
 fn fault_lines(output: &RunOutput) -> Vec<(u64, String)> {
     lines(output)
         .iter()
@@ -79,7 +79,7 @@ fn lines(output: &RunOutput) -> &[TraceLine] {
     &output.recording.as_ref().expect("a trace").lines
 }
 
-/// How many ticks one host has handled from another in some milliseconds.
+/// Counts the ticks from `from` that `to` handled in the interval `ms`.
 fn ticks(output: &RunOutput, from: &str, to: &str, ms: std::ops::Range<u64>) -> usize {
     let handled = lines(output).iter().filter(|line| {
         line.what == "handled"

@@ -1,4 +1,4 @@
-//! What the network does to single messages, and how long they take, through scenarios.
+//! Per-message network faults and latencies, configured through scenarios.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ fn with(mut fault: Value) -> RunOutput {
     output
 }
 
-/// Ticks on a link before, during and after the fault, each in 400 ms.
+/// Counts the ticks on a link in 400 ms windows before, during and after the fault.
 fn counts(output: &RunOutput, from: &str, to: &str) -> [usize; 3] {
     [50..450, 550..950, 1050..1450].map(|ms| ticks(output, from, to, ms))
 }
 
-/// How long the ticks of a link were on their way, in microseconds, in order of arrival.
+/// The latency of each tick on a link, in microseconds, in order of arrival.
 fn latencies(output: &RunOutput, from: &str, to: &str) -> Vec<u64> {
     let times: BTreeMap<u64, u64> =
         lines(output).iter().map(|line| (line.event, line.time_ns)).collect();
@@ -36,9 +36,9 @@ fn latencies(output: &RunOutput, from: &str, to: &str) -> Vec<u64> {
 }
 
 #[test]
-fn corruption_is_on_the_links_that_are_named() {
+fn corruption_affects_only_the_selected_links() {
     let output = with(json!({ "corrupt": { "chance": "100%", "from": "n1", "to": "n2" } }));
-    // A tick has no bit to spare: whichever flips, it is no tick any more.
+    // A tick with any bit flipped no longer decodes as a tick.
     assert_eq!(counts(&output, "n1", "n2"), [40, 0, 40]);
     assert_eq!(counts(&output, "n2", "n1"), [40, 40, 40]);
     let it = &output.record;
@@ -46,12 +46,12 @@ fn corruption_is_on_the_links_that_are_named() {
     assert!(it.messages.corrupted >= it.messages.undecodable);
     assert_eq!((it.faults["corrupt"], it.messages.misdirected), (1, 0));
     assert_eq!(fault_lines(&output)[0].1, "corruption of 1 n1 -> n2 for 500ms");
-    let told = |what: &str| lines(&output).iter().filter(|line| line.what == what).count() as u64;
-    assert_eq!(told("corrupted"), it.messages.corrupted);
+    let count = |what: &str| lines(&output).iter().filter(|line| line.what == what).count() as u64;
+    assert_eq!(count("corrupted"), it.messages.corrupted);
 }
 
 #[test]
-fn misdirected_messages_come_to_another_host() {
+fn misdirected_messages_reach_another_host() {
     let output = with(json!({ "misdirect":
         { "chance": "100%", "from": "n1", "to": "n2", "kinds": ["tick"] } }));
     assert_eq!(counts(&output, "n1", "n2"), [40, 0, 40]);
@@ -63,7 +63,7 @@ fn misdirected_messages_come_to_another_host() {
 }
 
 #[test]
-fn faults_strike_the_kinds_that_are_named() {
+fn faults_affect_only_the_selected_message_kinds() {
     for (key, more) in [("loss", None), ("reorder", Some("600ms")), ("delay", Some("600ms"))] {
         let mut inner = json!({ "from": "n1", "to": "n2", "kinds": ["added"] });
         if key != "delay" {
@@ -85,7 +85,7 @@ fn faults_strike_the_kinds_that_are_named() {
     }
 }
 
-/// The longest time without a tick on any link, in ticks.
+/// The longest gap between two ticks on five of the six links, in tick periods.
 fn longest_silence(output: &RunOutput) -> u64 {
     let mut longest = 0;
     for (from, to) in [("n1", "n2"), ("n2", "n1"), ("n1", "n3"), ("n3", "n1"), ("n2", "n3")] {
@@ -105,7 +105,7 @@ fn longest_silence(output: &RunOutput) -> u64 {
 }
 
 #[test]
-fn losses_come_together_where_they_are_correlated() {
+fn correlated_losses_come_in_bursts() {
     let fault = |correlation: Value| {
         let mut loss = json!({ "loss": { "at": "100ms", "chance": "50%" } });
         if !correlation.is_null() {
@@ -117,20 +117,21 @@ fn losses_come_together_where_they_are_correlated() {
         longest_silence(&traced(json!({ "network": { "latency": "1ms", "loss": "50%",
             "correlation": correlation } })))
     };
-    // 200 messages a link: a burst of twenty is one in a million, or the ordinary thing.
+    // A burst of 20 independent losses has a chance of one in a million. With 95% correlation, such
+    // bursts are common.
     assert!(fault(Value::Null) < 20 && setting(json!(0)) < 20);
     assert!(fault(json!("95%")) > 20 && setting(json!("95%")) > 20);
 }
 
 #[test]
-fn settings_of_the_network_corrupt_misdirect_and_hold_back() {
+fn network_settings_corrupt_misdirect_and_reorder() {
     let of = |network: Value| run(json!({ "network": network })).messages;
     let corrupted = of(json!({ "latency": "1ms", "corrupt": "20%" }));
     assert!(corrupted.corrupted > 200 && corrupted.undecodable > 200, "{corrupted:?}");
     let checked = of(json!({ "latency": "1ms", "corrupt": "20%", "checksum": true }));
     assert_eq!(checked.corrupted, checked.undecodable);
-    let astray = of(json!({ "latency": "1ms", "misdirect": "20%" }));
-    assert!(astray.misdirected > 200 && astray.undecodable == 0, "{astray:?}");
+    let misdirected = of(json!({ "latency": "1ms", "misdirect": "20%" }));
+    assert!(misdirected.misdirected > 200 && misdirected.undecodable == 0, "{misdirected:?}");
     let addressed = of(json!({ "latency": "1ms", "misdirect": "20%", "addressee": true }));
     assert_eq!(addressed.misdirected, addressed.undecodable);
     let held = traced(json!({ "network": { "latency": "1ms", "reorder": "20%",
@@ -142,7 +143,7 @@ fn settings_of_the_network_corrupt_misdirect_and_hold_back() {
 }
 
 #[test]
-fn zones_have_a_matrix_of_latencies() {
+fn zones_have_a_latency_matrix() {
     let output = traced(json!({
         "nodes": 4,
         "zones": { "east": ["n1", "n2"], "west": ["n3"] },
@@ -165,12 +166,12 @@ fn zones_have_a_matrix_of_latencies() {
     all("n2", "n3", 9);
     all("n4", "n1", 1);
     all("n3", "n4", 1);
-    // A link of its own keeps what its zones say and it does not.
+    // A link inherits from its zones the settings that it does not override.
     assert!(all("n1", "n3", 52) > 700);
 }
 
 #[test]
-fn a_matrix_is_symmetric_unless_it_says_otherwise() {
+fn a_latency_matrix_is_symmetric_by_default() {
     let output = traced(json!({
         "zones": { "east": ["n1"], "west": ["n2"], "south": ["n3"] },
         "network": { "latency": "1ms", "zones": {
@@ -189,7 +190,7 @@ fn a_matrix_is_symmetric_unless_it_says_otherwise() {
 }
 
 #[test]
-fn a_measured_network_takes_as_long_as_was_measured() {
+fn a_wan_preset_matches_the_measured_latencies() {
     let output = traced(json!({
         "zones": { "virginia": ["n1"], "oregon": ["n2"], "sao-paulo": ["n3"] },
         "network": { "wan": "ec2" }, "end": { "heal_at": "8s", "settle": "2s" },
@@ -207,7 +208,7 @@ fn a_measured_network_takes_as_long_as_was_measured() {
 }
 
 #[test]
-fn corruption_and_misdirection_can_be_drawn() {
+fn random_faults_can_corrupt_and_misdirect() {
     let record = run(json!({ "faults": [{ "random": { "from": "100ms", "until": "1500ms",
         "kinds": ["corrupt", "misdirect"], "times": [8, 8], "for": ["200ms", "400ms"] } }] }));
     assert_eq!(record.faults["corrupt"] + record.faults["misdirect"], 8);

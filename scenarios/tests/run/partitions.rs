@@ -1,4 +1,4 @@
-//! Every form of partition cuts what it says and nothing else; some come and go.
+//! Each form of partition cuts exactly its links. Also covers flapping and `swizzle_clog`.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::{fault_lines, plan, run, ticks, traced};
 
 const NAMES: [&str; 7] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 
-/// A run of the given number of hosts that a partition cuts from 500 ms to 1 s.
+/// Runs `nodes` hosts with a partition from 500 ms to 1 s.
 fn cut(nodes: usize, seed: u64, form: &Value) -> RunOutput {
     let mut partition = json!({ "at": "500ms", "for": "500ms" });
     for (key, value) in form.as_object().expect("an object") {
@@ -22,13 +22,13 @@ fn cut(nodes: usize, seed: u64, form: &Value) -> RunOutput {
     assert_eq!(output.record.faults["partition"], 1);
     for name in &NAMES[..nodes] {
         let other = if *name == "n1" { "n2" } else { "n1" };
-        assert_eq!(ticks(&output, name, other, 1050..1450), 40, "it ends");
+        assert_eq!(ticks(&output, name, other, 1050..1450), 40, "the partition must end");
     }
     output
 }
 
-/// Whom each host heard during the partition, itself included. A link that let only some through
-/// would be a mistake of the partition.
+/// For each host, the hosts that reached it during the partition, including itself. Panics if a
+/// link delivered only some of its ticks.
 fn heard(output: &RunOutput, nodes: usize) -> Vec<BTreeSet<usize>> {
     let from = |to: usize, from: usize| match ticks(output, NAMES[from], NAMES[to], 550..950) {
         0 => false,
@@ -39,17 +39,17 @@ fn heard(output: &RunOutput, nodes: usize) -> Vec<BTreeSet<usize>> {
 }
 
 #[test]
-fn a_bridge_sees_both_sides_which_do_not_see_each_other() {
+fn only_the_bridge_reaches_both_sides() {
     let mut bridges = BTreeSet::new();
     for seed in 0..12 {
         let output = cut(5, seed, &json!({ "bridge": "random" }));
         let heard = heard(&output, 5);
-        let bridge = heard.iter().position(|whom| whom.len() == 5).expect("a bridge");
+        let bridge = heard.iter().position(|peers| peers.len() == 5).expect("a bridge");
         bridges.insert(bridge);
-        for (host, whom) in heard.iter().enumerate().filter(|(host, _)| *host != bridge) {
-            assert_eq!(whom.len(), 3, "itself, one more, and the bridge");
-            for other in whom.iter().filter(|other| **other != bridge) {
-                assert_eq!(heard[*other], *whom, "{host} and {other} are on one side");
+        for (host, peers) in heard.iter().enumerate().filter(|(host, _)| *host != bridge) {
+            assert_eq!(peers.len(), 3, "expected the host, one peer and the bridge");
+            for other in peers.iter().filter(|other| **other != bridge) {
+                assert_eq!(heard[*other], *peers, "{host} and {other} must be on the same side");
             }
         }
     }
@@ -61,31 +61,31 @@ fn a_bridge_sees_both_sides_which_do_not_see_each_other() {
 }
 
 #[test]
-fn in_a_ring_each_sees_another_majority() {
+fn each_host_in_a_ring_reaches_a_different_majority() {
     for nodes in 4..8 {
         let output = cut(nodes, nodes as u64, &json!({ "majorities_ring": true }));
         let heard = heard(&output, nodes);
-        assert!(heard.iter().all(|whom| whom.len() > nodes / 2 && whom.len() < nodes));
+        assert!(heard.iter().all(|peers| peers.len() > nodes / 2 && peers.len() < nodes));
         let different: BTreeSet<_> = heard.iter().collect();
         assert_eq!(different.len(), nodes);
-        for (host, whom) in heard.iter().enumerate() {
-            assert!(whom.iter().all(|other| heard[*other].contains(&host)), "both see each other");
+        for (host, peers) in heard.iter().enumerate() {
+            assert!(peers.iter().all(|other| heard[*other].contains(&host)), "asymmetric link");
         }
     }
 }
 
-/// The sizes of the sides, the smaller first; all hosts of a side hear just each other.
+/// Asserts that there are two disjoint sides. Returns the size and the hosts of the smaller one.
 fn sides(output: &RunOutput, nodes: usize) -> (usize, BTreeSet<usize>) {
     let heard = heard(output, nodes);
     let sides: BTreeSet<_> = heard.iter().cloned().collect();
     assert_eq!(sides.len(), 2, "{sides:?}");
     assert_eq!(sides.iter().map(BTreeSet::len).sum::<usize>(), nodes);
-    let smaller = sides.into_iter().min_by_key(BTreeSet::len).expect("two");
+    let smaller = sides.into_iter().min_by_key(BTreeSet::len).expect("two sides");
     (smaller.len(), smaller)
 }
 
 #[test]
-fn halves_and_minorities_are_drawn() {
+fn halves_and_minorities_are_random() {
     let mut halves = BTreeSet::new();
     let mut minorities = BTreeSet::new();
     let mut sizes = BTreeSet::new();
@@ -97,15 +97,15 @@ fn halves_and_minorities_are_drawn() {
         sizes.insert(size);
         minorities.insert(hosts);
     }
-    assert_eq!(sizes, BTreeSet::from([1, 2]), "a minority of five");
+    assert_eq!(sizes, BTreeSet::from([1, 2]), "a minority of five has one or two hosts");
     assert!(halves.len() > 4 && minorities.len() > 6, "{halves:?} {minorities:?}");
     assert_eq!(sides(&cut(4, 1, &json!({ "halves": true })), 4).0, 2);
     assert_eq!(sides(&cut(4, 1, &json!({ "minority": true })), 4).0, 1);
 }
 
 #[test]
-fn clients_are_cut_from_hosts_that_are_not_cut_from_each_other() {
-    let mail = |output: &RunOutput, client: &str| {
+fn a_client_partition_keeps_hosts_connected() {
+    let received = |output: &RunOutput, client: &str| {
         let lines = super::lines(output).iter().filter(|line| {
             line.what == "handled"
                 && line.host.as_deref() == Some("n1")
@@ -115,16 +115,16 @@ fn clients_are_cut_from_hosts_that_are_not_cut_from_each_other() {
         lines.count()
     };
     let all = cut(3, 1, &json!({ "clients": { "from": "leader" } }));
-    assert!(heard(&all, 3).iter().all(|whom| whom.len() == 3));
-    assert_eq!((mail(&all, "c1"), mail(&all, "c2")), (0, 0));
+    assert!(heard(&all, 3).iter().all(|peers| peers.len() == 3));
+    assert_eq!((received(&all, "c1"), received(&all, "c2")), (0, 0));
     assert!(all.record.messages.cut > 0);
     let one = cut(3, 1, &json!({ "clients": { "select": "c1", "from": "all" } }));
-    assert_eq!(mail(&one, "c1"), 0);
-    assert!(mail(&one, "c2") > 10);
+    assert_eq!(received(&one, "c1"), 0);
+    assert!(received(&one, "c2") > 10);
 }
 
 #[test]
-fn a_partition_of_some_kinds_lets_the_others_through() {
+fn a_partition_with_kinds_drops_only_those_kinds() {
     let added = |output: &RunOutput, host: &str, ms: std::ops::Range<u64>| {
         let lines = super::lines(output).iter().filter(|line| {
             line.what == "handled"
@@ -136,14 +136,14 @@ fn a_partition_of_some_kinds_lets_the_others_through() {
     };
     let form = json!({ "isolate": "n1", "kinds": ["added"] });
     let output = cut(3, 1, &form);
-    assert!(heard(&output, 3).iter().all(|whom| whom.len() == 3), "ticks go through");
+    assert!(heard(&output, 3).iter().all(|peers| peers.len() == 3), "ticks must arrive");
     assert_eq!((added(&output, "n2", 550..950), added(&output, "n3", 550..950)), (0, 0));
     assert!(output.record.messages.cut > 10);
     assert_eq!(fault_lines(&output)[0].1, "partition isolates n1 of added for 500ms");
     let ticks_only = cut(3, 1, &json!({ "groups": [["n1"], ["n2"]], "kinds": ["tick"] }));
     assert!(added(&ticks_only, "n2", 550..950) > 10);
     assert_eq!(heard(&ticks_only, 3)[1], BTreeSet::from([1, 2]));
-    // Of clients: requests get through, and answers do not.
+    // Client replies and client requests can be cut separately.
     let replies = cut(3, 1, &json!({ "clients": { "from": "all" }, "kinds": ["client-reply"] }));
     assert!(added(&replies, "n2", 504..550) > 0 && replies.record.messages.cut > 0);
     let requests = cut(3, 1, &json!({ "clients": { "from": "all" }, "kinds": ["client-request"] }));
@@ -151,7 +151,7 @@ fn a_partition_of_some_kinds_lets_the_others_through() {
 }
 
 #[test]
-fn a_partition_of_some_kinds_flaps_and_heals_like_any_other() {
+fn a_partition_with_kinds_flaps_and_heals() {
     let partition = json!({ "at": "500ms", "isolate": ["n1", "n2"], "kinds": ["tick"],
         "flap": { "on": ["100ms", "200ms"], "off": ["50ms", "100ms"] } });
     let plan = plan(json!({ "end": { "heal_at": "3s", "settle": "2s" }, "faults": [
@@ -160,10 +160,10 @@ fn a_partition_of_some_kinds_flaps_and_heals_like_any_other() {
     assert_eq!((output.record.verdict, output.record.faults["heal"]), (Verdict::Pass, 1));
     assert!((3..6).contains(&gaps(&output, 50..1500).len()));
     assert_eq!(gaps(&output, 1520..3000), []);
-    assert!(ticks(&output, "n2", "n3", 1520..2990) < 120, "n2 goes on flapping");
+    assert!(ticks(&output, "n2", "n3", 1520..2990) < 120, "n2 must keep flapping");
 }
 
-/// When ticks from n1 to n2 got through, as stretches of milliseconds that lack some.
+/// The intervals, in milliseconds, in which n2 handled no tick from n1.
 fn gaps(output: &RunOutput, ms: std::ops::Range<u64>) -> Vec<(u64, u64)> {
     let mut gaps: Vec<(u64, u64)> = Vec::new();
     for at in ms.step_by(10) {
@@ -197,15 +197,15 @@ fn flapping(seed: u64, over: Value) -> RunOutput {
 }
 
 #[test]
-fn a_flapping_partition_comes_and_goes_for_drawn_times() {
+fn a_partition_flaps_at_random_intervals() {
     let mut first = BTreeSet::new();
     for seed in 0..8 {
         let output = flapping(seed, json!({}));
         assert_eq!((output.record.verdict, output.record.faults["partition"]), (Verdict::Pass, 1));
         let gaps = gaps(&output, 50..3000);
         assert!((7..14).contains(&gaps.len()), "{gaps:?}");
-        assert_eq!(gaps[0].0, 500, "it begins cut");
-        // The last may be cut short by the end.
+        assert_eq!(gaps[0].0, 500, "flapping must start with a cut");
+        // Skip the last gap, because the end of the fault may shorten it.
         for pair in gaps.windows(2) {
             let (on, off) = (pair[0].1 - pair[0].0, pair[1].0 - pair[0].1);
             assert!((90..=210).contains(&on), "{gaps:?}");
@@ -214,11 +214,11 @@ fn a_flapping_partition_comes_and_goes_for_drawn_times() {
         assert!(gaps.iter().all(|(_, end)| *end <= 2510), "{gaps:?}");
         first.insert(gaps[0].1);
     }
-    assert!(first.len() > 2, "times are drawn");
+    assert!(first.len() > 2, "durations must depend on the seed");
 }
 
 #[test]
-fn a_heal_ends_flapping_whether_or_not_it_cuts_just_then() {
+fn a_heal_ends_flapping_in_either_phase() {
     let mut was_on = BTreeSet::new();
     for seed in 0..30 {
         for heal in ["n1", "all"] {
@@ -228,7 +228,7 @@ fn a_heal_ends_flapping_whether_or_not_it_cuts_just_then() {
             assert_eq!(ticks(&output, "n1", "n2", 1120..2920), 180, "seed {seed}");
             was_on.insert(ticks(&output, "n1", "n2", 1085..1100) == 0);
         }
-        // A heal of another host leaves the rest of the partition as it is.
+        // Healing n3 does not affect the link from n1 to n2.
         let output = flapping(seed, json!({ "heal": "n3" }));
         assert!(gaps(&output, 1200..2900).len() > 5);
     }
@@ -236,7 +236,7 @@ fn a_heal_ends_flapping_whether_or_not_it_cuts_just_then() {
 }
 
 #[test]
-fn flapping_draws_from_a_stream_of_its_own() {
+fn flapping_uses_its_own_random_stream() {
     let alone = flapping(5, json!({}));
     let other = json!({ "loss": { "at": "100ms", "chance": "10%", "for": "100ms" } });
     let plan = plan(json!({ "end": { "heal_at": "3s", "settle": "2s" }, "faults": [other,
@@ -247,7 +247,7 @@ fn flapping_draws_from_a_stream_of_its_own() {
 }
 
 #[test]
-fn a_repeated_partition_flaps_anew_each_time() {
+fn a_repeated_partition_flaps_differently_each_time() {
     let output = traced(json!({ "end": { "heal_at": "3s", "settle": "2s" }, "faults": [
         { "partition": { "every": "1s", "halves": true, "for": "500ms",
             "flap": { "on": ["50ms", "150ms"], "off": ["50ms", "150ms"] } } }] }));
@@ -262,7 +262,7 @@ fn a_repeated_partition_flaps_anew_each_time() {
 }
 
 #[test]
-fn a_swizzle_clogs_one_by_one_and_lets_go_in_another_order() {
+fn a_swizzle_clogs_hosts_one_by_one_and_unclogs_in_random_order() {
     let mut differ = 0;
     for seed in 0..10 {
         let plan = plan(json!({ "nodes": 5, "faults": [
@@ -272,7 +272,7 @@ fn a_swizzle_clogs_one_by_one_and_lets_go_in_another_order() {
             (output.record.verdict, output.record.faults["swizzle_clog"]),
             (Verdict::Pass, 1)
         );
-        // From when on and until when nothing of a host came to n4, which is clogged by none.
+        // The interval in which n4, which is never clogged, handled no tick from `host`.
         let silence = |host: &str| {
             let silent =
                 (500..1500).step_by(10).filter(|at| ticks(&output, host, "n4", *at..*at + 10) == 0);
@@ -289,14 +289,14 @@ fn a_swizzle_clogs_one_by_one_and_lets_go_in_another_order() {
             order
         };
         differ += usize::from(order(|it| it.0) != order(|it| it.1));
-        // What was held comes then, and all of it.
+        // All queued messages arrive after the clog ends.
         assert_eq!(ticks(&output, "n1", "n4", 0..2000), ticks(&output, "n5", "n4", 0..2000));
     }
     assert!(differ > 4, "{differ}");
 }
 
 #[test]
-fn a_heal_ends_a_swizzle_before_all_are_clogged() {
+fn a_heal_ends_a_swizzle_before_all_hosts_are_clogged() {
     let healed = |select: Value| {
         let mut heal = json!({ "at": "510ms" });
         if !select.is_null() {
@@ -313,7 +313,7 @@ fn a_heal_ends_a_swizzle_before_all_are_clogged() {
             assert_eq!(ticks(&output, from, to, 600..6600), 600);
         }
     }
-    // Of one host: nothing more happens to it.
+    // The swizzle skips a healed host and continues with the others.
     let output = healed(json!("n2"));
     let lines = fault_lines(&output);
     let clogged = |host: &str| lines.iter().any(|(_, it)| *it == format!("swizzle clogs {host}"));
@@ -323,7 +323,7 @@ fn a_heal_ends_a_swizzle_before_all_are_clogged() {
 }
 
 #[test]
-fn an_unnamed_swizzle_strikes_a_drawn_half() {
+fn a_swizzle_selects_half_of_the_hosts_by_default() {
     let record =
         run(json!({ "nodes": 7, "faults": [{ "swizzle_clog": { "at": "1s", "for": "500ms" } }] }));
     assert_eq!((record.verdict, record.faults["swizzle_clog"]), (Verdict::Pass, 1));

@@ -1,5 +1,4 @@
-//! Faults fire when they are placed and wait for whom they name, and a run that proves nothing
-//! says so.
+//! When faults start, how they wait for their selectors, and how `random` and `swarm` choose them.
 
 use seedbed_scenarios::format::units::Nanos;
 use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
@@ -17,12 +16,12 @@ fn verdict(over: Value) -> (Verdict, Option<String>) {
 }
 
 #[test]
-fn a_condition_fires_once_and_later_by_after() {
+fn a_trigger_fires_once_after_its_delay() {
     let lines = times(json!([{ "pause": {
         "when": { "milestone": "heard" }, "after": "300ms", "select": "n1", "for": "50ms" } }]));
     assert_eq!(lines[0], (311, "pause n1 for 50ms".to_owned()));
     assert_eq!(lines[1], (361, "pause n1 ends".to_owned()));
-    assert_eq!(lines.len(), 3, "and the heal: {lines:?}");
+    assert_eq!(lines.len(), 3, "expected start, end and heal: {lines:?}");
     let sent = times(json!([{ "pause": {
         "when": { "sent": { "kind": "tick", "count": 60 } }, "select": "n1", "for": "50ms" } }]));
     assert_eq!(sent[0].0, 100);
@@ -34,13 +33,13 @@ fn a_condition_fires_once_and_later_by_after() {
 }
 
 #[test]
-fn a_range_names_all_from_one_host_to_another() {
+fn a_host_range_includes_both_ends() {
     let lines = times(json!([{ "pause": { "at": "600ms", "select": "n2..n3", "for": "50ms" } }]));
     assert_eq!(lines[0], (600, "pause n2 n3 for 50ms".to_owned()));
 }
 
 #[test]
-fn every_repeats_and_counts() {
+fn every_repeats_a_fault() {
     let lines = times(json!([{ "pause": {
         "every": { "period": "300ms", "from": "100ms", "times": 3 }, "select": "n1",
         "for": "50ms" } }]));
@@ -53,7 +52,7 @@ fn every_repeats_and_counts() {
 }
 
 #[test]
-fn a_sequence_goes_step_by_step() {
+fn a_sequence_runs_its_steps_in_order() {
     let lines = times(json!([{ "sequence": { "at": "200ms", "steps": [
         { "partition": { "isolate": "n1" } }, { "wait": "100ms" },
         { "crash": { "select": "n2" } }, { "wait": "150ms" },
@@ -70,8 +69,8 @@ fn a_sequence_goes_step_by_step() {
 }
 
 #[test]
-fn a_fault_waits_up_to_five_seconds_for_whom_it_names() {
-    // Two other hosts tick each 10 ms: 300 ticks are heard after 1.5 s.
+fn a_fault_waits_up_to_five_seconds_for_its_selector() {
+    // Two peers tick every 10 ms, so a host has received 300 ticks after 1.5 s.
     let waiting = |heard: u64, at: &str| {
         json!({ "params": { "seasoned": heard }, "end": { "heal_at": "9s", "settle": "2s" },
             "faults": [{ "pause": { "at": at, "select": "seasoned", "for": "50ms" } }] })
@@ -80,14 +79,14 @@ fn a_fault_waits_up_to_five_seconds_for_whom_it_names() {
     let at = fault_lines(&output)[0].0;
     assert!((1500..1520).contains(&at), "{at}");
     assert_eq!(output.record.verdict, Verdict::Pass);
-    // 1240 ticks are heard at 6.2 s, and it waits until 5.5 s.
+    // Tick 1240 arrives at 6.2 s, but the fault waits only until 5.5 s.
     let (verdict, message) = verdict(waiting(1240, "500ms"));
     assert_eq!(verdict, Verdict::Vacuous);
     assert_eq!(message.as_deref(), Some("faults[0].pause never took effect"));
 }
 
 #[test]
-fn what_never_took_effect_proves_nothing() {
+fn a_fault_without_effect_makes_the_run_vacuous() {
     let crash_twice = |optional: Value| {
         let mut second = json!({ "at": "600ms", "select": "n1", "for": "50ms" });
         if !optional.is_null() {
@@ -103,7 +102,7 @@ fn what_never_took_effect_proves_nothing() {
         { "crash": { "when": { "milestone": "never" }, "select": "n1", "for": "50ms" } }] });
     let message = "faults[0].crash waited for a condition that was never met".to_owned();
     assert_eq!(verdict(never), (Verdict::Vacuous, Some(message)));
-    // Its condition came, and heal came before it was due: it is cancelled, and exempt.
+    // The trigger fires, but the heal cancels the fault before it is due. That is not vacuous.
     let pending = json!({ "faults": [{ "crash": {
         "when": { "milestone": "heard" }, "after": "1995ms", "select": "n1", "for": "50ms" } }] });
     assert_eq!(verdict(pending).0, Verdict::Pass);
@@ -119,7 +118,7 @@ fn random(kinds: Value, over: Value) -> Value {
 }
 
 #[test]
-fn no_seed_draws_nothing() {
+fn every_seed_generates_at_least_one_fault() {
     let kinds = [
         "crash",
         "pause",
@@ -148,12 +147,12 @@ fn no_seed_draws_nothing() {
             assert_eq!(output.record.verdict, Verdict::Pass);
             counts.insert(count);
         }
-        assert_eq!(counts.len(), 3, "how many is drawn");
+        assert_eq!(counts.len(), 3, "the number of faults must depend on the seed");
     }
 }
 
 #[test]
-fn drawn_crashes_stay_within_what_is_tolerated() {
+fn random_crashes_stay_within_the_tolerance() {
     let storm = |tolerates: u64| {
         json!({ "contract": "within", "nodes": 5, "params": { "tolerates": tolerates },
             "faults": [{ "random": { "from": "100ms", "until": "1500ms", "kinds": ["crash"],
@@ -171,7 +170,7 @@ fn drawn_crashes_stay_within_what_is_tolerated() {
         most = most.max(down);
     }
     assert_eq!(most, 2);
-    assert_eq!(tolerant.record.faults["crash"], 8, "those that must wait are not lost");
+    assert_eq!(tolerant.record.faults["crash"], 8, "postponed crashes must still happen");
     let none = run(storm(0));
     assert_eq!((none.verdict, none.faults.get("crash")), (Verdict::Vacuous, None));
     assert_eq!(
@@ -181,7 +180,7 @@ fn drawn_crashes_stay_within_what_is_tolerated() {
 }
 
 #[test]
-fn drawn_faults_strike_whom_they_may() {
+fn random_faults_affect_only_the_selected_hosts() {
     let plan = plan(json!({ "faults": [{ "random": { "from": "100ms", "until": "1500ms",
         "kinds": ["crash", "pause"], "times": [3, 5], "for": ["50ms", "100ms"],
         "select": ["n2"] } }] }));
@@ -193,7 +192,7 @@ fn drawn_faults_strike_whom_they_may() {
 }
 
 #[test]
-fn partial_partitions_are_of_every_form() {
+fn random_partial_partitions_use_every_form() {
     let plan = plan(json!({ "nodes": 5, "faults": [{ "random": { "from": "100ms",
         "until": "1500ms", "kinds": ["partial_partition"], "times": [4, 4],
         "for": ["50ms", "100ms"] } }] }));
@@ -209,8 +208,8 @@ fn partial_partitions_are_of_every_form() {
     assert!(counts.iter().all(|count| (14..40).contains(count)), "{counts:?}");
 }
 
-/// When each drawn fault began and ended, in nanoseconds.
-fn stretches(output: &RunOutput) -> Vec<(u64, u64)> {
+/// The start and end of each generated fault, in nanoseconds, sorted.
+fn intervals(output: &RunOutput) -> Vec<(u64, u64)> {
     let ns = |text: &str| Nanos::parse(text).expect(text).0;
     let times = output.drawn.iter().map(|line| {
         let (_, times) = line.rsplit_once(" at ").expect("a time");
@@ -223,7 +222,7 @@ fn stretches(output: &RunOutput) -> Vec<(u64, u64)> {
 }
 
 #[test]
-fn all_is_well_for_a_while_between_stable_faults() {
+fn stable_keeps_a_gap_between_random_faults() {
     let storm = |kinds: Value, stable: Value| {
         let mut random = json!({ "from": "100ms", "until": "8s", "kinds": kinds,
             "times": [12, 12], "for": ["100ms", "300ms"] });
@@ -234,7 +233,7 @@ fn all_is_well_for_a_while_between_stable_faults() {
             json!({ "faults": [{ "random": random }], "end": { "heal_at": "9s", "settle": "2s" } }),
         )
     };
-    // A drawn crash may wait for a write to fall into, so that its time is not the drawn one.
+    // A random crash may wait for a write, so it can start later than scheduled.
     let (waiting, kinds) = (json!(["pause", "crash", "clog"]), json!(["pause", "clog"]));
     let (stable, free) = (storm(kinds.clone(), json!("500ms")), storm(kinds, Value::Null));
     let waiting = storm(waiting, json!("500ms"));
@@ -244,14 +243,14 @@ fn all_is_well_for_a_while_between_stable_faults() {
     for seed in 0..20 {
         let output = stable.run(seed, &RunOptions::default());
         assert_eq!(output.record.verdict, Verdict::Pass);
-        let found = stretches(&output);
+        let found = intervals(&output);
         assert!(are_apart(&found), "seed {seed}: {found:?}");
-        let with_crashes = stretches(&waiting.run(seed, &RunOptions::default()));
+        let with_crashes = intervals(&waiting.run(seed, &RunOptions::default()));
         assert!(are_apart(&with_crashes), "seed {seed}: {with_crashes:?}");
         assert!((6..=12).contains(&found.len()), "{found:?}");
         assert!(found.iter().all(|(at, _)| *at < 8_000_000_000));
-        let free = stretches(&free.run(seed, &RunOptions::default()));
-        // The first never waits, and what is drawn is drawn alike.
+        let free = intervals(&free.run(seed, &RunOptions::default()));
+        // `stable` neither delays nor changes the first fault.
         assert_eq!(free[0], found[0]);
         overlapped += free.windows(2).filter(|pair| pair[1].0 < pair[0].1 + 500_000_000).count();
     }
@@ -259,7 +258,7 @@ fn all_is_well_for_a_while_between_stable_faults() {
 }
 
 #[test]
-fn one_draw_is_left_however_long_all_must_be_well() {
+fn a_very_long_stable_period_leaves_one_fault() {
     let plan = plan(json!({ "faults": [{ "random": { "from": "100ms", "until": "1500ms",
         "kinds": ["pause"], "times": [3, 6], "for": ["50ms", "100ms"], "stable": "1h" } }] }));
     for seed in 0..10 {
@@ -269,7 +268,7 @@ fn one_draw_is_left_however_long_all_must_be_well() {
 }
 
 #[test]
-fn swarm_switches_some_kinds_off_and_says_which() {
+fn swarm_disables_some_kinds_and_records_them() {
     let plan = plan(json!({ "swarm": true, "faults": [
         { "crash": { "at": "300ms", "select": "n1", "for": "50ms" } },
         { "pause": { "at": "500ms", "select": "n2", "for": "50ms" } },
@@ -279,9 +278,9 @@ fn swarm_switches_some_kinds_off_and_says_which() {
     for seed in 0..60 {
         let record = plan.run(seed, &RunOptions::default()).record;
         assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
-        assert!(record.swarm_off.len() < 4, "never all");
+        assert!(record.swarm_off.len() < 4, "at least one kind must stay enabled");
         for kind in &record.swarm_off {
-            assert!(!record.faults.contains_key(kind), "{kind} is off");
+            assert!(!record.faults.contains_key(kind), "{kind} is disabled but took effect");
         }
         let off = |kind: &str| record.swarm_off.iter().any(|it| it == kind);
         assert_eq!(record.faults.contains_key("crash"), !off("crash"));
@@ -295,7 +294,7 @@ fn swarm_switches_some_kinds_off_and_says_which() {
 }
 
 #[test]
-fn a_draw_depends_on_no_other_fault() {
+fn random_faults_are_independent_of_other_faults() {
     let storm = json!({ "random": { "name": "storm", "from": "100ms", "until": "1500ms",
         "kinds": ["crash", "pause", "partition"], "times": [3, 5], "for": ["50ms", "100ms"] } });
     let other = json!({ "loss": { "at": "1900ms", "chance": "10%", "for": "10ms" } });
@@ -305,14 +304,14 @@ fn a_draw_depends_on_no_other_fault() {
 }
 
 #[test]
-fn swarm_reaches_into_sequences_and_excuses_what_depends_on_it() {
+fn swarm_disables_sequence_steps_and_exempts_their_repairs() {
     let plan = plan(json!({ "swarm": true, "faults": [
         { "sequence": { "at": "200ms", "steps": [
             { "crash": { "select": "n1" } }, { "wait": "50ms" },
             { "pause": { "select": "n2", "for": "20ms" } }, { "wait": "50ms" },
             { "restart": { "select": "n1" } } ] } },
         { "clog": { "when": { "milestone": "restarted" }, "select": "n3", "for": "50ms",
-            "optional": "nothing restarts where crashes are off" } },
+            "optional": "no host restarts if crashes are disabled" } },
         { "random": { "from": "600ms", "until": "1500ms", "kinds": ["crash", "loss"],
             "times": [2, 3], "for": ["50ms", "100ms"] } } ] }));
     let mut seen = std::collections::BTreeSet::new();
@@ -323,18 +322,19 @@ fn swarm_reaches_into_sequences_and_excuses_what_depends_on_it() {
         for kind in ["crash", "pause"] {
             assert_eq!(record.faults.contains_key(kind), !off(kind), "{:?}", record.faults);
         }
-        // Repairs are never switched off, and are excused where there is nothing to mend.
+        // Swarm never disables a repair. A repair of a disabled fault does not make the run
+        // vacuous.
         assert!(!off("restart") && !off("sequence") && !off("random"));
         assert_eq!(record.faults.contains_key("restart"), !off("crash"));
         assert!(!record.faults.contains_key("loss") || !off("loss"));
         seen.insert(record.swarm_off.join(" "));
     }
-    // Of 16 subsets of four kinds, all but the one of all.
+    // Four kinds give 15 possible subsets, because swarm never disables all kinds.
     assert!(seen.len() > 10, "{seen:?}");
 }
 
 #[test]
-fn a_swarm_excuses_what_it_switched_off_and_nothing_else() {
+fn swarm_exempts_only_disabled_faults_from_vacuity() {
     let faults = |condition: &str| {
         json!({ "swarm": true, "faults": [
             { "crash": { "when": { "milestone": condition }, "select": "n1", "for": "50ms" } },

@@ -1,4 +1,4 @@
-//! Runs that go on with another seed, what can be told of them, and links with priorities.
+//! Reseeds, causality analysis and link priorities.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use super::tick::Tick;
 use super::{fault_lines, lines, traced};
 
-/// Eight pauses in two seconds, and latencies that are drawn.
-fn stormy(reseeds: Value) -> RunOutput {
+/// Runs eight random pauses in two seconds, with random latencies.
+fn run_with_reseeds(reseeds: Value) -> RunOutput {
     traced(json!({
         "network": { "latency": { "uniform": ["1ms", "9ms"] } },
         "faults": [{ "random": { "from": "100ms", "until": "1900ms", "kinds": ["pause"],
@@ -23,32 +23,32 @@ fn stormy(reseeds: Value) -> RunOutput {
     }))
 }
 
-/// What happened from a moment on, up to another.
-fn told(output: &RunOutput, ms: std::ops::Range<u64>) -> Vec<(u64, String)> {
+/// The time, type and host of each trace line in the interval `ms`.
+fn events(output: &RunOutput, ms: std::ops::Range<u64>) -> Vec<(u64, String)> {
     let lines = lines(output).iter().filter(|line| ms.contains(&(line.time_ns / 1_000_000)));
     lines.map(|line| (line.time_ns, format!("{} {:?}", line.what, line.host))).collect()
 }
 
 #[test]
-fn another_seed_decides_what_is_still_to_be_drawn() {
-    let plain = stormy(json!([]));
-    let other = stormy(json!([{ "at": "1s", "seed": 5 }]));
-    assert_eq!(told(&plain, 0..1000), told(&other, 0..1000));
-    assert_ne!(told(&plain, 1010..1500), told(&other, 1010..1500));
+fn a_reseed_changes_only_later_random_choices() {
+    let plain = run_with_reseeds(json!([]));
+    let other = run_with_reseeds(json!([{ "at": "1s", "seed": 5 }]));
+    assert_eq!(events(&plain, 0..1000), events(&other, 0..1000));
+    assert_ne!(events(&plain, 1010..1500), events(&other, 1010..1500));
     let pauses = |output: &RunOutput| -> Vec<u64> {
         let begun = fault_lines(output).into_iter().filter(|(_, text)| text.contains("for"));
         begun.map(|(at, _)| at).collect()
     };
     let (of_plain, of_other) = (pauses(&plain), pauses(&other));
-    assert_eq!((of_plain.len(), of_other.len()), (8, 8), "none is lost and none comes twice");
+    assert_eq!((of_plain.len(), of_other.len()), (8, 8), "a reseed must keep the fault count");
     let ahead = |all: &[u64]| all.iter().copied().filter(|at| *at >= 1000).collect::<Vec<u64>>();
     assert!(!ahead(&of_plain).is_empty());
-    assert_ne!(ahead(&of_plain), ahead(&of_other), "future ones are regenerated");
+    assert_ne!(ahead(&of_plain), ahead(&of_other), "later pauses must be regenerated");
     assert_eq!(other.record.reseeds.len(), 1);
-    assert_eq!(stormy(json!([{ "at": "1s", "seed": 5 }])).record, other.record);
+    assert_eq!(run_with_reseeds(json!([{ "at": "1s", "seed": 5 }])).record, other.record);
 }
 
-/// How long ticks were on their way, by link, in milliseconds.
+/// The latency in milliseconds, by link, of the last tick to arrive among those sent in `ms`.
 fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &str), u64> {
     let sent: BTreeMap<u64, u64> =
         lines(output).iter().map(|line| (line.event, line.time_ns)).collect();
@@ -66,29 +66,29 @@ fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &s
 
 #[test]
 fn links_have_priorities_until_the_heal() {
-    let dealt =
+    let with_priorities =
         |times: u64| traced(json!({ "network": { "latency": "1ms", "priorities": times } }));
-    let once = dealt(0);
+    let once = with_priorities(0);
     let slowness: BTreeSet<u64> = latencies(&once, 100..600).into_values().collect();
-    assert_eq!(slowness.len(), 6, "two links have one priority: {slowness:?}");
-    assert_eq!(slowness.first(), Some(&1), "the first is not slowed: {slowness:?}");
+    assert_eq!(slowness.len(), 6, "two links share a priority: {slowness:?}");
+    assert_eq!(slowness.first(), Some(&1), "the top priority must add no delay: {slowness:?}");
     let healed: BTreeSet<u64> = latencies(&once, 3000..3500).into_values().collect();
     assert_eq!(healed, BTreeSet::from([1]));
     assert_eq!(once.record.faults["priorities"], 1);
-    let often = dealt(3);
+    let often = with_priorities(3);
     assert_eq!(often.record.faults["priorities"], 4);
     let begun = fault_lines(&often).into_iter().filter(|(_, text)| !text.ends_with("ends"));
     let begun: Vec<u64> = begun.map(|(at, _)| at).filter(|at| *at < 2000).collect();
     assert_eq!((begun.len(), begun[0]), (4, 0));
     let between = |from: usize| latencies(&often, begun[from]..begun[from + 1]);
-    assert!((1..3).any(|deal| between(deal) != between(0)), "they are reassigned: {begun:?}");
+    assert!((1..3).any(|i| between(i) != between(0)), "priorities never changed: {begun:?}");
 }
 
-/// A host violates `calm` if it hears more ticks than are sent: so it is decided when a fault is
-/// drawn, which makes copies of them or stops a host.
+/// Only duplicated ticks can violate `calm` here. The outcome therefore depends on whether the
+/// random fault at 505 ms is `duplicate` or `pause`.
 #[test]
-fn the_moment_that_decided_a_failure_is_found() {
-    let bench = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
+fn causality_finds_the_point_of_no_return() {
+    let runner = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
     let scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 2, "boot_spread": "0",
         "network": { "latency": "1ms" }, "contract": "beyond", "params": { "calm": 405 },
@@ -96,48 +96,48 @@ fn the_moment_that_decided_a_failure_is_found() {
             "kinds": ["duplicate", "pause"], "for": ["1s", "1s"] } }],
         "end": { "heal_at": "2s", "settle": "2s" },
     });
-    let unit = bench.prepare(&scenario, "tick").expect("it is valid");
+    let unit = runner.prepare(&scenario, "tick").expect("a valid scenario");
     let traced = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     let fails = |seed: &u64| {
-        let record = bench.run(&unit, *seed, &RunOptions::default()).record;
+        let record = runner.run(&unit, *seed, &RunOptions::default()).record;
         record.verdict == Verdict::Fail && record.messages.duplicated > 50
     };
-    let output = bench.run(&unit, (0..100).find(fails).expect("some hear enough"), &traced);
+    let output = runner.run(&unit, (0..100).find(fails).expect("a failing seed"), &traced);
     let options = |jobs| CausalityOptions { futures: 40, jobs };
-    let mut looks = 0;
-    let decided = causality(&bench, &unit, &output, options(2), &mut || looks += 1);
-    let decided = decided.expect("it fails");
-    assert!((9..=MOMENTS_MAX).contains(&looks), "{looks}");
+    let mut probes = 0;
+    let decided = causality(&runner, &unit, &output, options(2), &mut || probes += 1);
+    let decided = decided.expect("a failure");
+    assert!((9..=MOMENTS_MAX).contains(&probes), "{probes}");
     let shares: Vec<u32> = decided.failed.iter().map(|(_, failed)| *failed).collect();
-    assert!(shares[0] < 40, "nothing was decided at first: {shares:?}");
-    assert_eq!(shares.last(), Some(&40), "all was decided in the end");
-    let jump = decided.jump.expect("it was decided at some moment");
+    assert!(shares[0] < 40, "some early continuations must pass: {shares:?}");
+    assert_eq!(shares.last(), Some(&40), "all late continuations must fail");
+    let jump = decided.jump.expect("a point of no return");
     assert!((495..=510).contains(&(jump.at_ns / 1_000_000)), "{jump:?}");
     assert!(!jump.lines.is_empty(), "{jump:?}");
-    let alone = causality(&bench, &unit, &output, options(1), &mut || ()).expect("it fails");
-    assert_eq!(alone.failed, decided.failed, "however many threads there are");
+    let alone = causality(&runner, &unit, &output, options(1), &mut || ()).expect("a failure");
+    assert_eq!(alone.failed, decided.failed, "the result must not depend on `jobs`");
 }
 
 /// A failure file records all reseeds of a run, regardless of their origin.
 #[test]
-fn a_failure_with_reseeds_can_be_made_again() {
-    let bench = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
+fn a_failure_with_reseeds_reproduces() {
+    let runner = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 2,
         "network": { "latency": { "uniform": ["1ms", "9ms"] } }, "contract": "beyond",
         "params": { "calm": 50 }, "end": { "heal_at": "1s", "settle": "2s" },
     });
-    let plain = bench.prepare(&scenario, "tick").expect("it is valid");
+    let plain = runner.prepare(&scenario, "tick").expect("a valid scenario");
     scenario["reseeds"] = json!([{ "at": "300ms", "seed": 9 }]);
-    let unit = bench.prepare(&scenario, "tick").expect("it is valid");
-    let output = bench.run(&unit, 3, &RunOptions::default());
+    let unit = runner.prepare(&scenario, "tick").expect("a valid scenario");
+    let output = runner.run(&unit, 3, &RunOptions::default());
     assert_eq!(output.record.verdict, Verdict::Fail);
-    assert_ne!(output.record.digest, bench.run(&plain, 3, &RunOptions::default()).record.digest);
+    assert_ne!(output.record.digest, runner.run(&plain, 3, &RunOptions::default()).record.digest);
     // A search passes the original scenario and the reseeded run.
     let build = Build::current("0", "test").expect("an executable file");
     let failure = FailureReport::of(&plain, 3, &output, &build).failure;
     assert_eq!(failure.scenario["reseeds"], scenario["reseeds"]);
-    let again = bench.prepare(&failure.scenario, "tick").expect("it is valid");
-    let again = bench.run(&again, failure.seed, &RunOptions::default());
+    let again = runner.prepare(&failure.scenario, "tick").expect("a valid scenario");
+    let again = runner.run(&again, failure.seed, &RunOptions::default());
     assert_eq!(again.record.digest, failure.digest);
 }

@@ -1,4 +1,4 @@
-//! The operator: what each verb of a script does, and what it says when it is disappointed.
+//! The effect and the failure messages of each script step.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn with_params(params: Value, steps: Value) -> RunRecord {
     run(json!({ "script": steps, "end": null, "params": params }))
 }
 
-/// What the first host never got through is lost for the others.
+/// Runs a script without `applied-in-order`, because `tick` does not resend lost additions.
 fn lossy(steps: Value) -> RunRecord {
     let checks = json!([{ "without": ["applied-in-order"] }]);
     run(json!({ "script": steps, "end": null, "checks": checks }))
@@ -28,7 +28,7 @@ fn failure(record: RunRecord) -> (String, String) {
 }
 
 #[test]
-fn submissions_are_accepted_or_not_and_at_an_index() {
+fn submit_checks_acceptance_index_and_result() {
     let record = script(json!([
         { "wait": "100ms" },
         { "submit": { "to": "n1", "op": 5, "expect": { "accepted": true, "index": 1, "ret": 1 } } },
@@ -46,9 +46,9 @@ fn submissions_are_accepted_or_not_and_at_an_index() {
     assert!(message.contains("the operation returned 1, expected 3"), "{message}");
 }
 
-/// A refusal names the first host; who asks goes there, and is in the history that `few` judges.
+/// n2 redirects the request to n1. The operation enters the history, which `few` checks.
 #[test]
-fn hosts_are_asked_until_one_answers() {
+fn ask_retries_until_a_host_answers() {
     let asked = |step: Value| run(json!({ "script": [step], "end": null, "checks": ["few"] }));
     let record = asked(json!({ "ask": { "op": 5, "among": "n2", "within": "1s", "ret": 1 } }));
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
@@ -66,7 +66,7 @@ fn hosts_are_asked_until_one_answers() {
 
 /// An unanswered request is retried until the timeout. Its outcome is then unknown.
 #[test]
-fn hosts_that_do_not_answer_are_asked_for_so_long() {
+fn ask_times_out_without_an_answer() {
     let steps = json!([{ "ask": { "op": 5, "within": "1s" } }]);
     let record = with_params(json!({ "mute": true }), steps);
     assert_eq!(record.virtual_time_ns, 1_000_000_000);
@@ -80,7 +80,7 @@ fn hosts_that_do_not_answer_are_asked_for_so_long() {
 }
 
 #[test]
-fn submissions_are_answered_in_time() {
+fn answered_checks_the_outcome_of_submissions() {
     let answered = |to: &str, done: bool, mute: bool| {
         let steps = json!([
             { "wait": "100ms" },
@@ -91,14 +91,14 @@ fn submissions_are_answered_in_time() {
     };
     assert_eq!(answered("n1", true, false).verdict, Verdict::Pass);
     assert_eq!(answered("n2", false, false).verdict, Verdict::Pass);
-    let told = |to, done, mute| failure(answered(to, done, mute)).1;
-    assert!(told("n1", false, false).ends_with("3 of 3 operations succeeded"));
-    assert!(told("all", true, false).ends_with("only 3 of 9 operations succeeded"));
-    assert!(told("n1", false, true).ends_with("3 of 3 operations were not answered"));
+    let error = |to, done, mute| failure(answered(to, done, mute)).1;
+    assert!(error("n1", false, false).ends_with("3 of 3 operations succeeded"));
+    assert!(error("all", true, false).ends_with("only 3 of 9 operations succeeded"));
+    assert!(error("n1", false, true).ends_with("3 of 3 operations were not answered"));
 }
 
 #[test]
-fn hosts_have_no_more_in_memory_than_a_script_allows() {
+fn expect_memory_bounds_the_size_of_a_node() {
     let expect = |at_most: &str| {
         script(
             json!([{ "wait": "1s" }, { "expect_memory": { "select": "all", "at_most": at_most } }]),
@@ -114,13 +114,13 @@ fn hosts_have_no_more_in_memory_than_a_script_allows() {
 }
 
 #[test]
-fn agreement_is_of_so_many_hosts_at_an_index() {
+fn agree_requires_enough_hosts_to_apply_the_operation() {
     let agree = |on: u64| json!({ "agree": { "op": 5, "on": on, "within": "3s", "index": 1 } });
     assert_eq!(script(json!([agree(3)])).verdict, Verdict::Pass);
     let deaf = json!({ "deaf": 3 });
     assert_eq!(with_params(deaf.clone(), json!([agree(2)])).verdict, Verdict::Pass);
     let record = with_params(deaf, json!([agree(3)]));
-    // One attempt of two seconds, since it does not retry.
+    // Without `retry`, the step makes one attempt of two seconds.
     assert!((2_000..2_100).contains(&(record.virtual_time_ns / 1_000_000)));
     let (property, message) = failure(record);
     assert_eq!(property, "agree");
@@ -128,7 +128,7 @@ fn agreement_is_of_so_many_hosts_at_an_index() {
 }
 
 #[test]
-fn a_lost_operation_is_submitted_again_only_if_asked() {
+fn agree_resubmits_a_lost_operation_only_with_retry() {
     // The additions of the first second reach no host.
     let steps = |retry: bool| {
         json!([
@@ -144,7 +144,7 @@ fn a_lost_operation_is_submitted_again_only_if_asked() {
 }
 
 #[test]
-fn what_is_committed_is_known_by_operation_reference_and_index() {
+fn not_committed_matches_by_operation_reference_or_index() {
     let not = |what: Value| {
         failure(script(json!([
             { "agree": { "op": 5, "on": 3, "within": "3s", "bind": "five" } },
@@ -202,7 +202,7 @@ fn leaders_are_expected_among_connected_hosts() {
 }
 
 #[test]
-fn steps_repeat_and_depend() {
+fn repeat_if_and_chance_control_the_flow() {
     let record = lossy(json!([
         { "wait": "50ms" },
         { "repeat": { "times": 3, "steps": [
@@ -221,14 +221,14 @@ fn steps_repeat_and_depend() {
 }
 
 #[test]
-fn a_measure_bounds_what_its_steps_cost() {
+fn measure_bounds_the_traffic_of_its_steps() {
     let measure = |count: &str, band: &str, number: u64| {
         script(json!([
             { "wait": "101ms" },
             { "measure": { "count": count, band: number, "steps": [{ "wait": "1s" }] } },
         ]))
     };
-    // Three hosts send two ticks each 10 ms.
+    // Three hosts each send two ticks every 10 ms.
     assert_eq!(measure("messages", "at_most", 600).verdict, Verdict::Pass);
     let (property, message) = failure(measure("messages", "at_most", 599));
     assert_eq!(property, "measure");
@@ -237,7 +237,7 @@ fn a_measure_bounds_what_its_steps_cost() {
 }
 
 #[test]
-fn faults_in_scripts_fire_at_once_and_together() {
+fn script_faults_start_immediately() {
     let output = traced(json!({ "end": null, "script": [
         { "wait": "100ms" },
         { "partition": { "isolate": ["n1", "n2"] } },
@@ -253,7 +253,7 @@ fn faults_in_scripts_fire_at_once_and_together() {
     assert_eq!(at, [100, 200, 300, 300, 400]);
     assert_eq!(ticks(&output, "n1", "n3", 210..290), 8);
     assert_eq!(ticks(&output, "n1", "n2", 110..300), 0);
-    // A repeated fault is one fault: all its firings together.
+    // A repeated step needs to take effect only once.
     let record = script(json!([{ "wait": "50ms" }, { "repeat": { "times": 2, "steps": [
         { "crash": { "select": "n1" } }, { "wait": "10ms" } ] } }]));
     assert_eq!((record.verdict, record.faults["crash"]), (Verdict::Pass, 1));
@@ -262,7 +262,7 @@ fn faults_in_scripts_fire_at_once_and_together() {
 }
 
 #[test]
-fn a_script_that_is_cut_short_proves_nothing() {
+fn an_unfinished_script_gives_the_verdict_unknown() {
     let record = run(json!({ "script": [{ "wait": "9s" }] }));
     assert_eq!((record.verdict, record.virtual_time_ns), (Verdict::Unknown, 4_000_000_000));
     assert!(record.message.expect("a message").contains("script[0].wait"));
@@ -271,14 +271,14 @@ fn a_script_that_is_cut_short_proves_nothing() {
 }
 
 #[test]
-fn binding_waits_and_gives_up() {
+fn bind_waits_for_its_selector_and_times_out() {
     let steps = json!([{ "bind": { "S": "seasoned" } }, { "crash": { "select": "$S" } }]);
     let record = with_params(json!({ "seasoned": 100 }), steps.clone());
     assert_eq!((record.verdict, record.faults["crash"]), (Verdict::Pass, 1));
     assert_eq!(failure(with_params(json!({}), steps)).0, "bind");
 }
 
-/// What the first host told the second of additions: the numbers, in order.
+/// The trace text of each `added` message sent to n2, in order.
 fn numbers_added(output: &RunOutput) -> Vec<String> {
     let sent = super::lines(output).iter().filter(|line| {
         line.what == "sent"
@@ -289,7 +289,7 @@ fn numbers_added(output: &RunOutput) -> Vec<String> {
 }
 
 #[test]
-fn several_operations_are_handed_over_at_once() {
+fn submit_sends_several_operations_at_once() {
     let steps = |to: &str| {
         json!([
             { "wait": "100ms" },
@@ -304,12 +304,12 @@ fn several_operations_are_handed_over_at_once() {
     assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
     assert_eq!(output.record.measures["operations_committed"], 6.0);
     let numbers: BTreeSet<String> = numbers_added(&output).into_iter().collect();
-    assert_eq!(numbers.len(), 6, "random values differ each time: {numbers:?}");
+    assert_eq!(numbers.len(), 6, "the additions must be distinct: {numbers:?}");
     assert_eq!(failure(script(steps("n2"))).1, "script[1].submit: no host accepted it");
 }
 
 #[test]
-fn what_is_committed_is_applied_by_so_many() {
+fn committed_requires_enough_hosts_to_apply_the_operation() {
     let on_three = |what: Value| {
         let mut step = json!({ "on": 3, "within": "1s" });
         step.as_object_mut().unwrap().extend(what.as_object().unwrap().clone());
@@ -327,9 +327,9 @@ fn what_is_committed_is_applied_by_so_many() {
     assert_eq!(on_three(json!({})), applied);
 }
 
-/// Two programs submit each 100 ms; a round that has begun is finished.
+/// Two programs submit every 100 ms. `finish` lets each complete its current round.
 #[test]
-fn programs_run_beside_the_script_until_it_waits_for_them() {
+fn programs_run_concurrently_until_finish() {
     let program = json!([{ "repeat": { "steps": [
         { "submit": { "to": "n1", "op": "$random" } }, { "wait": "100ms" } ] } }]);
     let record = script(json!([
@@ -342,7 +342,7 @@ fn programs_run_beside_the_script_until_it_waits_for_them() {
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     assert_eq!(record.measures["operations_committed"], 22.0);
     assert_eq!(record.virtual_time_ns, 2_110_000_000);
-    // A script ends when all beside it have ended, and so do their failures.
+    // A script waits for its concurrent programs and reports their failures.
     let record = script(json!([{ "beside": { "steps": [
         { "wait": "3s" }, { "expect_no_leader": { "for": "0" } } ] } }]));
     assert_eq!(
@@ -352,7 +352,7 @@ fn programs_run_beside_the_script_until_it_waits_for_them() {
 }
 
 #[test]
-fn what_a_program_binds_is_its_own() {
+fn bindings_are_local_to_a_program() {
     let pause = |host: &str| {
         json!({ "beside": { "steps": [
             { "bind": { "X": host } }, { "wait": "100ms" },
@@ -364,17 +364,17 @@ fn what_a_program_binds_is_its_own() {
     ] }));
     let begun = fault_lines(&output).into_iter().filter(|(_, text)| text.contains(" for "));
     let begun: Vec<(u64, String)> = begun.collect();
-    let told = |at, text: &str| (at, text.to_owned());
+    let line = |at, text: &str| (at, text.to_owned());
     let expected = [
-        told(100, "pause n2 for 10ms"),
-        told(100, "pause n3 for 10ms"),
-        told(200, "pause n1 for 10ms"),
+        line(100, "pause n2 for 10ms"),
+        line(100, "pause n3 for 10ms"),
+        line(200, "pause n1 for 10ms"),
     ];
     assert_eq!(begun, expected);
 }
 
 #[test]
-fn steps_are_tried_again_when_the_term_has_changed() {
+fn in_one_term_retries_after_a_term_change() {
     let steps = |tries: u64| {
         with_params(
             json!({ "term": 1 }),
@@ -388,28 +388,28 @@ fn steps_are_tried_again_when_the_term_has_changed() {
     let (property, message) = failure(steps(1));
     assert_eq!(property, "in-one-term");
     assert_eq!(message, "script[1].in_one_term: the term changed in each of 1 tries");
-    // The second time it was term 2 from the beginning.
+    // The second try starts in term 2, so the term does not change.
     let (property, message) = failure(steps(5));
     assert_eq!(property, "expect-no-leader");
     assert!(message.contains("in_one_term(try 2).steps[3]"), "{message}");
 }
 
 #[test]
-fn hosts_are_in_one_term_and_stay_there() {
+fn expect_one_term_rejects_low_or_differing_terms() {
     let expect = json!([{ "wait": "10ms" }, { "expect_one_term": { "for": "1s", "at_least": 2 } }]);
     let in_terms = |all: u64, third: u64| {
         run(json!({ "script": expect, "end": null, "params": { "term": all },
             "hosts": [{ "select": "n3", "params": { "term": third } }] }))
     };
     assert_eq!(in_terms(2, 2).verdict, Verdict::Pass);
-    let told = |all, third| failure(in_terms(all, third)).1;
-    assert!(told(1, 1).ends_with("the term is 1, expected at least 2"));
+    let error = |all, third| failure(in_terms(all, third)).1;
+    assert!(error(1, 1).ends_with("the term is 1, expected at least 2"));
     let apart = "n1 is in term 2, n2 is in term 2, n3 is in term 3";
-    assert!(told(2, 3).ends_with(apart), "{}", told(2, 3));
+    assert!(error(2, 3).ends_with(apart), "{}", error(2, 3));
 }
 
 #[test]
-fn disks_hold_no_more_than_a_script_allows() {
+fn expect_disk_bounds_file_sizes() {
     let expect = |select: &str, at_most: &str| {
         let agree = json!({ "agree": { "op": 5, "on": 3, "within": "1s" } });
         script(json!([
@@ -425,7 +425,7 @@ fn disks_hold_no_more_than_a_script_allows() {
 }
 
 #[test]
-fn a_measure_may_be_of_some_messages_and_for_each_operation_or_second() {
+fn measure_filters_messages_and_computes_rates() {
     let measure = |narrow: Value, at_most: u64, steps: Value| {
         let mut measure = json!({ "count": "messages", "at_most": at_most, "steps": steps });
         measure.as_object_mut().unwrap().extend(narrow.as_object().unwrap().clone());
@@ -437,7 +437,7 @@ fn a_measure_may_be_of_some_messages_and_for_each_operation_or_second() {
         json!([{ "repeat": { "times": 3,
             "steps": [{ "agree": { "op": 5, "on": 3, "within": "1s" } }] } }])
     };
-    // A tick each 10 ms to each of two hosts; an addition is told to two hosts.
+    // A host sends two ticks every 10 ms. Each addition causes two messages.
     let cases = [
         (json!({ "kinds": tick, "from": "n1", "per": "second" }), two_seconds(), 200, "400"),
         (json!({ "from": "n2", "to": ["n1", "n2"] }), two_seconds(), 200, "200"),
@@ -458,7 +458,7 @@ fn a_measure_may_be_of_some_messages_and_for_each_operation_or_second() {
 }
 
 #[test]
-fn conditions_know_rounds_and_who_can_be_reached() {
+fn conditions_test_rounds_and_connectivity() {
     let record = script(json!([
         { "wait": "50ms" },
         { "partition": { "isolate": "n2" } },
@@ -491,11 +491,11 @@ fn a_heal_may_end_only_some_kinds_of_faults() {
     };
     assert_eq!(heard("n2", "n1"), [false, true, true]);
     assert_eq!(heard("n1", "n2"), [false, false, true]);
-    assert_eq!(heard("n3", "n1"), [false; 3], "isolated still, and then down");
+    assert_eq!(heard("n3", "n1"), [false; 3], "n3 must stay isolated until it crashes");
 }
 
 #[test]
-fn hosts_apply_what_is_agreed_in_order_and_leave_nothing_out() {
+fn skipping_an_index_violates_applied_in_order() {
     let agree = |count: u64| {
         json!([{ "repeat": { "times": count,
             "steps": [{ "agree": { "op": "$random", "on": 2, "within": "1s" } }] } }])

@@ -1,4 +1,4 @@
-//! Series: each value recomputed from the trace of the same run, or from runs that end earlier.
+//! Series. The tests recompute each value from the trace or from shorter runs.
 
 use seedbed_scenarios::run::{RunOptions, RunOutput, Series, SeriesOptions, TraceLevel, TraceLine};
 use seedbed_sim::VecMap;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::plan;
 use super::stores::run_with;
 
-/// Load, and faults of every sort: that last, that repair, that take no time.
+/// A workload with timed faults, an open-ended crash and an instantaneous repair.
 fn storm() -> Value {
     json!({ "workloads": [{ "adds": { "clients": 2 } }],
         "network": { "latency": { "uniform": ["1ms", "10ms"] }, "loss": "5%" },
@@ -25,10 +25,10 @@ fn with_series(over: Value, seed: u64, bin_ns: Option<u64>, trace: TraceLevel) -
 }
 
 fn series_of(output: &RunOutput) -> &Series {
-    output.record.series.as_ref().expect("series were asked for")
+    output.record.series.as_ref().expect("series are enabled")
 }
 
-/// Counts lines by kind and bin; no bin after the last that counts.
+/// Counts lines by kind and bin. Rows have no trailing empty bins.
 fn binned<'a>(lines: impl Iterator<Item = &'a TraceLine>, bin_ns: u64) -> VecMap<String, Vec<u64>> {
     let mut rows: VecMap<String, Vec<u64>> = VecMap::new();
     for line in lines {
@@ -41,11 +41,11 @@ fn binned<'a>(lines: impl Iterator<Item = &'a TraceLine>, bin_ns: u64) -> VecMap
 }
 
 #[test]
-fn messages_are_those_of_the_trace() {
+fn message_counts_match_the_trace() {
     for (seed, bin_ns) in [(1, None), (2, Some(7_000_000)), (3, Some(1_000_000_000))] {
         let output = with_series(storm(), seed, bin_ns, TraceLevel::Full);
         let series = series_of(&output);
-        // Four seconds and the instant after them are more than 200 bins of 20 ms.
+        // The run includes the instant 4 s, so 20 ms bins would exceed the limit of 200 bins.
         assert_eq!(series.bin_ns, bin_ns.unwrap_or(100_000_000).min(1_000_000_000));
         let sent = super::lines(&output).iter().filter(|line| line.what == "sent");
         assert_eq!(series.sent, binned(sent, series.bin_ns));
@@ -57,9 +57,9 @@ fn messages_are_those_of_the_trace() {
     }
 }
 
-/// A run that ends with a bin has sent the bytes of all bins until then.
+/// A run that stops at the end of a bin has sent the bytes of all bins so far.
 #[test]
-fn bytes_are_those_of_runs_that_end_earlier() {
+fn byte_counts_match_shorter_runs() {
     let whole = with_series(storm(), 4, Some(250_000_000), TraceLevel::Off);
     let bytes = &series_of(&whole).bytes;
     assert_eq!(bytes.iter().sum::<u64>(), whole.record.messages.bytes);
@@ -72,7 +72,7 @@ fn bytes_are_those_of_runs_that_end_earlier() {
 
 /// A sort reads all bytes once, moves them once, and writes them once.
 #[test]
-fn flows_add_up_to_what_was_moved() {
+fn flows_add_up_to_the_input_size() {
     let options =
         RunOptions { series: Some(SeriesOptions { bin_ns: None }), ..RunOptions::default() };
     let sort = json!({ "protocol": "mapreduce", "nodes": { "coordinator": 1, "worker": 3 },
@@ -81,24 +81,24 @@ fn flows_add_up_to_what_was_moved() {
         "workloads": [{ "job": { "run": "sort", "reduces": 4 } }],
         "end": { "heal_at": "10s", "settle": "70s" } });
     let record = run_with(sort, &options);
-    let series = record.series.as_ref().expect("series were asked for");
+    let series = record.series.as_ref().expect("series are enabled");
     let sums = series.flows.iter().map(|(name, row)| (name.as_str(), row.iter().sum()));
     let wanted = [("input", 10_000_000), ("output", 10_000_000), ("shuffle", 10_000_000_u64)];
     assert_eq!(sums.collect::<Vec<_>>(), wanted, "{:?}", record.message);
 }
 
 #[test]
-fn operations_and_latencies_are_those_of_the_trace() {
+fn operations_and_latencies_match_the_trace() {
     let output = with_series(storm(), 5, Some(50_000_000), TraceLevel::Full);
     let series = series_of(&output);
     let ended = super::lines(&output).iter().filter(|line| line.what == "ended");
     assert_eq!(series.operations, binned(ended, series.bin_ns));
-    // This workload is a closed loop: operations start when they are meant to.
+    // The workload is a closed loop, so each operation starts at its intended time.
     let mut begun: VecMap<&str, u64> = VecMap::new();
     let mut by_bin: VecMap<usize, Vec<u64>> = VecMap::new();
     for line in super::lines(&output) {
         let (op, rest) = line.text.split_once(' ').unwrap_or((&line.text, ""));
-        // The final operation is no part of the load.
+        // Latencies exclude the final operation.
         if line.what == "invoke" && rest != "7777" {
             begun.insert(op, line.time_ns);
         } else if line.what == "ended" && line.kind.as_deref() == Some("ok") {
@@ -122,10 +122,10 @@ fn operations_and_latencies_are_those_of_the_trace() {
 }
 
 #[test]
-fn faults_hold_until_they_end_are_repaired_or_the_run_heals() {
+fn fault_spans_end_at_expiry_or_heal() {
     let output = with_series(storm(), 6, None, TraceLevel::Off);
-    let told = series_of(&output).faults.iter();
-    let spans: Vec<(u64, u64, &str)> = told
+    let faults = series_of(&output).faults.iter();
+    let spans: Vec<(u64, u64, &str)> = faults
         .map(|(from, until, kind)| (from / 1_000_000, until / 1_000_000, kind.as_str()))
         .collect();
     assert_eq!(
@@ -149,7 +149,7 @@ fn faults_hold_until_they_end_are_repaired_or_the_run_heals() {
 }
 
 #[test]
-fn hosts_reach_milestones_when_the_trace_says() {
+fn host_milestone_times_match_the_trace() {
     let output = with_series(storm(), 7, None, TraceLevel::Full);
     let mut heard: VecMap<String, u64> = VecMap::new();
     let mut tenth: VecMap<String, u64> = VecMap::new();
@@ -168,26 +168,25 @@ fn hosts_reach_milestones_when_the_trace_says() {
     let series = series_of(&output);
     assert_eq!(series.host_milestones, VecMap::from([("heard-ten".to_owned(), tenth)]));
     assert_eq!((series.host_milestones["heard-ten"].len(), series.hosts), (3, 3));
-    assert!(!output.record.milestones.contains_key("heard-ten"), "it is no matter of the run");
+    assert!(!output.record.milestones.contains_key("heard-ten"), "the milestone is per host");
 }
 
-/// What is asked for changes nothing else.
 #[test]
-fn a_run_is_the_same_with_and_without() {
+fn recording_series_does_not_change_the_run() {
     for seed in 0..5 {
         let plain = plan(storm()).run(seed, &RunOptions::default()).record;
         assert_eq!(plain.series, None);
         for bin_ns in [None, Some(1_000_000), Some(3_333_333)] {
-            let mut asked = with_series(storm(), seed, bin_ns, TraceLevel::Off).record;
-            assert!(asked.series.take().is_some());
-            assert_eq!(asked, plain);
+            let mut recorded = with_series(storm(), seed, bin_ns, TraceLevel::Off).record;
+            assert!(recorded.series.take().is_some());
+            assert_eq!(recorded, plain);
         }
     }
 }
 
 /// A script's duration is not known in advance, so bins start narrow and grow.
 #[test]
-fn bins_grow_where_the_length_is_unknown() {
+fn bins_grow_when_the_duration_is_unknown() {
     let of = |wait: &str| {
         let script = json!({ "end": null, "script": [{ "wait": wait }] });
         with_series(script, 1, None, TraceLevel::Full)

@@ -1,4 +1,4 @@
-//! Failures come down to a few lines that still fail in the same way.
+//! Shrinking reduces a failure to a short scenario that violates the same property.
 
 use std::path::Path;
 
@@ -13,31 +13,31 @@ use seedbed_scenarios::shrink::{
 use seedbed_scenarios::sweep::Runner;
 
 /// The first failure of a planted bug's scenario.
-fn failure(bench: &RegistryRunner, file: &str, protocol: &str) -> Failure {
+fn failure(runner: &RegistryRunner, file: &str, protocol: &str) -> Failure {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(file);
-    let loaded = load(&path, &[], &bench.catalog).expect("the library is valid");
-    let unit = bench.prepare(loaded.document.value(), protocol).expect("it runs");
+    let loaded = load(&path, &[], &runner.catalog).expect("the library is valid");
+    let unit = runner.prepare(loaded.document.value(), protocol).expect("a valid scenario");
     let fails = |seed: &u64| {
-        bench.run(&unit, *seed, &RunOptions::default()).record.verdict == Verdict::Fail
+        runner.run(&unit, *seed, &RunOptions::default()).record.verdict == Verdict::Fail
     };
     let seed = (0..500).find(fails).expect("a seed that fails");
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     let build = Build::current("0", "test").expect("an executable file");
-    FailureReport::of(&unit, seed, &bench.run(&unit, seed, &options), &build).failure
+    FailureReport::of(&unit, seed, &runner.run(&unit, seed, &options), &build).failure
 }
 
-fn shrunk(bench: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutcome {
+fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutcome {
     let options = ShrinkOptions { seconds: f64::MAX, runs: 3000, jobs };
     let mut steps = 0;
-    let shrunk = shrink(bench, failure, None, options, &mut |_| steps += 1).expect("it fails");
-    assert!(steps > 0, "every step is shown");
+    let shrunk = shrink(runner, failure, None, options, &mut |_| steps += 1).expect("a failure");
+    assert!(steps > 0, "shrink must report its progress");
     shrunk
 }
 
-/// Five hosts, a storm of drawn faults and many clients, of which next to nothing matters.
+/// Most of the hosts, faults and clients in these scenarios are irrelevant to the failure.
 #[test]
-fn a_failure_becomes_a_scenario_that_a_person_would_write() {
-    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+fn a_failure_shrinks_to_a_short_scenario() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let cases = [
         ("raft/bugs/vote-not-persisted.json", "raft", 15),
         ("crdt/bugs/answers-before-disk.json", "g-counter", 16),
@@ -45,58 +45,57 @@ fn a_failure_becomes_a_scenario_that_a_person_would_write() {
         ("plumtree/bugs/never-grafts.json", "plumtree", 16),
     ];
     for (file, protocol, lines_max) in cases {
-        let failure = failure(&bench, file, protocol);
-        let ShrinkOutcome { before, after, .. } = shrunk(&bench, &failure, 2);
+        let failure = failure(&runner, file, protocol);
+        let ShrinkOutcome { before, after, .. } = shrunk(&runner, &failure, 2);
         let text = text_of(&after.scenario);
         assert!(text.lines().count() <= lines_max, "{file}: {text}");
         let extent = after.extent();
         assert!(extent.events <= before.extent().events, "{file}");
         assert!(extent.faults <= 2, "{file}: {text}");
-        // The text is a scenario, and fails like the run that it comes from.
+        // The printed scenario is valid and violates the original property.
         let again = serde_json::from_str(&text).expect("JSON");
-        let unit = bench.prepare(&again, protocol).expect("it is valid");
-        let record = bench.run(&unit, after.seed, &RunOptions::default()).record;
+        let unit = runner.prepare(&again, protocol).expect("a valid scenario");
+        let record = runner.run(&unit, after.seed, &RunOptions::default()).record;
         assert_eq!(record.property.as_ref(), Some(&failure.property), "{file}");
     }
 }
 
 #[test]
-fn the_result_does_not_depend_on_how_many_runs_are_made_at_once() {
-    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
-    let failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
-    let [one, three] = [1, 3].map(|jobs| shrunk(&bench, &failure, jobs).after);
+fn the_result_is_independent_of_the_number_of_jobs() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let [one, three] = [1, 3].map(|jobs| shrunk(&runner, &failure, jobs).after);
     assert_eq!((one.scenario, one.seed), (three.scenario, three.seed));
 }
 
-/// Resuming with a tiny time budget loses no progress.
 #[test]
-fn no_time_at_all_loses_no_step() {
-    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
-    let failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
-    let ShrinkOutcome { after: step, .. } = shrunk(&bench, &failure, 2);
+fn resuming_with_no_time_budget_keeps_progress() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let ShrinkOutcome { after: step, .. } = shrunk(&runner, &failure, 2);
     let options = ShrinkOptions { seconds: 0.0, runs: u64::MAX, jobs: 1 };
     let from = Some((step.scenario.clone(), step.seed));
-    let again = shrink(&bench, &failure, from, options, &mut |_| ()).expect("it fails");
+    let again = shrink(&runner, &failure, from, options, &mut |_| ()).expect("a failure");
     assert!(!again.is_done);
     assert_eq!((again.after.scenario, again.after.seed), (step.scenario, step.seed));
 }
 
 #[test]
-fn what_does_not_fail_any_more_is_not_shrunk() {
-    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
-    let mut failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
+fn a_failure_that_does_not_reproduce_is_not_shrunk() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let mut failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
     failure.scenario["params"]["bug"] = serde_json::Value::Null;
     let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
-    assert!(shrink(&bench, &failure, None, options, &mut |_| ()).is_none());
+    assert!(shrink(&runner, &failure, None, options, &mut |_| ()).is_none());
 }
 
-/// Without the partition the value that was withdrawn would be gone everywhere.
+/// Without the partition, every host would delete the withdrawn value.
 #[test]
-fn an_explanation_says_which_fault_it_takes() {
-    let bench = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
-    let failure = failure(&bench, "gossip/bugs/no-keepers.json", "epidemic");
-    let unit = bench.prepare(&failure.scenario, "epidemic").expect("it is valid");
-    let explanation = explain(&bench, &unit, failure.seed).expect("it fails");
+fn an_explanation_identifies_the_required_fault() {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let unit = runner.prepare(&failure.scenario, "epidemic").expect("a valid scenario");
+    let explanation = explain(&runner, &unit, failure.seed).expect("a failure");
     assert!(!explanation.story.is_empty() && explanation.story.len() <= 40);
     let violated: Vec<_> = explanation.without.iter().map(|it| it.violated.clone()).collect();
     assert_eq!(violated, [None], "{:?}", explanation.without);

@@ -1,4 +1,4 @@
-//! Stores that are asked step by step, and what they answer.
+//! Scripted requests to key/value stores, and their expected replies.
 
 use std::path::Path;
 
@@ -35,9 +35,9 @@ fn ask(op: Value, among: &str, ret: Value) -> Value {
     json!({ "ask": { "op": op, "among": among, "within": "1s", "ret": ret } })
 }
 
-/// What was refused has changed nothing, and so its time must not win.
+/// A refused write changes nothing, so its timestamp must not win.
 #[test]
-fn the_last_writer_is_one_that_wrote() {
+fn a_refused_write_is_not_the_last_write() {
     passes(json!({ "protocol": "last-writer-wins", "script": [
         ask(json!({ "put": ["x", "a"] }), "n1", json!("done")),
         { "wait": "1s" },
@@ -52,7 +52,7 @@ fn the_last_writer_is_one_that_wrote() {
 }
 
 #[test]
-fn changes_at_one_instant_all_reach_the_others() {
+fn simultaneous_writes_are_all_replicated() {
     passes(json!({ "protocol": "last-writer-wins", "script": [
         { "wait": "100ms" },
         { "submit": { "to": "n1", "op": { "append": ["x", "a"] }, "times": 3 } },
@@ -61,9 +61,8 @@ fn changes_at_one_instant_all_reach_the_others() {
     ] }));
 }
 
-/// A check that has found nothing to judge proves nothing.
 #[test]
-fn checks_of_what_never_happened_are_unknown() {
+fn a_checker_without_relevant_operations_returns_unknown() {
     for check in ["bank", "mutual-exclusion"] {
         let record = run(json!({
             "protocol": "last-writer-wins", "workloads": [{ "kv": { "clients": 1 } }],
@@ -75,7 +74,7 @@ fn checks_of_what_never_happened_are_unknown() {
 
 /// A non-leader cannot append, but still serves reads.
 #[test]
-fn every_server_answers_when_reads_are_entries() {
+fn every_server_answers_when_reads_use_the_log() {
     passes(json!({
         "protocol": "kv", "nodes": 3, "params": { "reads": "log" },
         "workloads": [{ "kv": { "clients": 2, "rate": "20/s" } }],

@@ -1,5 +1,5 @@
-//! A protocol small enough to know what every fault does to it: every host sends every other one a
-//! tick each 10 ms, and the first host keeps a sequence of numbers that clients add to.
+//! A test protocol on which every fault has a predictable effect. Each host broadcasts a tick every
+//! 10 ms. Host n1 keeps a sequence of numbers that clients append to.
 
 use std::time::Duration;
 
@@ -29,32 +29,32 @@ pub struct Tick {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Params {
-    /// A host that has heard this many ticks is `seasoned`.
+    /// A host reaches the milestone `seasoned` when it has received this many ticks.
     seasoned: Option<u64>,
-    /// Violates `calm` once a host has heard this many ticks.
+    /// A host violates `calm` when it has received this many ticks.
     calm: Option<u64>,
-    /// Panics at this many ticks of its own.
+    /// A host panics when its timer has fired this many times.
     panics: Option<u64>,
-    /// How many crashes are tolerated.
+    /// The number of tolerated crashes.
     tolerates: usize,
-    /// The hosts of its core, by their numbers from 1; it names none if this is empty.
+    /// The hosts of the core, numbered from 1.
     core: Vec<u32>,
-    /// Properties that it does not promise when too many hosts are down.
+    /// Properties that the protocol does not guarantee when too many hosts are down.
     unpromised: Vec<String>,
-    /// Never answers clients.
+    /// Host n1 accepts requests but never replies.
     mute: bool,
-    /// Hosts from this number on never hear of additions.
+    /// Hosts with this number (from 1) or a higher one ignore additions.
     deaf: Option<u32>,
-    /// The second host believes to lead, too.
+    /// The selector `leader` also matches the second running host.
     rival: bool,
-    /// The last host never hears of this addition, but of those that follow.
+    /// Host n3 ignores the addition at this index, but applies later ones.
     skips: Option<u64>,
-    /// The term that the host believes to be in.
+    /// The term that the host reports.
     term: Option<u64>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-pub enum Said {
+pub enum TickMessage {
     Tick,
     Added { index: u64, number: u64 },
 }
@@ -158,7 +158,7 @@ impl Workload<Numbers> for Adder {
 
 impl Node for Tick {
     type Service = Numbers;
-    type Message = Said;
+    type Message = TickMessage;
     type Timer = Timer;
     type Params = Params;
 
@@ -168,10 +168,10 @@ impl Node for Tick {
         Tick { me: ctx.me(), ticks: 0, heard: 0, last, params: params.clone() }
     }
 
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, _: NodeId, message: Said) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, _: NodeId, message: TickMessage) {
         match message {
-            Said::Tick => self.heard += 1,
-            Said::Added { index, number } => {
+            TickMessage::Tick => self.heard += 1,
+            TickMessage::Added { index, number } => {
                 let deaf = self.params.deaf.is_some_and(|first| self.me.number() + 1 >= first);
                 let skips = self.params.skips == Some(index) && self.me.number() == 2;
                 if !deaf && !skips {
@@ -187,7 +187,7 @@ impl Node for Tick {
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, Timer::Tick: Timer) {
         self.ticks += 1;
         assert!(self.params.panics != Some(self.ticks), "tick {} is too many", self.ticks);
-        ctx.broadcast(Said::Tick);
+        ctx.broadcast(TickMessage::Tick);
         ctx.set_timer(Timer::Tick, TICK);
     }
 
@@ -198,18 +198,18 @@ impl Node for Tick {
         self.last += 1;
         let index = self.last;
         ctx.accepted(id, index);
-        // One byte a number, so that the length says how many there are after a restart.
+        // One byte per number, so the file length gives the count after a restart.
         let _ = ctx.disk().append("numbers", &[0]);
         ctx.sync();
         ctx.deliver(Added { index, number });
-        ctx.broadcast(Said::Added { index, number });
+        ctx.broadcast(TickMessage::Added { index, number });
         if !self.params.mute {
             ctx.reply(id, index);
         }
     }
 }
 
-/// No host hears more than `calm` ticks.
+/// Every host receives fewer than `ticks` ticks.
 fn calm(ticks: u64) -> Box<dyn Invariant<Tick>> {
     state_invariant::<Tick>("calm", "no host hears more than `calm` ticks", move |host, node, _| {
         ensure(node.heard < ticks, || format!("{host} has heard {} ticks", node.heard))
@@ -230,7 +230,7 @@ impl Protocol for Tick {
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
-            Milestone::reported("seasoned", "a host has heard so many ticks"),
+            Milestone::reported("seasoned", "a host has received `seasoned` ticks"),
             Milestone::anywhere("heard", "a host has heard a tick", |_, _, node: &Tick| {
                 node.heard > 0
             }),

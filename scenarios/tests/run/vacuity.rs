@@ -1,11 +1,11 @@
-//! A run that proves nothing says so, and says what made it so: each clause of the rule.
+//! Each condition that makes a run vacuous, and the message that reports it.
 
 use seedbed_scenarios::run::Verdict;
 use serde_json::{Value, json};
 
 use super::run;
 
-/// A fault in `faults` that can have no effect: its host is down already.
+/// A crash of n1, which has no effect while n1 is already down.
 fn idle(placement: Value) -> Value {
     let mut fault = json!({ "select": "n1", "for": "10ms" });
     for (key, value) in placement.as_object().expect("an object") {
@@ -23,7 +23,7 @@ fn random(over: Value) -> Value {
     json!({ "random": random })
 }
 
-/// With n1 down from 100 ms to 1 s: what the run says of some faults.
+/// Runs `faults` with n1 down from 100 ms to 1 s. Returns the verdict and the message.
 fn verdict(faults: Value) -> (Verdict, Option<String>) {
     let down = json!({ "crash": { "at": "100ms", "select": "n1", "for": "900ms" } });
     let mut all = vec![down];
@@ -33,26 +33,26 @@ fn verdict(faults: Value) -> (Verdict, Option<String>) {
 }
 
 #[test]
-fn each_way_to_prove_nothing_is_named() {
+fn each_cause_of_vacuity_is_reported() {
     let never = json!({ "milestone": "never" });
     let cases: [(&str, Value, &str); 10] = [
         (
-            "a placed fault that was reached",
+            "a fault at a fixed time",
             json!([idle(json!({ "at": "500ms" }))]),
             "faults[1].crash never took effect",
         ),
         (
-            "on a condition that came",
+            "a fault whose trigger fired",
             json!([idle(json!({ "when": { "milestone": "heard" }, "after": "500ms" }))]),
             "faults[1].crash never took effect",
         ),
         (
-            "on a condition that was never met",
+            "a fault whose trigger never fired",
             json!([idle(json!({ "when": never }))]),
             "faults[1].crash waited for a condition that was never met",
         ),
         (
-            "all firings of one that repeats",
+            "a repeated fault",
             json!([idle(json!({ "every": { "period": "100ms", "from": "200ms", "times": 5 } }))]),
             "faults[1].crash never took effect",
         ),
@@ -69,23 +69,23 @@ fn each_way_to_prove_nothing_is_named() {
             "faults[1].sequence.steps[1].crash never took effect",
         ),
         (
-            "a sequence whose condition never came",
+            "a sequence whose trigger never fired",
             json!([{ "sequence": { "when": never, "steps": [
                 { "pause": { "select": "n2", "for": "10ms" } } ] } }]),
             "faults[1].sequence waited for a condition that was never met",
         ),
         (
-            "no draw of a random fault",
+            "a random fault without a target",
             json!([random(json!({ "select": "seasoned" }))]),
             "faults[1].random generated no fault that took effect",
         ),
         (
-            "whom it names is nobody",
+            "a selector that matches no host",
             json!([{ "pause": { "at": "200ms", "select": "seasoned", "for": "10ms" } }]),
             "faults[1].pause never took effect",
         ),
         (
-            "a repair with nothing to mend",
+            "a repair without an active fault",
             json!([{ "unclog": { "at": "200ms", "select": "n2" } }]),
             "faults[1].unclog never took effect",
         ),
@@ -94,26 +94,26 @@ fn each_way_to_prove_nothing_is_named() {
         let (found, message) = verdict(faults.clone());
         assert_eq!(found, Verdict::Vacuous, "{title}");
         assert_eq!(message.as_deref(), Some(expected), "{title}");
-        // The same with a reason why it may be so.
-        let mut excused = faults;
-        let fault = excused[0].as_object_mut().expect("an object");
+        // The same fault passes if it is `optional`.
+        let mut optional = faults;
+        let fault = optional[0].as_object_mut().expect("an object");
         fault.values_mut().for_each(|inner| inner["optional"] = json!("it may be down"));
-        assert_eq!(verdict(excused), (Verdict::Pass, None), "{title}");
+        assert_eq!(verdict(optional), (Verdict::Pass, None), "{title}");
     }
 }
 
 #[test]
-fn what_took_effect_once_or_was_not_reached_is_no_reason() {
+fn a_fault_that_took_effect_once_or_was_never_due_is_not_vacuous() {
     let cases = [
         // At 200 ms and at 1.1 s: the second takes effect.
         json!([idle(json!({ "every": { "period": "900ms", "from": "200ms", "times": 2 } }))]),
-        // Its condition comes, and the run ends before its time does.
+        // The trigger fires, but the run heals before the fault is due.
         json!([idle(json!({ "when": { "milestone": "heard" }, "after": "1995ms" }))]),
-        // Never reached: a second step that waits for too long.
+        // The wait outlasts the run, so the sequence never reaches the crash.
         json!([{ "sequence": { "at": "200ms", "steps": [
             { "pause": { "select": "n2", "for": "10ms" } }, { "wait": "9s" },
             idle(json!({})) ] } }]),
-        // Draws wait until n1 is up again.
+        // Random crashes wait until n1 is up again.
         json!([random(json!({}))]),
     ];
     for faults in cases {
@@ -123,7 +123,7 @@ fn what_took_effect_once_or_was_not_reached_is_no_reason() {
 
 /// Precedence: fail > unknown > vacuous > pass.
 #[test]
-fn a_violation_and_a_limit_say_more_than_vacuity() {
+fn violations_and_limits_take_precedence_over_vacuity() {
     let with = |over: Value| {
         let mut scenario = json!({ "faults": [idle(json!({ "when": { "milestone": "never" } }))] });
         for (key, value) in over.as_object().expect("an object") {
@@ -136,9 +136,9 @@ fn a_violation_and_a_limit_say_more_than_vacuity() {
     assert_eq!(with(json!({ "params": { "calm": 50 } })), Verdict::Fail);
 }
 
-/// A placement, and when the fault must begin, in milliseconds.
+/// Each case is a placement and the expected start times in milliseconds.
 #[test]
-fn every_placement_fires_when_it_says() {
+fn every_placement_fires_on_time() {
     let sent = json!({ "sent": { "kind": "tick", "count": 60 } });
     let sequence = |placement: Value| {
         let mut inside = json!({ "steps": [ { "wait": "5ms" },

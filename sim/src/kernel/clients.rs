@@ -547,9 +547,9 @@ impl Kernel {
         let Attempts { hosts, sent, refused, undecided } = &client.attempts;
         let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
         let unanswered = sent.saturating_sub(refused + undecided);
-        let op = format_truncated(format_args!("{op:?}"));
+        let op = format_truncated(format_args!("{}", client.program.describe_op(op)));
         Some(format!(
-            "{id} still waits for {op}. It asked {hosts}. Attempts: {refused} refused, \
+            "{id} still waits for `{op}`. It asked {hosts}. Attempts: {refused} refused, \
              {unanswered} not answered in time, {undecided} with unknown outcome"
         ))
     }

@@ -1,4 +1,4 @@
-//! Places where a correct protocol may misbehave.
+//! Buggify sites, where a protocol takes a legal but unusual path.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,10 +8,10 @@ use seedbed_sim::{Buggify, Chance};
 
 use crate::puppet::{N1, N2, World, ms};
 
-const PLACES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
-const ASKED: u64 = 400;
+const SITES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
+const CALLS: u64 = 400;
 
-/// How often each place said yes, at each of two hosts, as told and as counted by the kernel.
+/// Returns how often each site fired on each of two hosts, and the kernel's totals by site.
 fn count(buggify: Buggify, seed: u64) -> ([[u64; 8]; 2], BTreeMap<&'static str, u64>) {
     let fired = Rc::new(RefCell::new([[0_u64; 8]; 2]));
     let out = fired.clone();
@@ -23,33 +23,33 @@ fn count(buggify: Buggify, seed: u64) -> ([[u64; 8]; 2], BTreeMap<&'static str, 
         },
         move |_, ctx, _| {
             let host = ctx.me().index();
-            for (place, name) in PLACES.iter().enumerate() {
-                out.borrow_mut()[host][place] += u64::from(ctx.buggify(name));
+            for (site, name) in SITES.iter().enumerate() {
+                out.borrow_mut()[host][site] += u64::from(ctx.buggify(name));
             }
             ctx.set_timer(0, ms(1));
         },
     );
-    world.until(ASKED - 1);
-    let told = fired.take();
-    (told, world.sim.buggified())
+    world.until(CALLS - 1);
+    let observed = fired.take();
+    (observed, world.sim.buggified())
 }
 
-/// A named place is on for a share of the seeds, at all hosts or at none, and fires a share of
-/// the times that it is asked; both are settable.
+/// A site is enabled for a share of the seeds, on all hosts or on none. An enabled site fires on a
+/// share of its calls. Both shares are configurable.
 #[test]
-fn places_are_on_in_a_share_of_the_seeds_and_fire_a_share_of_the_time() {
+fn sites_are_enabled_and_fire_at_the_configured_rates() {
     for (on, fires) in [(1, 1), (2, 3), (4, 1)] {
         let buggify =
             Buggify { on: Chance::from_ratio(on, 4), fires: Chance::from_ratio(fires, 4) };
-        let (mut places_on, mut yes) = (0_u64, 0_u64);
+        let (mut sites_on, mut yes) = (0_u64, 0_u64);
         let seeds = 60;
         for seed in 0..seeds {
-            let (told, counted) = count(buggify, seed);
-            for (place, name) in PLACES.iter().enumerate() {
-                let (one, other) = (told[0][place], told[1][place]);
-                assert_eq!(one > 0, other > 0, "seed {seed}: {name} is on at one host only");
+            let (observed, counted) = count(buggify, seed);
+            for (site, name) in SITES.iter().enumerate() {
+                let (one, other) = (observed[0][site], observed[1][site]);
+                assert_eq!(one > 0, other > 0, "seed {seed}: {name} fired on only one host");
                 assert_eq!(counted[name], one + other);
-                places_on += u64::from(one > 0);
+                sites_on += u64::from(one > 0);
                 yes += one + other;
             }
         }
@@ -61,16 +61,15 @@ fn places_are_on_in_a_share_of_the_seeds_and_fire_a_share_of_the_time() {
             let off = seen.abs_diff(expected) as f64;
             assert!(off <= allowed, "{what}: {seen} of {of}, expected {expected} +- {allowed}");
         };
-        within(places_on, seeds * 8, on, "places that are on");
-        within(yes, places_on * 2 * ASKED, fires, "times that they say yes");
+        within(sites_on, seeds * 8, on, "enabled sites");
+        within(yes, sites_on * 2 * CALLS, fires, "calls that fired");
     }
 }
 
-/// Off, it never says yes and draws nothing; on, it leaves the host's own stream alone.
 #[test]
-fn it_is_off_by_default_and_touches_no_other_stream() {
-    let (told, counted) = count(Buggify::OFF, 1);
-    assert_eq!((told, counted.len()), ([[0; 8]; 2], 0));
+fn buggify_never_fires_when_off_and_does_not_use_the_host_rng() {
+    let (observed, counted) = count(Buggify::OFF, 1);
+    assert_eq!((observed, counted.len()), ([[0; 8]; 2], 0));
     let drawn = |buggify: Buggify| {
         let words = Rc::new(RefCell::new(Vec::new()));
         let out = words.clone();

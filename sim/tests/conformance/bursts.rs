@@ -1,9 +1,9 @@
-//! Loss in bursts: as much as ever, but together.
+//! Correlated loss: the loss rate stays the same, but losses come in bursts.
 
 use seedbed_sim::{Chance, Fault, LinkConfig, Shaping};
 
 use crate::puppet::{N1, N2, spread};
-use crate::wire::{Told, assert_share, told};
+use crate::wire::{Report, assert_share, transmit};
 
 const COUNT: u64 = 100_000;
 
@@ -11,51 +11,52 @@ fn percent(share: u64) -> Chance {
     Chance::from_ratio(share, 100)
 }
 
-/// With the network's own loss, or with a fault's.
-fn lossy(loss: Chance, correlation: Chance) -> [Told; 2] {
+/// Runs twice: with the loss as a link setting, and as a fault.
+fn lossy(loss: Chance, correlation: Chance) -> [Report; 2] {
     let own = |link: &mut LinkConfig| {
         (link.loss, link.loss_correlation) = (loss, correlation);
     };
     let shaping = Shaping { loss, loss_correlation: correlation, ..Shaping::default() };
     let fault = Fault::Shape(vec![(N1, N2)].into(), shaping);
     [
-        told(COUNT, |it| own(&mut it.network.everywhere), []),
-        told(COUNT, |it| it.network.everywhere.latency = spread(), [fault]),
+        transmit(COUNT, |it| own(&mut it.network.everywhere), []),
+        transmit(COUNT, |it| it.network.everywhere.latency = spread(), [fault]),
     ]
 }
 
-/// How many bursts there are: losses after a message that was not lost.
-fn bursts(told: &Told) -> u64 {
+/// Counts the runs of consecutive losses.
+fn bursts(report: &Report) -> u64 {
     let mut before = false;
-    let starts = told.stories.iter().filter(|story| {
-        let lost = story.fate == "lost";
+    let starts = report.outcomes.iter().filter(|outcome| {
+        let lost = outcome.fate == "lost";
         !std::mem::replace(&mut before, lost) && lost
     });
     starts.count() as u64
 }
 
-/// The share is `loss` whatever the correlation; its variance is that of the chain.
+/// The tolerance uses the variance of a two-state Markov chain.
 #[test]
-fn the_share_of_losses_stays() {
+fn correlation_does_not_change_the_loss_rate() {
     for (loss, correlation) in [(20, 25), (5, 90), (50, 50), (30, 0)] {
-        for told in lossy(percent(loss), percent(correlation)) {
-            let lost = told.count(|story| story.fate == "lost");
-            assert_eq!(lost, told.counts.lost);
+        for report in lossy(percent(loss), percent(correlation)) {
+            let lost = report.count(|outcome| outcome.fate == "lost");
+            assert_eq!(lost, report.counts.lost);
             let c = correlation as f64 / 100.0;
             assert_share(lost, COUNT, loss as f64 / 100.0, (1.0 + c) / (1.0 - c));
         }
     }
 }
 
-/// A burst is `1 / ((1 - loss) (1 - correlation))` messages long in the mean.
+/// The mean burst length is `1 / ((1 - loss) (1 - correlation))` messages.
 #[test]
-fn bursts_are_as_long_as_predicted() {
+fn mean_burst_length_matches_the_formula() {
     for (loss, correlation) in [(20, 25), (5, 90), (50, 50), (30, 0)] {
-        for told in lossy(percent(loss), percent(correlation)) {
-            let (lost, bursts) = (told.counts.lost as f64, bursts(&told) as f64);
+        for report in lossy(percent(loss), percent(correlation)) {
+            let (lost, bursts) = (report.counts.lost as f64, bursts(&report) as f64);
             let goes_on = 1.0 - (1.0 - loss as f64 / 100.0) * (1.0 - correlation as f64 / 100.0);
             let expected = 1.0 / (1.0 - goes_on);
-            // Lengths of bursts are geometric: so is their deviation.
+            // Burst lengths are geometrically distributed. This is the standard error of their
+            // mean.
             let sigma = goes_on.sqrt() / (1.0 - goes_on) / bursts.sqrt();
             let off = (lost / bursts - expected).abs();
             assert!(off <= 3.0 * sigma, "{loss} {correlation}: {}", lost / bursts);
@@ -63,20 +64,20 @@ fn bursts_are_as_long_as_predicted() {
     }
 }
 
-/// Correlation changes which messages are lost, and nothing about those that are not.
+/// Correlation changes which messages are lost. Delivered messages keep their latency.
 #[test]
-fn correlation_leaves_latencies_as_they_were() {
+fn correlation_does_not_change_latencies() {
     let play = |correlation| {
         let tune = |link: &mut LinkConfig| {
             link.latency = spread();
             (link.loss, link.loss_correlation) = (percent(20), correlation);
         };
-        told(1000, |it| tune(&mut it.network.everywhere), [])
+        transmit(1000, |it| tune(&mut it.network.everywhere), [])
     };
-    let plain = told(1000, |it| it.network.everywhere.latency = spread(), []);
+    let plain = transmit(1000, |it| it.network.everywhere.latency = spread(), []);
     let mut sets = Vec::new();
-    for told in [play(Chance::NEVER), play(percent(60))] {
-        let pairs = told.stories.iter().zip(&plain.stories);
+    for report in [play(Chance::NEVER), play(percent(60))] {
+        let pairs = report.outcomes.iter().zip(&plain.outcomes);
         let (lost, kept): (Vec<_>, Vec<_>) =
             pairs.enumerate().partition(|(_, pair)| pair.0.fate == "lost");
         assert!(lost.len() > 100);
@@ -86,10 +87,9 @@ fn correlation_leaves_latencies_as_they_were() {
     assert_ne!(sets[0], sets[1]);
 }
 
-/// Each direction has a state of its own: bursts of one link are none of another's. The chain goes
-/// on while the link is cut, so a partition leaves later losses as they were.
+/// The Markov chain keeps advancing while the link is cut.
 #[test]
-fn a_cut_leaves_later_losses_as_they_were() {
+fn a_cut_does_not_change_later_losses() {
     let play = |cut: bool| {
         let mut wire = crate::wire::Wire::new(2, |it| {
             let link = &mut it.network.everywhere;
@@ -102,9 +102,9 @@ fn a_cut_leaves_later_losses_as_they_were() {
             wire.world.sim.release(hold);
         }
         wire.send(40, 400);
-        wire.told().stories
+        wire.finish().outcomes
     };
     let (whole, cut) = (play(false), play(true));
-    assert!(cut[100..303].iter().filter(|story| story.fate == "cut").count() > 100);
+    assert!(cut[100..303].iter().filter(|outcome| outcome.fate == "cut").count() > 100);
     assert_eq!(whole[303..], cut[303..]);
 }

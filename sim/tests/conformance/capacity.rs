@@ -1,4 +1,4 @@
-//! Links that carry only so much: rate, queue, cost, and the fault that throttles.
+//! Link capacity: bandwidth, queue size, per-message cost and the throttle fault.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn arrivals(world: &mut World, millis: u64) -> Vec<(u64, u64)> {
     words.collect()
 }
 
-/// A saturated link carries its rate: 10,000 messages of 125 bytes at 1 Mbit/s take 10 s.
+/// For example, 10,000 messages of 125 bytes take 10 s at 1 Mbit/s.
 #[test]
 fn a_saturated_link_carries_exactly_its_rate() {
     for (rate, bytes, count) in [(1_000_000, 125, 10_000), (9_999_991, 53, 50_000), (3_000, 7, 99)]
@@ -42,7 +42,7 @@ fn a_saturated_link_carries_exactly_its_rate() {
         assert_eq!(seen.len() as u64, count);
         let expected = |done: u64| u128::from(done * bytes * 8) * 1_000_000_000 / u128::from(rate);
         for (index, (value, nanos)) in (0..).zip(seen) {
-            assert_eq!(value, index, "in order");
+            assert_eq!(value, index, "messages must arrive in order");
             let through = u128::from(nanos) - u128::from(MILLISECOND);
             assert!(through.abs_diff(expected(index + 1)) <= 1, "message {index} at {nanos}");
         }
@@ -50,9 +50,9 @@ fn a_saturated_link_carries_exactly_its_rate() {
     }
 }
 
-/// Half a link's rate passes as if the link were idle: each message is delayed by its own bits.
+/// At half the link's rate, no message waits in the queue.
 #[test]
-fn an_idle_link_delays_by_the_bits_only() {
+fn an_idle_link_adds_only_transmission_delay() {
     let mut world = World::new(2, |config| limit(config, megabit()));
     for index in 0..5 {
         world.say(10 + 2 * index, LINK, index, 1, 125);
@@ -61,14 +61,14 @@ fn an_idle_link_delays_by_the_bits_only() {
     assert_eq!(arrivals(&mut world, 100), expected);
 }
 
-/// Of a burst, one message is transmitted, the queue holds what fits, and the tail is dropped.
+/// The link transmits the first message of a burst, queues as many as fit and drops the rest.
 #[test]
 fn a_full_queue_drops_the_tail() {
     let capacity = Capacity { queue: Some(2_000), ..megabit() };
     let mut world = World::new(2, |config| limit(config, capacity));
     world.say(0, LINK, 0, 20, 250).stop_at(1);
     assert_eq!(world.sim.messages().queue_dropped, 11);
-    // One of the nine has been transmitted: there is room for one more.
+    // The link has transmitted one of the nine messages, so one more fits.
     world.say(3, LINK, 200, 9, 250);
     assert_eq!(world.values(100, N2), (0..9).chain([200]).collect::<Vec<_>>());
     let messages = world.sim.messages();
@@ -76,7 +76,7 @@ fn a_full_queue_drops_the_tail() {
     world.assert_fates();
 }
 
-/// A message that is longer than the queue passes on an idle link, and only there.
+/// A message that is larger than the queue passes only if the link is idle.
 #[test]
 fn a_queue_counts_bytes() {
     let capacity = Capacity { queue: Some(1_000), ..megabit() };
@@ -86,9 +86,9 @@ fn a_queue_counts_bytes() {
     assert_eq!(world.sim.messages().queue_dropped, 2);
 }
 
-/// A cost occupies the link for each message, with a rate and without.
+/// The cost applies with and without a bandwidth limit.
 #[test]
-fn each_message_has_its_cost() {
+fn each_message_occupies_the_link_for_its_cost() {
     let costly = Capacity { cost: Duration::from_micros(500), ..Capacity::default() };
     let mut world = World::new(2, |config| limit(config, costly));
     world.say(0, LINK, 0, 1_000, 1_000_000);
@@ -100,9 +100,8 @@ fn each_message_has_its_cost() {
     assert_eq!(arrivals(&mut world, 10_000)[999].1, 1_501 * MILLISECOND);
 }
 
-/// Only the links that are limited wait, each on its own; latencies are what they were.
 #[test]
-fn other_links_and_latencies_are_as_before() {
+fn a_limit_does_not_change_other_links_or_sampled_latencies() {
     let seen = |capacity: Capacity| {
         let mut world = World::new(3, |config| {
             config.network.everywhere.latency =
@@ -126,9 +125,8 @@ fn other_links_and_latencies_are_as_before() {
     assert_eq!(later.collect::<Vec<_>>(), split(&limited, true));
 }
 
-/// What is lost or cut further on has taken its share of the link all the same.
 #[test]
-fn what_is_lost_further_on_has_been_transmitted() {
+fn lost_and_cut_messages_use_bandwidth() {
     let mut world = World::new(2, |config| {
         config.network.everywhere.loss = Chance::from_ratio(1, 2);
         limit(config, megabit());
@@ -149,9 +147,8 @@ fn what_is_lost_further_on_has_been_transmitted() {
     world.assert_fates();
 }
 
-/// A second copy takes its own turn, and is dropped where the queue is full.
 #[test]
-fn a_second_copy_takes_its_turn() {
+fn a_duplicate_uses_bandwidth_and_queue_space() {
     let twice = |queue: Option<u64>| {
         let mut world = World::new(2, |config| {
             config.network.everywhere.duplicate = Chance::ALWAYS;
@@ -169,9 +166,9 @@ fn a_second_copy_takes_its_turn() {
     assert_eq!(twice(Some(500)), (all[..5].to_vec(), 15));
 }
 
-/// What cannot be read on arrival, or comes to another host, has taken its share of its own link.
+/// A misdirected message uses the link on which it was sent.
 #[test]
-fn what_is_harmed_takes_its_share() {
+fn corrupted_and_misdirected_messages_use_bandwidth() {
     let mut world = World::new(3, |config| {
         config.network.checksum = true;
         limit(config, megabit());
@@ -187,12 +184,12 @@ fn what_is_harmed_takes_its_share() {
     world.inject(2_000, Fault::Shape(vec![LINK].into(), astray));
     world.say(2_000, LINK, 0, 3, 125);
     let told = ["2002ms n3 has 0", "2003ms n3 has 1", "2004ms n3 has 2"];
-    assert_eq!(world.told(3_000), told);
+    assert_eq!(world.log_lines(3_000), told);
 }
 
-/// What a clog held enters its link when it is let go, with the queue's bound.
+/// When a clog ends, its messages enter the link's queue, which drops the excess.
 #[test]
-fn what_a_clog_held_enters_the_link() {
+fn the_queue_limit_applies_to_messages_from_a_clog() {
     let capacity = Capacity { queue: Some(500), ..megabit() };
     let mut world = World::new(2, |config| limit(config, capacity));
     let hold = world.inject(0, Fault::Clog(vec![LINK].into()));
@@ -204,9 +201,9 @@ fn what_a_clog_held_enters_the_link() {
     world.assert_fates();
 }
 
-/// The queue stands in the network: a crash of the sender leaves it.
+/// The queue belongs to the network, not to the host.
 #[test]
-fn a_queue_outlives_its_sender() {
+fn queued_messages_survive_a_crash_of_the_sender() {
     let mut world = World::new(2, |config| limit(config, megabit()));
     world.say(0, LINK, 0, 10, 125);
     world.inject(3, Fault::Crash(N1, None));
@@ -218,10 +215,9 @@ fn throttle(world: &mut World, millis: u64, rate: u64, queue: u64) -> HoldId {
     world.inject(millis, Fault::Throttle(vec![LINK].into(), capacity))
 }
 
-/// A throttled link carries the throttle's rate as long as it is held, and the rest at once when
-/// it is let go: in order, each with its own latency.
+/// On release, the link sends the queued messages at once and in order. Latency still applies.
 #[test]
-fn a_throttle_holds_and_lets_go() {
+fn a_throttle_limits_the_rate_until_released() {
     let mut world = World::new(2, |_| {});
     let hold = throttle(&mut world, 0, 1_000_000, 10_000);
     world.say(0, LINK, 0, 10, 125).release(5, hold);
@@ -233,19 +229,19 @@ fn a_throttle_holds_and_lets_go() {
     world.assert_fates();
 }
 
-/// Of two throttles the lowest rate and the shortest queue count; what is left of the message that
-/// is being transmitted goes on at the new rate.
+/// The lowest rate and the smallest queue apply. When the rate changes, a partly transmitted
+/// message continues at the new rate.
 #[test]
-fn the_lower_of_two_throttles_counts() {
+fn the_tightest_limits_of_two_throttles_apply() {
     let mut world = World::new(2, |config| {
         limit(config, Capacity { bandwidth: Some(2_000_000), ..Capacity::default() });
     });
     let slow = throttle(&mut world, 0, 1_000_000, 1_000);
     let slower = throttle(&mut world, 0, 500_000, 5_000);
-    // One is transmitted and eight wait: the queue of 1,000 bytes counts.
+    // The 1,000-byte queue applies: one message is in transmission and eight are queued.
     world.say(0, LINK, 0, 10, 125).stop_at(1);
     assert_eq!(world.sim.messages().queue_dropped, 1);
-    // Half of the first has left by now; the rest of it takes 0.5 ms.
+    // Half of the first message has been transmitted. The rest takes 0.5 ms.
     world.sim.release(slower);
     world.release(3, slow);
     let seen = arrivals(&mut world, 100);
@@ -255,7 +251,7 @@ fn the_lower_of_two_throttles_counts() {
     assert_eq!(us(8), 7_250);
 }
 
-/// A throttle that is no tighter than what is there has no effect; heal and named hosts end it.
+/// A throttle that tightens no limit has no effect. Both `heal` and `heal_core` end a throttle.
 #[test]
 fn a_throttle_must_tighten_and_ends_with_heal() {
     let mut world = World::new(2, |config| limit(config, megabit()));
@@ -266,16 +262,15 @@ fn a_throttle_must_tighten_and_ends_with_heal() {
     world.say(0, LINK, 0, 1, 125).stop_at(10);
     world.sim.heal();
     let seen = arrivals(&mut world, 100);
-    assert_eq!(seen[0].1, (10 + 1) * MILLISECOND + 990_000, "1 % was done at a thousandth");
+    assert_eq!(seen[0].1, (10 + 1) * MILLISECOND + 990_000, "1 % was sent while throttled");
     throttle(&mut world, 200, 1_000, 1_000_000);
     world.say(200, LINK, 1, 1, 125).stop_at(201);
     world.sim.heal_core(&[N1, N2]);
     assert!(arrivals(&mut world, 300)[0].1 < 203 * MILLISECOND);
 }
 
-/// Turning a rate on changes no other chance; and the fault is in the digest.
 #[test]
-fn a_throttle_leaves_the_words_and_is_in_the_digest() {
+fn a_throttle_changes_the_digest_but_not_which_messages_are_lost() {
     let run = |rate: Option<u64>| {
         let mut world = World::new(2, |_| {});
         let salt = Shaping { salt: 9, loss: Chance::from_ratio(1, 3), ..Shaping::default() };
@@ -292,12 +287,14 @@ fn a_throttle_leaves_the_words_and_is_in_the_digest() {
     let runs = [None, Some(1_000_000), Some(1_000_001)].map(run);
     assert!((60..240).contains(&runs[0].1.len()));
     assert!(runs[0].1 == runs[1].1 && runs[1].1 == runs[2].1);
-    assert!(runs[0].0 != runs[1].0 && runs[1].0 != runs[2].0, "even before a message was sent");
+    assert!(
+        runs[0].0 != runs[1].0 && runs[1].0 != runs[2].0,
+        "digests must differ before any send"
+    );
 }
 
-/// Client mail takes its turn as well.
 #[test]
-fn a_link_of_a_client_is_limited_too() {
+fn capacity_applies_to_client_links() {
     let client = NodeId::client(0);
     let run = |capacity: Capacity| {
         let mut world = World::new(1, |config| {
@@ -318,8 +315,8 @@ fn a_link_of_a_client_is_limited_too() {
     assert_eq!(run(costly), 42 * MILLISECOND);
 }
 
-/// A host's port is shared by all of its links, a zone's by all of its hosts, and each carries its
-/// rate in both directions.
+/// All links of a host share its port, and all hosts of a zone share the zone's port. Ports are
+/// full duplex.
 #[test]
 fn links_share_the_ports_of_hosts_and_zones() {
     let last_at = |hosts: Vec<Option<u64>>, zones: Vec<Option<u64>>, pairs: &[(NodeId, NodeId)]| {
@@ -337,9 +334,9 @@ fn links_share_the_ports_of_hosts_and_zones() {
     let megabit = Some(1_000_000);
     let both = [(N1, N2), (N1, N3)];
     assert_eq!(last_at(vec![megabit], vec![], &[(N1, N2)]), Some(101));
-    assert_eq!(last_at(vec![megabit], vec![], &both), Some(201), "two links, one port");
-    assert_eq!(last_at(vec![megabit], vec![], &[(N1, N2), (N2, N1)]), Some(101), "to and fro");
+    assert_eq!(last_at(vec![megabit], vec![], &both), Some(201), "two links share a port");
+    assert_eq!(last_at(vec![megabit], vec![], &[(N1, N2), (N2, N1)]), Some(101), "full duplex");
     assert_eq!(last_at(vec![None, None, megabit], vec![], &[(N1, N3), (N2, N3)]), Some(201));
-    assert_eq!(last_at(vec![], vec![megabit], &both), Some(101), "one of them stays inside");
+    assert_eq!(last_at(vec![], vec![megabit], &both), Some(101), "n1 to n2 stays inside the zone");
     assert_eq!(last_at(vec![], vec![megabit, None], &[(N1, N3), (N2, N3)]), Some(201));
 }

@@ -1,4 +1,4 @@
-//! Faults of clocks, in nanoseconds.
+//! Clock faults, measured in nanoseconds.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -10,13 +10,13 @@ use crate::puppet::{Event, N1, N2, World, at, ms};
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// Something that may put a clock right.
+/// An action that may end clock faults.
 type Heal = fn(&mut World);
 
-/// What a host reads: its wall clock, and its monotonic clock, in nanoseconds.
+/// Pairs of wall clock and monotonic clock readings, in nanoseconds.
 type Readings = Rc<RefCell<Vec<(i64, u128)>>>;
 
-/// Hosts that read their clocks on command, or set a timer for a given number of milliseconds.
+/// Op 0 reads the clocks. Any other op sets a timer for `op` milliseconds, which then reads them.
 fn readers() -> (World, Readings) {
     let readings = Readings::default();
     let out = readings.clone();
@@ -34,18 +34,18 @@ fn readers() -> (World, Readings) {
 
 fn read(world: &mut World, readings: &Readings, millis: u64) -> (i64, u128) {
     world.order_at(millis, N1, 0).until(millis);
-    readings.borrow_mut().pop().expect("a reading")
+    readings.borrow_mut().pop().expect("the host must have read its clocks")
 }
 
 fn inject(world: &mut World, millis: u64, fault: ClockFault) -> HoldId {
-    world.stop_at(millis).inject(Fault::Clock(N1, fault)).expect("a fault that takes effect")
+    world.stop_at(millis).inject(Fault::Clock(N1, fault)).expect("the fault must take effect")
 }
 
 const fn nanos(millis: u64) -> i64 {
     millis as i64 * 1_000_000
 }
 
-/// 100 ppm over a virtual hour are 360 ms, on both clocks, and of no other host's.
+/// Drift affects both clocks of the host, and no other host.
 #[test]
 fn a_drift_of_100_ppm_gains_360_ms_an_hour() {
     let (mut world, readings) = readers();
@@ -56,13 +56,13 @@ fn a_drift_of_100_ppm_gains_360_ms_an_hour() {
     assert!(monotonic.abs_diff(expected as u128) <= 1, "{monotonic}");
     world.order_at(1_000 + HOUR_MS, N2, 0).until(1_000 + HOUR_MS);
     assert_eq!(readings.borrow_mut().pop().unwrap().0, nanos(1_000 + HOUR_MS));
-    // Let go, it keeps what it gained and gains no more.
+    // After the release, the clock keeps its offset but stops drifting.
     world.sim.release(hold);
     let (wall, _) = read(&mut world, &readings, 1_000 + 2 * HOUR_MS);
     assert!(wall.abs_diff(nanos(1_000 + 2 * HOUR_MS + 360)) <= 2, "{wall}");
 }
 
-/// Drifts add up, also to that of the host's own settings, and each ends by itself.
+/// Each drift ends independently of the other.
 #[test]
 fn drifts_add_up() {
     let (mut world, readings) = readers();
@@ -80,14 +80,14 @@ fn drifts_add_up() {
 fn timers_follow_a_change_of_drift() {
     for (ppb, wall_ms) in [(1_000_000_000, 150), (-500_000_000, 300)] {
         let (mut world, readings) = readers();
-        // Due at 200 ms on its clock.
+        // The timer is due at 200 ms local time.
         world.order_at(0, N1, 200);
         let hold = inject(&mut world, 100, ClockFault::Drift(ppb));
         world.until(wall_ms - 1);
         assert_eq!(readings.borrow().len(), 0);
         world.until(wall_ms);
         assert_eq!(*readings.borrow(), [(nanos(200), 200_000_000)]);
-        // And one that was set while it drifted, after it does not any more.
+        // The reverse case: set a timer during the drift, then end the drift.
         world.order_at(wall_ms, N1, 100).until(wall_ms + 1);
         readings.borrow_mut().clear();
         world.sim.release(hold);
@@ -97,15 +97,15 @@ fn timers_follow_a_change_of_drift() {
     }
 }
 
-/// Timers that have fired, and those that wait for their host, are not moved.
+/// This covers timers that have fired and timers that wait for a paused host.
 #[test]
-fn old_timers_stay_where_they_were() {
+fn clock_faults_do_not_reschedule_expired_timers() {
     let (mut world, readings) = readers();
     world.order_at(0, N1, 10).order_at(0, N1, 90).until(20);
     let hold = inject(&mut world, 30, ClockFault::Drift(500_000_000));
     world.stop_at(40).release(hold);
     let pause = world.stop_at(50).inject(Fault::Pause(N1)).unwrap();
-    // The second one is due at 85 ms, and waits.
+    // The second timer expires at 85 ms and waits for the host to resume.
     inject(&mut world, 86, ClockFault::Freeze);
     world.stop_at(88).release(pause);
     world.until(200);
@@ -113,7 +113,7 @@ fn old_timers_stay_where_they_were() {
     assert_eq!(fired, [nanos(10), nanos(91)]);
 }
 
-/// A step moves the wall clock of its host by so much, for good, and no timer.
+/// A step is permanent. It affects neither the monotonic clock nor timers.
 #[test]
 fn a_step_moves_the_wall_clock_once() {
     let (mut world, readings) = readers();
@@ -127,9 +127,9 @@ fn a_step_moves_the_wall_clock_once() {
     assert_eq!(readings.borrow_mut().pop().unwrap(), (nanos(60) - nanos(200), 60_000_000));
 }
 
-/// The wall clock is off for one period, right for the next, and so on; then it is right.
+/// The wall clock is offset in every other period. It is correct after the release.
 #[test]
-fn a_strobe_jumps_to_and_fro() {
+fn a_strobe_toggles_the_wall_clock_offset() {
     let (mut world, readings) = readers();
     let strobe = ClockFault::Strobe { by_ns: -nanos(200), period: ms(10) };
     let hold = inject(&mut world, 100, strobe);
@@ -142,14 +142,14 @@ fn a_strobe_jumps_to_and_fro() {
     assert_eq!(read(&mut world, &readings, 205).0, nanos(205));
 }
 
-/// While the clocks stand still no timer fires; they go on from where they stopped.
+/// After the release, the clocks resume from the values at which they stopped.
 #[test]
 fn a_freeze_stops_both_clocks_and_all_timers() {
     let (mut world, readings) = readers();
     world.order_at(0, N1, 50);
     let hold = inject(&mut world, 20, ClockFault::Freeze);
     assert_eq!(read(&mut world, &readings, 70), (nanos(20), 20_000_000));
-    // Set while frozen: due 5 ms after the clocks go on.
+    // This timer is set during the freeze, so it fires 5 ms after the release.
     world.order_at(80, N1, 5).until(999);
     assert_eq!(readings.borrow().len(), 0);
     world.stop_at(1_000).release(hold);
@@ -161,8 +161,7 @@ fn a_freeze_stops_both_clocks_and_all_timers() {
     assert_eq!(readings.borrow()[1], (nanos(50), 50_000_000));
 }
 
-/// The clocks of a host that crashes while they stand still, and boots again, do not move; a
-/// second freeze holds them until it is over as well.
+/// The clocks stay frozen across a restart, until the last freeze is released.
 #[test]
 fn freezes_overlap_and_outlast_a_crash() {
     let (mut world, readings) = readers();
@@ -180,9 +179,8 @@ fn freezes_overlap_and_outlast_a_crash() {
     assert_eq!(*readings.borrow(), [(nanos(17), 17_000_000)]);
 }
 
-/// The wall clock alone may stand still: timers go on.
 #[test]
-fn a_frozen_wall_clock_stops_no_timer() {
+fn a_frozen_wall_clock_does_not_stop_timers() {
     let (mut world, readings) = readers();
     world.order_at(0, N1, 50);
     let hold = inject(&mut world, 20, ClockFault::FreezeWall);
@@ -192,9 +190,8 @@ fn a_frozen_wall_clock_stops_no_timer() {
     assert_eq!(read(&mut world, &readings, 70), (nanos(30), 70_000_000));
 }
 
-/// What would change nothing has no effect.
 #[test]
-fn nothing_is_no_fault() {
+fn no_op_clock_faults_are_rejected() {
     let (mut world, _) = readers();
     let faults = [
         ClockFault::Step(0),
@@ -207,9 +204,8 @@ fn nothing_is_no_fault() {
     }
 }
 
-/// Heal, and a heal of the host, end what clock faults hold; a restart does not touch clocks.
 #[test]
-fn heal_puts_clocks_right() {
+fn a_heal_ends_clock_faults_but_a_restart_does_not() {
     let heals: [(bool, Heal); 3] = [
         (true, |world| world.sim.heal()),
         (true, |world| world.sim.heal_core(&[N1])),

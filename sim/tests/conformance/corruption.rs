@@ -1,4 +1,4 @@
-//! Bits that flip on the way.
+//! Bit flips in messages in flight.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -7,7 +7,7 @@ use seedbed_sim::{Chance, Fault, LinkConfig, Observation, Shaping, Watch, codec}
 
 use crate::puppet::{C1, Event, N1, N2, N3, Puppet, Word, World, spread};
 use crate::spy::spy;
-use crate::wire::{Told, assert_share, told};
+use crate::wire::{Report, assert_share, transmit};
 
 const COUNT: u64 = 20_000;
 
@@ -19,34 +19,36 @@ fn always(link: &mut LinkConfig) {
     link.corrupt = Chance::ALWAYS;
 }
 
-/// By the network's own chance, and by a fault's.
-fn corrupting() -> [Told; 2] {
+/// Runs twice: with corruption as a link setting, and as a fault.
+fn corrupting() -> [Report; 2] {
     let fault =
         Fault::Shape(vec![(N1, N2)].into(), Shaping { corrupt: fifth(), ..Shaping::default() });
-    [told(COUNT, |it| it.network.everywhere.corrupt = fifth(), []), told(COUNT, |_| {}, [fault])]
+    [
+        transmit(COUNT, |it| it.network.everywhere.corrupt = fifth(), []),
+        transmit(COUNT, |_| {}, [fault]),
+    ]
 }
 
-/// As many messages as the chance says are corrupted; what cannot be decoded is a fate of its own,
-/// what can is delivered.
+/// A corrupted message is delivered if it still decodes. Otherwise it counts as undecodable.
 #[test]
-fn corruption_has_its_share() {
-    for told in corrupting() {
-        let corrupted = told.count(|story| story.corrupted);
+fn messages_are_corrupted_at_the_configured_rate() {
+    for report in corrupting() {
+        let corrupted = report.count(|outcome| outcome.corrupted);
         assert_share(corrupted, COUNT, 0.2, 1.0);
-        assert_eq!(corrupted, told.counts.corrupted);
-        let undecodable = told.count(|story| story.undecodable);
-        assert_eq!(undecodable, told.counts.undecodable);
+        assert_eq!(corrupted, report.counts.corrupted);
+        let undecodable = report.count(|outcome| outcome.undecodable);
+        assert_eq!(undecodable, report.counts.undecodable);
         assert!(undecodable > 100 && undecodable + 100 < corrupted, "{undecodable}");
-        assert_eq!(told.counts.delivered + undecodable, COUNT);
-        let only_corrupted = told.count(|story| story.undecodable && !story.corrupted);
+        assert_eq!(report.counts.delivered + undecodable, COUNT);
+        let only_corrupted = report.count(|outcome| outcome.undecodable && !outcome.corrupted);
         assert_eq!(only_corrupted, 0);
     }
 }
 
-/// What left was the good message, and invariants saw that one; what arrives is another one, one
-/// to eight bits away from it. Half of the time a single bit is.
+/// Invariants observe the intact message when it leaves. The delivered message differs in at most
+/// eight bits, often in only one.
 #[test]
-fn what_arrives_is_a_few_bits_away() {
+fn corruption_flips_at_most_eight_bits() {
     let sent = Rc::new(RefCell::new(Vec::<Word>::new()));
     let got = Rc::new(RefCell::new(Vec::new()));
     let (out, into) = (sent.clone(), got.clone());
@@ -80,11 +82,11 @@ fn what_arrives_is_a_few_bits_away() {
     );
     let mut bits = [0_u32; 9];
     for (at, value) in &got {
-        // A word takes a millisecond, and is one of ten.
+        // n1 sends a message every 10 ms, and each takes 1 ms.
         let order = (at.as_millis() as usize - 1) / 10;
         let (before, after) = (&sent[order - 1], |kind| Word { kind, value: *value });
         let distance = |kind| distance(&codec::encode(before), &codec::encode(&after(kind)));
-        // The kind is not told; it is one of three.
+        // The event does not include the kind, so try all three.
         let least = (0..3).map(distance).min().unwrap();
         assert!(least <= 8, "{before:?} became {value}");
         bits[least as usize] += 1;
@@ -94,7 +96,7 @@ fn what_arrives_is_a_few_bits_away() {
     assert!(bits[3..].iter().sum::<u32>() > 20, "{bits:?}");
 }
 
-/// In how many bits two encodings of one length differ; many if the lengths do.
+/// Returns the Hamming distance, or `u32::MAX` if the lengths differ.
 fn distance(one: &[u8], other: &[u8]) -> u32 {
     if one.len() != other.len() {
         return u32::MAX;
@@ -102,18 +104,17 @@ fn distance(one: &[u8], other: &[u8]) -> u32 {
     one.iter().zip(other).map(|(one, other)| (one ^ other).count_ones()).sum()
 }
 
-/// A kind that is none of the protocol's cannot be delivered; `by_kind` counts what was sent.
+/// A message with an invalid kind cannot be delivered. `by_kind` counts the kinds as sent.
 #[test]
-fn a_kind_beyond_the_last_is_undecodable() {
-    let told = told(3000, |it| always(&mut it.network.everywhere), []);
-    assert_eq!(told.counts.by_kind, [1000; 3]);
-    assert_eq!(told.counts.corrupted, 3000);
-    assert_eq!(told.counts.delivered + told.counts.undecodable, 3000);
+fn an_out_of_range_kind_is_undecodable() {
+    let report = transmit(3000, |it| always(&mut it.network.everywhere), []);
+    assert_eq!(report.counts.by_kind, [1000; 3]);
+    assert_eq!(report.counts.corrupted, 3000);
+    assert_eq!(report.counts.delivered + report.counts.undecodable, 3000);
 }
 
-/// The digest of a run tells what arrived, not only what was sent.
 #[test]
-fn a_changed_message_changes_the_digest() {
+fn corruption_changes_the_digest() {
     let digest = |chance| {
         let mut wire = crate::wire::Wire::new(2, |it| it.network.everywhere.corrupt = chance);
         wire.send(10, 1).send(20, 3).send(30, 3);
@@ -121,14 +122,13 @@ fn a_changed_message_changes_the_digest() {
         (wire.world.sim.messages(), wire.world.sim.digest())
     };
     let (plain, changed) = (digest(Chance::NEVER), digest(Chance::from_ratio(1, 2)));
-    assert!(changed.0.corrupted > changed.0.undecodable, "some were delivered");
+    assert!(changed.0.corrupted > changed.0.undecodable, "some corrupted messages must arrive");
     assert_ne!(plain.1, changed.1);
 }
 
-/// With checksums nothing that was corrupted is delivered.
 #[test]
-fn checksums_drop_what_was_corrupted() {
-    let told = told(
+fn checksums_drop_all_corrupted_messages() {
+    let report = transmit(
         COUNT,
         |it| {
             it.network.everywhere.corrupt = fifth();
@@ -136,26 +136,24 @@ fn checksums_drop_what_was_corrupted() {
         },
         [],
     );
-    assert_share(told.counts.undecodable, COUNT, 0.2, 1.0);
-    assert_eq!(told.counts.corrupted, told.counts.undecodable);
-    assert_eq!(told.count(|story| story.corrupted && story.after_ns.is_some()), 0);
+    assert_share(report.counts.undecodable, COUNT, 0.2, 1.0);
+    assert_eq!(report.counts.corrupted, report.counts.undecodable);
+    assert_eq!(report.count(|outcome| outcome.corrupted && outcome.after_ns.is_some()), 0);
 }
 
-/// What is not corrupted is as it was, and when.
 #[test]
-fn corruption_leaves_latencies_as_they_were() {
-    let plain = told(2000, |it| it.network.everywhere.latency = spread(), []);
+fn corruption_does_not_change_latencies() {
+    let plain = transmit(2000, |it| it.network.everywhere.latency = spread(), []);
     let tune = |link: &mut LinkConfig| (link.latency, link.corrupt) = (spread(), fifth());
-    let told = told(2000, |it| tune(&mut it.network.everywhere), []);
-    for (before, after) in plain.stories.iter().zip(&told.stories) {
+    let report = transmit(2000, |it| tune(&mut it.network.everywhere), []);
+    for (before, after) in plain.outcomes.iter().zip(&report.outcomes) {
         assert!(after.undecodable || before.after_ns == after.after_ns);
     }
 }
 
-/// Client mail comes over a connection, which has checksums: it is never corrupted, and a fault
-/// that could only do that has no effect.
+/// Client connections have checksums, so a fault that corrupts only client links has no effect.
 #[test]
-fn client_mail_is_never_corrupted() {
+fn client_messages_are_never_corrupted() {
     let mut world = World::new(3, |_, _, _| {});
     let corrupt = Shaping { corrupt: Chance::ALWAYS, ..Shaping::default() };
     let sim = world.stop_at(5);

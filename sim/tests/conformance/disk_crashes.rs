@@ -9,23 +9,29 @@ use seedbed_sim::{CrashModel, FailureMode, Fault, Rate, SpaceLimit};
 
 use crate::puppet::{N1, N2, World, ms, obey, word};
 
-/// The order to read the file.
+/// The op that reads the file.
 const READ: u64 = 9;
 
-/// What is left after a crash, and what was heard and read before.
+/// The result of [`crashed`].
 struct After {
-    /// What the host's file holds when the fault has let go.
+    /// The contents of the file after the fault is released.
     bytes: Vec<u8>,
-    /// Whether host 2 heard of `BBBB`.
-    said: bool,
-    /// What the host read of its file while the fault held, before and after the crash.
+    /// Whether n2 received the acknowledgement of `BBBB` on time, at 41 ms.
+    acked: bool,
+    /// The results of the reads before and after the crash, while the fault was active.
     reads: Vec<Result<Vec<u8>, DiskErrorKind>>,
 }
 
-/// What a host's file holds after this: it writes `AAAA` and syncs; the fault takes hold; it writes
-/// `BBBB` over three sectors and syncs; it writes `CC` and does not sync; it crashes and restarts,
-/// and the fault lets go. Where it `reads`, it does so before the crash and after the restart.
-fn crashed(trouble: Option<FailureMode>, reads: bool) -> After {
+/// Runs this sequence on n1:
+///
+/// 1. Append three sectors of `A` and sync.
+/// 2. Inject the fault.
+/// 3. Append three sectors of `B` and sync.
+/// 4. If the host is still up, append `CC` without a sync, crash and restart.
+/// 5. Release the fault.
+///
+/// If `reads` is true, the host reads the file before the crash and after the restart.
+fn crashed(mode: Option<FailureMode>, reads: bool) -> After {
     let seen = Rc::new(RefCell::new(Vec::new()));
     let seen_by_host = seen.clone();
     let mut world = World::tuned(
@@ -45,9 +51,9 @@ fn crashed(trouble: Option<FailureMode>, reads: bool) -> After {
         }),
     );
     world.order_at(5, N1, 0);
-    let held = trouble.map(|trouble| {
-        let fault = Fault::Disk(N1, DiskFault::new(trouble, 12));
-        world.stop_at(20).inject(fault).expect("a fault that changes something")
+    let held = mode.map(|mode| {
+        let fault = Fault::Disk(N1, DiskFault::new(mode, 12));
+        world.stop_at(20).inject(fault).expect("the fault must take effect")
     });
     world.order_at(30, N1, 1);
     world.until(45);
@@ -66,67 +72,71 @@ fn crashed(trouble: Option<FailureMode>, reads: bool) -> After {
     if let Some(held) = held {
         world.stop_at(80).release(held);
     }
-    let said = world.seen(1000).contains(&"41ms n2 has 1 of n1".to_owned());
+    let acked = world.seen(1000).contains(&"41ms n2 has 1 of n1".to_owned());
     assert!(world.sim.is_up(N1));
     let bytes = world.sim.view().disk(N1).read("log").unwrap().into_owned();
-    After { bytes, said, reads: seen.take() }
+    After { bytes, acked, reads: seen.take() }
 }
 
-/// The same for a host that does not read.
-fn after_crash(trouble: Option<FailureMode>) -> (Vec<u8>, bool) {
-    let after = crashed(trouble, false);
-    (after.bytes, after.said)
+/// Like [`crashed`], without reads.
+fn after_crash(mode: Option<FailureMode>) -> (Vec<u8>, bool) {
+    let after = crashed(mode, false);
+    (after.bytes, after.acked)
 }
 
-/// Whether each sector holds `A`, `B` or zeros.
+/// Returns one character per sector: `A`, `B`, or `0` for zeros.
 fn sectors(bytes: &[u8]) -> String {
     let shown = bytes.chunks(512).map(|sector| {
-        assert!(sector.iter().all(|byte| *byte == sector[0]), "half a sector");
+        assert!(sector.iter().all(|byte| *byte == sector[0]), "a sector is partly written");
         if sector[0] == 0 { '0' } else { char::from(sector[0]) }
     });
     shown.collect()
 }
 
-/// Without a fault, what was synced survives and what was not is gone.
 #[test]
-fn synced_data_survives_a_crash_and_un_synced_data_does_not() {
-    let (bytes, said) = after_crash(None);
-    assert_eq!((&*sectors(&bytes), said), ("AAABBB", true));
+fn synced_data_survives_a_crash_and_unsynced_data_does_not() {
+    let (bytes, acked) = after_crash(None);
+    assert_eq!((&*sectors(&bytes), acked), ("AAABBB", true));
 }
 
 #[test]
-fn a_lost_write_is_gone_although_it_was_promised() {
-    let (bytes, said) = after_crash(Some(FailureMode::LostWrites(Rate::ALWAYS)));
-    assert_eq!((&*sectors(&bytes), said), ("AAA", true));
+fn a_lost_write_is_acknowledged_but_missing_after_a_crash() {
+    let (bytes, acked) = after_crash(Some(FailureMode::LostWrites(Rate::ALWAYS)));
+    assert_eq!((&*sectors(&bytes), acked), ("AAA", true));
 }
 
 #[test]
-fn a_torn_write_is_there_in_part_although_it_was_promised() {
-    let (bytes, said) = after_crash(Some(FailureMode::TornWrites(Rate::ALWAYS)));
+fn a_torn_write_is_acknowledged_but_partial_after_a_crash() {
+    let (bytes, acked) = after_crash(Some(FailureMode::TornWrites(Rate::ALWAYS)));
     let found = sectors(&bytes);
     let (old, new) = found.split_at(3);
-    assert_eq!((old, said), ("AAA", true));
+    assert_eq!((old, acked), ("AAA", true));
     assert!(new.contains('B') && new != "BBB", "{new}");
 }
 
 #[test]
-fn a_misdirected_write_has_destroyed_something_else() {
-    let (bytes, said) = after_crash(Some(FailureMode::MisdirectedWrites(Rate::ALWAYS)));
+fn a_misdirected_write_overwrites_other_data() {
+    let (bytes, acked) = after_crash(Some(FailureMode::MisdirectedWrites(Rate::ALWAYS)));
     let found = sectors(&bytes);
-    assert!(said && found.len() == 3 && found.contains('B'), "{found}");
+    assert!(acked && found.len() == 3 && found.contains('B'), "{found}");
 }
 
 #[test]
-fn rot_is_there_after_a_crash_until_it_is_lifted() {
+fn bit_rot_survives_a_crash_until_released() {
     let anywhere = FailureMode::BitRot { within: Vec::new(), places: 9 };
     let after = crashed(Some(anywhere), true);
     let [Ok(before), Ok(rotten)] = &after.reads[..] else {
-        panic!("rot is no error: {:?}", after.reads);
+        panic!("bit rot must not fail reads: {:?}", after.reads);
     };
-    assert_eq!((&*sectors(&after.bytes), after.said), ("AAABBB", true), "lifted before the end");
-    // What was durable when the fault came has rotted, a bit in each place; the crash took `CC`.
+    assert_eq!(
+        (&*sectors(&after.bytes), after.acked),
+        ("AAABBB", true),
+        "the release ends bit rot"
+    );
+    // Bit rot flips one bit in each of nine bytes that were durable when the fault started. The
+    // crash loses `CC`.
     assert_eq!(rotten.len(), 3072);
-    assert!(*before == [&rotten[..], b"CC"].concat(), "it has rotted otherwise by the crash");
+    assert!(*before == [&rotten[..], b"CC"].concat(), "the crash changed the bit rot");
     let flipped = rotten.iter().zip(&after.bytes).map(|(rotten, sound)| rotten ^ sound);
     let spots: Vec<_> = flipped.enumerate().filter(|(_, flipped)| *flipped != 0).collect();
     assert_eq!(spots.len(), 9);
@@ -134,50 +144,51 @@ fn rot_is_there_after_a_crash_until_it_is_lifted() {
 }
 
 #[test]
-fn a_failed_sync_promises_nothing_and_loses_what_it_covered() {
-    let (bytes, said) = after_crash(Some(FailureMode::FailedSyncs(Rate::next(1))));
-    assert_eq!((&*sectors(&bytes), said), ("AAA", false));
+fn a_failed_sync_is_not_acknowledged_and_loses_its_data() {
+    let (bytes, acked) = after_crash(Some(FailureMode::FailedSyncs(Rate::next(1))));
+    assert_eq!((&*sectors(&bytes), acked), ("AAA", false));
 }
 
 #[test]
-fn a_write_that_failed_promises_nothing() {
-    let (bytes, said) = after_crash(Some(FailureMode::WriteErrors(Rate::next(1))));
-    assert_eq!((&*sectors(&bytes[..1536]), said), ("AAA", false));
-    assert_eq!(bytes.len(), 1536, "what was done of it was not synced");
+fn a_failed_write_is_not_acknowledged() {
+    let (bytes, acked) = after_crash(Some(FailureMode::WriteErrors(Rate::next(1))));
+    assert_eq!((&*sectors(&bytes[..1536]), acked), ("AAA", false));
+    assert_eq!(bytes.len(), 1536, "the partial write was not synced");
 }
 
 #[test]
-fn a_full_disk_promises_nothing() {
-    let (bytes, said) = after_crash(Some(FailureMode::Full(SpaceLimit::Free(600))));
-    assert_eq!((&*sectors(&bytes), said), ("AAA", false));
+fn a_write_to_a_full_disk_is_not_acknowledged() {
+    let (bytes, acked) = after_crash(Some(FailureMode::Full(SpaceLimit::Free(600))));
+    assert_eq!((&*sectors(&bytes), acked), ("AAA", false));
 }
 
 #[test]
-fn read_errors_are_seen_and_lose_nothing() {
+fn read_errors_are_reported_and_lose_no_data() {
     let sound = crashed(None, true);
     let before = [&sound.bytes[..], b"CC"].concat();
-    assert!(sound.reads == [Ok(before), Ok(sound.bytes.clone())], "not what was written");
+    assert!(sound.reads == [Ok(before), Ok(sound.bytes.clone())], "reads must match the writes");
     for sticky in [false, true] {
         let failing = FailureMode::ReadErrors { rate: Rate::ALWAYS, sticky };
         let after = crashed(Some(failing), true);
         assert_eq!(after.reads, [Err(DiskErrorKind::Io), Err(DiskErrorKind::Io)]);
-        assert!(after.said && after.bytes == sound.bytes, "nothing was lost");
+        assert!(after.acked && after.bytes == sound.bytes, "read errors must not lose data");
     }
 }
 
 #[test]
-fn slowness_loses_nothing_that_was_promised() {
+fn a_slow_disk_loses_no_acknowledged_data() {
     let slow = FailureMode::Slow { percent: 101, by: ms(0) };
-    let (bytes, said) = after_crash(Some(slow));
-    assert_eq!((&*sectors(&bytes), said), ("AAABBB", false), "it came later");
-    let (bytes, said) = after_crash(Some(FailureMode::Stuck));
-    assert_eq!((&*sectors(&bytes), said), ("AAA", false), "the crash was faster");
+    let (bytes, acked) = after_crash(Some(slow));
+    assert_eq!((&*sectors(&bytes), acked), ("AAABBB", false), "the acknowledgement is late");
+    let (bytes, acked) = after_crash(Some(FailureMode::Stuck));
+    assert_eq!((&*sectors(&bytes), acked), ("AAA", false), "the crash interrupts the sync");
 }
 
-/// A new file or a new name without a sync of the directory is lost in a crash, data or not; with
-/// one, never. (Pillai et al., OSDI 2014; the crash models `strict` and `ordered`.)
+/// A `strict` crash undoes a creation or rename without a directory sync, even if the file's data
+/// was synced. After a directory sync, names survive under every crash model. See Pillai et al.,
+/// OSDI 2014.
 #[test]
-fn a_name_that_was_not_synced_is_lost_in_a_crash() {
+fn a_crash_loses_unsynced_names() {
     let names = |order: u64, model: CrashModel| {
         let mut world = World::obeying(1, |ctx, _, order| {
             if order == 9 {

@@ -1,4 +1,4 @@
-//! A sync that fails: what becomes of the outputs behind it, and who is told.
+//! Failed syncs: how they affect gated outputs, and how nodes receive the error.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,10 +17,9 @@ fn next_sync_fails(world: &mut World, millis: u64) {
     assert!(world.stop_at(millis).inject(fault).is_some());
 }
 
-/// A failed sync drops the outputs behind it, for ever; by default the host crashes, and a
-/// supervisor restarts it after a second.
+/// The crash is the default handling. The supervisor restarts the host after one second.
 #[test]
-fn a_failed_sync_drops_what_is_behind_it_and_crashes_the_host() {
+fn a_failed_sync_drops_its_gated_outputs_and_crashes_the_host() {
     let mut world = World::new(2, |state, ctx, event| {
         if let Event::Asked { op, .. } = event {
             *state = op;
@@ -42,17 +41,17 @@ fn a_failed_sync_drops_what_is_behind_it_and_crashes_the_host() {
     assert!(!world.sim.is_up(N1));
     world.until(1026);
     assert!(world.sim.is_up(N1));
-    assert_eq!(world.sim.view().node(N1).unwrap().state, 0, "another life");
+    assert_eq!(world.sim.view().node(N1).unwrap().state, 0, "the restart resets the state");
     assert_eq!(world.sim.view().disk(N1).len("log"), Some(1));
     world.order_at(1030, N1, 3);
     assert_eq!(world.seen(2000), ["1031ms n2 has 13 of n1", "1041ms n2 has 3 of n1"]);
     assert_eq!(world.sim.messages().in_flight_at_end, 0);
 }
 
-/// A later call promises everything that was written before it, too: its outputs are dropped with
-/// those of the sync that failed, although its own would have completed.
+/// A later sync also vouches for all earlier writes. Its outputs must therefore be dropped, even if
+/// its own writes would succeed.
 #[test]
-fn outputs_behind_later_syncs_go_with_it() {
+fn a_failed_sync_drops_the_outputs_of_later_syncs() {
     let mut world = World::obeying(2, |ctx, _, order| {
         ctx.disk().append("log", b"x").unwrap();
         ctx.sync();
@@ -63,9 +62,8 @@ fn outputs_behind_later_syncs_go_with_it() {
     assert_eq!(world.seen(900), [""; 0]);
 }
 
-/// A process that stands still is told when it goes on.
 #[test]
-fn a_paused_host_is_told_when_it_resumes() {
+fn a_paused_host_receives_the_error_when_it_resumes() {
     let mut world = World::obeying(2, |ctx, _, order| {
         ctx.disk().append("log", b"x").unwrap();
         ctx.sync();
@@ -81,10 +79,10 @@ fn a_paused_host_is_told_when_it_resumes() {
     assert!(!world.sim.is_up(N1));
 }
 
-/// A step that takes time and promises what an earlier sync was to make durable: when that sync
-/// fails meanwhile, what the step puts out behind its own sync is dropped.
+/// A long step calls `sync` while an earlier sync is in flight. That sync fails during the step, so
+/// only the outputs from before the call leave the host.
 #[test]
-fn a_step_that_was_running_promises_nothing_either() {
+fn a_failed_sync_drops_the_gated_outputs_of_a_running_step() {
     let mut world = World::obeying(2, |ctx, _, order| {
         if order == 1 {
             ctx.disk().append("log", b"x").unwrap();
@@ -99,12 +97,11 @@ fn a_step_that_was_running_promises_nothing_either() {
     next_sync_fails(&mut world, 1);
     world.order_at(5, N1, 1).order_at(6, N1, 2);
     assert_eq!(world.seen(900), ["57ms n2 has 0 of n1"]);
-    assert!(!world.sim.is_up(N1), "told after its step");
+    assert!(!world.sim.is_up(N1), "the host must receive the error after its step");
 }
 
-/// Only the files that the fault is about fail.
 #[test]
-fn other_files_are_not_concerned() {
+fn syncs_of_other_files_succeed() {
     let mut world = World::obeying(2, |ctx, _, order| {
         let file = if order == 0 { "data" } else { "log" };
         ctx.disk().append(file, b"x").unwrap();
@@ -119,8 +116,8 @@ fn other_files_are_not_concerned() {
     assert_eq!(world.seen(40), [""; 0]);
 }
 
-/// A host that stops while its syncs fail tries once, and is told nothing; what it could not make
-/// durable is lost. It may boot again.
+/// A stopping host tries one final sync and does not receive the error. It loses the unsynced data,
+/// and can be restarted later.
 #[test]
 fn a_host_stops_although_its_syncs_fail() {
     for fault in [Fault::Stop(N1), Fault::Leave(N1)] {
@@ -135,16 +132,16 @@ fn a_host_stops_although_its_syncs_fail() {
         let failing = world.stop_at(1).inject(Fault::Disk(N1, always)).unwrap();
         world.order_at(5, N1, 1).order_at(6, N1, 2);
         assert!(world.stop_at(7).inject(fault).is_some());
-        // The first sync takes until 15 ms, the last one 10 ms more.
+        // The first sync ends at 15 ms, and the final sync at 25 ms.
         assert_eq!(world.seen(24), [""; 0]);
         assert!(world.sim.is_up(N1));
         let before = world.until(26).sim.events();
         assert!(!world.sim.is_up(N1));
         world.until(2000);
-        assert!(world.sim.events() <= before + 1, "nothing goes on");
-        assert!(!world.sim.is_up(N1), "the host is not restarted");
+        assert!(world.sim.events() <= before + 1, "the host must not keep retrying");
+        assert!(!world.sim.is_up(N1), "the host must stay down");
         let left = world.sim.view().disk(N1).len("log");
-        assert_eq!(left.unwrap_or(0), 0, "at most the name");
+        assert_eq!(left.unwrap_or(0), 0, "the file must be empty or missing");
         assert_eq!(world.sim.disk_hits(N1, failing), 2);
         world.sim.release(failing);
         assert!(world.sim.restart(N1));
@@ -164,25 +161,25 @@ impl Service for Numbers {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-struct Told(u64);
+struct Notice(u64);
 
-/// Goes on after a failed sync, and says what it was told.
+/// A node that records disk errors and keeps running.
 #[derive(Serialize)]
-struct Stubborn {
+struct Retrier {
     errors: Vec<String>,
 }
 
-impl Node for Stubborn {
+impl Node for Retrier {
     type Service = Numbers;
-    type Message = Told;
+    type Message = Notice;
     type Timer = ();
     type Params = ();
 
     fn boot(_: &mut Context<'_, Self>, (): &()) -> Self {
-        Stubborn { errors: Vec::new() }
+        Retrier { errors: Vec::new() }
     }
 
-    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Told) {}
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Notice) {}
 
     fn on_timer(&mut self, _: &mut Context<'_, Self>, (): ()) {}
 
@@ -190,40 +187,40 @@ impl Node for Stubborn {
         ctx.disk().append("log", &[op as u8]).unwrap();
         ctx.sync();
         ctx.reply(id, op);
-        ctx.send(N2, Told(op));
+        ctx.send(N2, Notice(op));
     }
 
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
         self.errors.push(error.to_string());
         ctx.deliver(self.errors.len() as u64);
-        // The second try succeeds, and promises nothing: there is nothing left to be written.
+        // The retry succeeds, but the data stays lost: the failed sync marked it as clean.
         ctx.sync();
-        ctx.send(N2, Told(0));
+        ctx.send(N2, Notice(0));
     }
 }
 
-/// Hosts it under `in/`, with a file of its own.
+/// Hosts `S` under `in/`, and also writes a file of its own.
 #[derive(Serialize)]
-struct Outer<S: Node = Stubborn> {
+struct Outer<S: Node = Retrier> {
     inner: Hosted<S>,
     delivered: usize,
 }
 
-impl<S: Node<Service = Numbers, Message = Told, Timer = (), Params = ()>> Hosts<S> for Outer<S> {
-    fn message(message: Told) -> Told {
+impl<S: Node<Service = Numbers, Message = Notice, Timer = (), Params = ()>> Hosts<S> for Outer<S> {
+    fn message(message: Notice) -> Notice {
         message
     }
 
     fn timer((): ()) {}
 
-    fn inner(message: &Told) -> Option<&Told> {
+    fn inner(message: &Notice) -> Option<&Notice> {
         Some(message)
     }
 }
 
-impl<S: Node<Service = Numbers, Message = Told, Timer = (), Params = ()>> Node for Outer<S> {
+impl<S: Node<Service = Numbers, Message = Notice, Timer = (), Params = ()>> Node for Outer<S> {
     type Service = Numbers;
-    type Message = Told;
+    type Message = Notice;
     type Timer = ();
     type Params = ();
 
@@ -231,7 +228,7 @@ impl<S: Node<Service = Numbers, Message = Told, Timer = (), Params = ()>> Node f
         Outer { inner: Hosted::boot(ctx, "in", &()).0, delivered: 0 }
     }
 
-    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Told) {}
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Notice) {}
 
     fn on_timer(&mut self, _: &mut Context<'_, Self>, (): ()) {}
 
@@ -265,30 +262,30 @@ fn simulation<N: Node<Params = ()>>() -> Sim<N> {
     sim
 }
 
-/// A node that has its own way with disk errors gets file and operation, as an event of its own.
+/// The error is a separate event. It names the file and the operation.
 #[test]
-fn a_node_may_take_the_error_itself() {
-    let mut sim = simulation::<Stubborn>();
+fn a_node_can_handle_disk_errors() {
+    let mut sim = simulation::<Retrier>();
     let left = Rc::new(RefCell::new(0));
     sim.set_invariants(vec![Box::new(Counter(left.clone()))]);
     assert!(sim.submit(N1, 5).is_some());
     let before = sim.events();
     assert_eq!(sim.run(at(100)), Stop::Idle);
-    // The request, the sync, the error, another sync, and a message behind it.
+    // The events are the request, the sync, the error, the second sync and its gated message.
     assert_eq!(sim.events() - before, 5);
     let view = sim.view();
-    let node = view.node(N1).expect("it does not crash");
+    let node = view.node(N1).expect("the host must not crash");
     assert_eq!(node.errors, ["cannot sync \"log\": I/O error"]);
-    assert_eq!(view.durable(N1).len("log"), Some(0), "the name, and nothing in it");
+    assert_eq!(view.durable(N1).len("log"), Some(0), "only the name must be durable");
     assert_eq!(view.disk(N1).len("log"), Some(1));
-    // Shown as handled twice: a request, and the error; the message has another host.
+    // n1 handles the request and the error. n2 handles the message.
     assert_eq!(*left.borrow(), 2);
 }
 
-/// Counts how often host 1 has handled something.
+/// Counts the events that n1 handles.
 struct Counter(Rc<RefCell<u32>>);
 
-impl seedbed_sim::Invariant<Stubborn> for Counter {
+impl seedbed_sim::Invariant<Retrier> for Counter {
     fn name(&self) -> &'static str {
         "counter"
     }
@@ -303,8 +300,8 @@ impl seedbed_sim::Invariant<Stubborn> for Counter {
 
     fn observe(
         &mut self,
-        seen: &Observation<'_, Stubborn>,
-        _: &seedbed_sim::View<'_, Stubborn>,
+        seen: &Observation<'_, Retrier>,
+        _: &seedbed_sim::View<'_, Retrier>,
     ) -> seedbed_sim::Check {
         if let Observation::Handled { host: N1, .. } = seen {
             *self.0.borrow_mut() += 1;
@@ -313,20 +310,20 @@ impl seedbed_sim::Invariant<Stubborn> for Counter {
     }
 }
 
-/// A node that hosts another hands it the errors of its own files, by the names that it knows.
+/// The path in the error is relative to the directory of the hosted protocol.
 #[test]
-fn a_hosted_protocol_is_told_of_its_own_files() {
+fn a_hosted_protocol_receives_the_errors_of_its_files() {
     let mut sim = simulation::<Outer>();
     assert!(sim.submit(N1, 5).is_some());
     sim.run(at(100));
-    let outer = sim.view().node(N1).expect("it does not crash");
+    let outer = sim.view().node(N1).expect("the host must not crash");
     assert_eq!(outer.inner.errors, ["cannot sync \"log\": I/O error"]);
     assert_eq!(outer.delivered, 1);
     let again = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1).of_files("own");
     assert!(sim.inject(Fault::Disk(N1, again)).is_some());
     assert!(sim.submit(N1, 9).is_some());
     sim.run(at(200));
-    assert!(!sim.is_up(N1), "its own file: the default");
+    assert!(!sim.is_up(N1), "an error on the outer node's file must crash the host");
 }
 
 #[test]
@@ -335,5 +332,5 @@ fn a_sync_error_reaches_a_protocol_that_is_nested_twice() {
     assert!(sim.submit(N1, 5).is_some());
     sim.run(at(100));
     let view = sim.view();
-    assert_eq!(view.node(N1).expect("it does not crash").inner.delivered, 1);
+    assert_eq!(view.node(N1).expect("the host must not crash").inner.delivered, 1);
 }

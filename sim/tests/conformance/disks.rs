@@ -1,4 +1,4 @@
-//! How long a disk takes, how much it holds, and what it keeps: settings, and faults that hold it.
+//! Disk latency, throughput, capacity and durability, under settings and faults.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use seedbed_sim::{Chance, Distribution, FailureMode, Fault, HoldId, NodeId, Rate
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, obey, word};
 
-pub fn hold(world: &mut World, millis: u64, host: NodeId, trouble: FailureMode) -> HoldId {
-    let fault = Fault::Disk(host, DiskFault::new(trouble, 7));
-    world.stop_at(millis).inject(fault).expect("a fault that changes something")
+pub fn hold(world: &mut World, millis: u64, host: NodeId, mode: FailureMode) -> HoldId {
+    let fault = Fault::Disk(host, DiskFault::new(mode, 7));
+    world.stop_at(millis).inject(fault).expect("the fault must take effect")
 }
 
-/// Host 1 writes as many bytes as it is ordered to, syncs, and tells host 2.
+/// On each request, the host appends `op` bytes, syncs and notifies n2.
 fn writer() -> impl Fn(&mut u64, &mut seedbed_sim::Context<'_, crate::puppet::Puppet>, Event) {
     obey(|ctx, _, order| {
         ctx.disk().append("log", &vec![1; order as usize]).unwrap();
@@ -21,33 +21,32 @@ fn writer() -> impl Fn(&mut u64, &mut seedbed_sim::Context<'_, crate::puppet::Pu
     })
 }
 
-/// A sync takes its latency and what its bytes take; it waits for those before it.
+/// A sync also waits for earlier syncs.
 #[test]
-fn a_sync_takes_the_time_of_its_bytes() {
+fn a_sync_takes_latency_plus_transfer_time() {
     let mut world =
         World::tuned(2, |config| config.hosts[0].disk.throughput = Some(1_000_000), writer());
     world.order_at(5, N1, 7000);
-    // 10 ms and 7 ms on the disk, 1 ms on the way.
+    // 10 ms of disk latency, 7 ms of transfer and 1 ms of network latency.
     assert_eq!(world.seen(60), ["23ms n2 has 7000 of n1"]);
     world.order_at(100, N1, 1500).order_at(101, N1, 250);
     assert_eq!(
         world.seen(200),
         ["112500us n2 has 1500 of n1", "122750us n2 has 250 of n1"],
-        "11.5 ms, and then 10.25 ms"
+        "the syncs take 11.5 ms and 10.25 ms"
     );
 }
 
-/// The same without the setting: bytes cost nothing.
 #[test]
-fn without_a_throughput_bytes_take_no_time() {
+fn transfers_take_no_time_without_a_throughput_limit() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 7_000_000);
     assert_eq!(world.seen(60), ["16ms n2 has 7000000 of n1"]);
 }
 
-/// A read takes its latency and what its bytes take, and the host is busy for so long.
+/// The host is busy during the read.
 #[test]
-fn a_read_takes_the_time_of_its_bytes() {
+fn a_read_takes_latency_plus_transfer_time() {
     let mut world = World::tuned(
         2,
         |config| {
@@ -67,13 +66,13 @@ fn a_read_takes_the_time_of_its_bytes() {
     assert_eq!(
         world.seen(100),
         ["18ms n2 has 1500 of n1", "22002us n2 has 1 of n1"],
-        "twice 2 ms and twice 1.5 ms; then twice 2 ms and 2 us"
+        "the steps take 2 * (2 ms + 1.5 ms) and 2 * (2 ms + 1 us)"
     );
 }
 
-/// Fail-slow: everything takes a factor, and so much more, while it lasts.
+/// The fault scales the duration of each read and sync by `percent`, then adds `by`.
 #[test]
-fn a_slow_disk_takes_a_factor_longer_and_is_well_again_afterwards() {
+fn a_slow_disk_takes_longer_until_released() {
     let mut world = World::tuned(
         2,
         |config| config.hosts[0].disk.read = Distribution::Constant(1_000_000),
@@ -95,9 +94,8 @@ fn a_slow_disk_takes_a_factor_longer_and_is_well_again_afterwards() {
     assert_eq!(world.seen(190), ["116ms n2 has 1 of n1", "162ms n2 has 0 of n1"]);
 }
 
-/// What a slow device has not done when it is well again, it does at its usual speed.
 #[test]
-fn the_backlog_of_a_slow_disk_does_not_outlast_it() {
+fn a_recovered_disk_drains_its_backlog_at_normal_speed() {
     let mut world = World::tuned(2, |_| {}, writer());
     let slow = hold(&mut world, 4, N1, FailureMode::Slow { percent: 10_000, by: Duration::ZERO });
     for order in 1..=4 {
@@ -105,30 +103,29 @@ fn the_backlog_of_a_slow_disk_does_not_outlast_it() {
     }
     world.stop_at(100).release(slow);
     world.order_at(105, N1, 5);
-    // 10 ms each from 100 ms on, in order.
-    let told: Vec<String> =
+    // Starting at 100 ms, the syncs run in order and take 10 ms each.
+    let expected: Vec<String> =
         (1..=5).map(|order| format!("{}ms n2 has {order} of n1", 101 + 10 * order)).collect();
-    assert_eq!(world.seen(5000), told);
+    assert_eq!(world.seen(5000), expected);
     assert_eq!(world.sim.view().durable(N1).len("log"), Some(15));
 }
 
-/// Syncs of before the device became slow are still ahead of those that it is hurried with.
+/// Syncs requested before the fault stay ahead of the syncs that the release reschedules.
 #[test]
-fn a_disk_that_is_well_again_keeps_the_order_of_its_syncs() {
+fn a_recovered_disk_keeps_the_order_of_its_syncs() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 1).order_at(6, N1, 2);
     let slow = hold(&mut world, 7, N1, FailureMode::Slow { percent: 1000, by: Duration::ZERO });
     world.order_at(8, N1, 3);
     world.stop_at(9).release(slow);
     world.order_at(10, N1, 4);
-    let told: Vec<String> =
+    let expected: Vec<String> =
         (1..=4).map(|order| format!("{}ms n2 has {order} of n1", 6 + 10 * order)).collect();
-    assert_eq!(world.seen(5000), told);
+    assert_eq!(world.seen(5000), expected);
 }
 
-/// A device that does not answer holds syncs, and steps that read, until it is let go.
 #[test]
-fn a_stuck_disk_answers_nothing_until_it_is_let_go() {
+fn a_stuck_disk_blocks_syncs_and_reads_until_released() {
     let mut world = World::obeying(2, |ctx, _, order| {
         if order == 0 {
             ctx.disk().read("log").unwrap();
@@ -150,13 +147,13 @@ fn a_stuck_disk_answers_nothing_until_it_is_let_go() {
             "1001ms n2 has 1 of n1",
             "1001ms n2 has 2 of n1",
             "1001ms n2 has 0 of n1",
-            // It was handled only then.
+            // The blocked read delayed this request until the release.
             "1011ms n2 has 3 of n1"
         ]
     );
 }
 
-/// A crash of a host whose disk is stuck loses what never became durable, and the host comes back.
+/// The crash loses the write whose sync was blocked.
 #[test]
 fn a_host_with_a_stuck_disk_may_crash_and_restart() {
     let mut world = World::tuned(2, |_| {}, writer());
@@ -170,9 +167,9 @@ fn a_host_with_a_stuck_disk_may_crash_and_restart() {
     assert_eq!(world.sim.view().durable(N1).len("log"), Some(2));
 }
 
-/// The capacity of a disk is a setting of its host.
+/// Capacity is a per-host setting.
 #[test]
-fn a_disk_holds_its_capacity_and_no_more() {
+fn writes_beyond_the_capacity_fail() {
     let mut world = World::tuned(
         2,
         |config| config.hosts[0].disk.capacity = Some(1000),
@@ -183,15 +180,18 @@ fn a_disk_holds_its_capacity_and_no_more() {
         }),
     );
     world.order_at(5, N1, 600).order_at(10, N1, 600).order_at(15, N2, 5000);
-    let told = ["6ms n2 has 0 of n1", "11ms n2 has 1 of n1", "15ms n2 has 0 of n2"];
-    assert_eq!(world.seen(20), told);
-    assert_eq!(world.sim.view().disk(N1).len("log"), Some(1000), "what fits");
+    let expected = ["6ms n2 has 0 of n1", "11ms n2 has 1 of n1", "15ms n2 has 0 of n2"];
+    assert_eq!(world.seen(20), expected);
+    assert_eq!(
+        world.sim.view().disk(N1).len("log"),
+        Some(1000),
+        "the partial write fills the disk"
+    );
     assert_eq!(world.sim.view().disk(N2).len("log"), Some(5000));
 }
 
-/// A fault fills the disk up; when it lets go, there is room again.
 #[test]
-fn a_disk_that_is_full_for_a_while() {
+fn a_full_disk_has_space_again_after_release() {
     let mut world = World::obeying(1, |ctx, _, _| {
         let _ = ctx.disk().append("log", &[1; 100]);
     });
@@ -206,9 +206,8 @@ fn a_disk_that_is_full_for_a_while() {
     assert_eq!(world.sim.view().disk(N1).len("log"), Some(230));
 }
 
-/// A chance of a write is met within three standard deviations, and no other host is concerned.
 #[test]
-fn writes_are_lost_by_their_chance_on_the_host_that_is_held() {
+fn writes_are_lost_at_the_configured_rate_on_the_target_host_only() {
     let mut world = World::tuned(
         2,
         |config| {
@@ -228,7 +227,7 @@ fn writes_are_lost_by_their_chance_on_the_host_that_is_held() {
     let chance = Rate::of(Chance::from_ratio(1, 5));
     let lost = hold(&mut world, 1, N1, FailureMode::LostWrites(chance));
     world.until(201);
-    // 20,000 writes; three standard deviations of a fifth of them are 170.
+    // Of 20,000 writes, 4,000 should be lost. Three standard deviations are 170.
     let hits = world.sim.disk_hits(N1, lost);
     assert!((3830..=4170).contains(&hits), "{hits}");
     let view = world.sim.view();
@@ -236,15 +235,15 @@ fn writes_are_lost_by_their_chance_on_the_host_that_is_held() {
         |host| view.durable(host).read("log").unwrap().iter().filter(|it| **it == 0).count();
     assert_eq!(world.sim.disk_hits(N2, lost), 0);
     let missing = zeros(N1) as u32;
-    assert!(missing == hits || missing + 1 == hits, "{missing} of {hits}: the last leaves no gap");
+    assert!(missing == hits || missing + 1 == hits, "{missing} gaps for {hits} lost writes");
     assert_eq!(zeros(N2), 0);
     let view = world.sim.view();
     assert_eq!((view.disk_has_lost_writes(N1), view.disk_has_lost_writes(N2)), (true, false));
 }
 
-/// Rot is damage: it outlasts a heal, and is gone when its own fault lets go.
+/// Bit rot is stored damage, so a heal does not repair it. Releasing its hold does.
 #[test]
-fn rot_outlasts_a_heal_and_nothing_else_does() {
+fn a_heal_ends_slowness_but_not_bit_rot() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 1000);
     let anywhere = FailureMode::BitRot { within: Vec::new(), places: 1 };
@@ -258,14 +257,13 @@ fn rot_outlasts_a_heal_and_nothing_else_does() {
     world.stop_at(30).heal();
     assert_eq!(read(&world), rotten);
     world.order_at(35, N1, 1);
-    assert_eq!(world.seen(60).last().unwrap(), "46ms n2 has 1 of n1", "no longer slow");
+    assert_eq!(world.seen(60).last().unwrap(), "46ms n2 has 1 of n1", "the heal ends slowness");
     world.stop_at(70).release(rot);
     assert_eq!(read(&world), [1; 1001]);
 }
 
-/// A fault that changes nothing has not taken effect.
 #[test]
-fn what_changes_nothing_takes_no_effect() {
+fn no_op_disk_faults_are_rejected() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.until(5);
     let before = world.print();
@@ -276,9 +274,9 @@ fn what_changes_nothing_takes_no_effect() {
         FailureMode::BitRot { within: Vec::new(), places: 3 },
         FailureMode::BitRot { within: Vec::new(), places: 0 },
     ];
-    for trouble in nothing {
-        let fault = Fault::Disk(N1, DiskFault::new(trouble.clone(), 1));
-        assert_eq!(world.sim.inject(fault), None, "{trouble:?}");
+    for mode in nothing {
+        let fault = Fault::Disk(N1, DiskFault::new(mode.clone(), 1));
+        assert_eq!(world.sim.inject(fault), None, "{mode:?}");
     }
     let unknown = NodeId::host(7);
     let fault = Fault::Disk(unknown, DiskFault::new(FailureMode::Stuck, 1));
@@ -286,9 +284,9 @@ fn what_changes_nothing_takes_no_effect() {
     assert_eq!(world.print(), before);
 }
 
-/// Heal and the heal of one host end what holds its disk.
+/// `heal_core` affects only the given hosts. `heal` affects all hosts.
 #[test]
-fn a_host_that_is_healed_has_a_sound_disk() {
+fn a_heal_ends_disk_faults() {
     let mut world = World::tuned(3, |_| {}, writer());
     for host in [N1, N3] {
         hold(&mut world, 5, host, FailureMode::FailedSyncs(Rate::ALWAYS));
@@ -302,7 +300,7 @@ fn a_host_that_is_healed_has_a_sound_disk() {
     assert_eq!(world.seen(200), ["131ms n2 has 3 of n3"]);
 }
 
-/// A run with disk faults is the same again, and the fault's salt is part of its digest.
+/// A run with disk faults is reproducible, and its digest depends on the fault's salt.
 #[test]
 fn disk_faults_are_in_the_digest() {
     let run = |salt| {
@@ -321,11 +319,10 @@ fn disk_faults_are_in_the_digest() {
     assert_ne!(run(1).1, run(2).1);
 }
 
-/// Large files go through a simulation like small ones, and take little memory where they repeat
-/// themselves: in proportion less than 100 MB for a gibibyte on five hosts. (What the process of
-/// such a run takes is measured by `examples/large_disks.rs`.)
+/// A file with repetitive contents needs less than 100 MB of memory per GiB.
+/// `examples/large_disks.rs` measures the memory of the whole process.
 #[test]
-fn large_files_that_repeat_themselves_take_little_memory() {
+fn large_repetitive_files_take_little_memory() {
     const LEN: u64 = 64 << 20;
     let mut world = World::tuned(
         1,
@@ -342,19 +339,19 @@ fn large_files_that_repeat_themselves_take_little_memory() {
             Event::Word { .. } | Event::Asked { .. } => {}
         },
     );
-    // While files grow, each time with a write that is not synced yet.
+    // Sample while the file grows. These samples include an unsynced write.
     let held = (1..100).map(|millis| world.until(millis).sim.disk(N1).memory_bytes()).max();
     assert_eq!(world.sim.view().disk(N1).len("data"), Some(LEN));
     assert_eq!(world.sim.view().durable(N1).len("data"), Some(LEN));
     let held = held.unwrap() as u64;
     let held_max = 100_000_000 * LEN / (1 << 30);
-    // The last write is a copy in the journal as well.
+    // The journal holds a copy of the unsynced write, which sets the lower bound.
     assert!((1 << 20..held_max).contains(&held), "{held} bytes");
 }
 
-/// Bytes of which nothing is kept occupy the device like any others: syncs wait behind them.
+/// `charge_io` stores nothing, but its bytes delay syncs as written bytes do.
 #[test]
-fn strain_takes_the_time_of_its_bytes() {
+fn charged_io_takes_transfer_time() {
     let mut world = World::tuned(
         2,
         |config| config.hosts[0].disk.throughput = Some(1_000_000),

@@ -1,4 +1,4 @@
-//! Slow processors, blank disks, stopping, leaving, joining, and other params at the next boot.
+//! Slow CPUs, wiped disks, stops, leaves, joins and parameter changes.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ const fn slow(speed_ppm: u32, step_ms: u64) -> Cpu {
     Cpu { speed_ppm, step: ms(step_ms) }
 }
 
-/// n1 works for 10 ms on order, and then tells n2.
+/// On each request, n1 works for 10 ms and then notifies n2.
 fn workers(cpu: Cpu) -> World {
     World::tuned(
         2,
@@ -25,10 +25,10 @@ fn workers(cpu: Cpu) -> World {
 }
 
 fn inject(world: &mut World, millis: u64, fault: Fault) -> HoldId {
-    world.stop_at(millis).inject(fault).expect("a fault that takes effect")
+    world.stop_at(millis).inject(fault).expect("the fault must take effect")
 }
 
-/// Half the speed, twice the time; a cost of each step is scaled as well.
+/// At half the speed, work takes twice as long. The speed also scales the per-step cost.
 #[test]
 fn a_slow_processor_takes_longer() {
     for (cpu, arrives_ms) in [
@@ -54,13 +54,12 @@ fn the_cost_of_a_step_bounds_the_rate() {
         obey(|ctx, _, order| (0..order).for_each(|number| ctx.send(N2, word(number)))),
     );
     world.order_at(100, N1, 1_000).until(1_100);
-    // The first arrives at 101 ms.
+    // The first message arrives at 101 ms.
     assert_eq!(world.log.take().len(), 250);
 }
 
-/// What a fault does to a processor ends with it; several slow it down together.
 #[test]
-fn slowness_holds_and_lets_go() {
+fn slow_faults_combine_and_end_on_release() {
     let mut world = workers(Cpu::PLAIN);
     let first = inject(&mut world, 0, Fault::Slow(N1, slow(500_000, 0)));
     let second = inject(&mut world, 0, Fault::Slow(N1, slow(500_000, 5)));
@@ -73,10 +72,10 @@ fn slowness_holds_and_lets_go() {
     assert_eq!(world.stop_at(400).inject(Fault::Slow(N1, Cpu::PLAIN)), None);
 }
 
-/// It has an effect when a step takes longer, and says so once: a factor is nothing to a handler
-/// that takes no time.
+/// The fault reports `TookEffect` once, when it first lengthens a step. A lower speed does not
+/// lengthen a step that takes no time.
 #[test]
-fn slowness_says_when_it_had_an_effect() {
+fn a_slow_fault_reports_its_first_effect() {
     let quick = |cpu: Cpu| {
         let mut world = World::obeying(1, |_, _, _| {});
         let hold = inject(&mut world, 5, Fault::Slow(N1, cpu));
@@ -100,7 +99,7 @@ fn slowness_says_when_it_had_an_effect() {
     assert_eq!(quick(slow(1_000_000, 1)), 1);
 }
 
-/// Hosts that count their boots on disk, and say to everybody what they have counted.
+/// Each host counts its boots on disk and broadcasts the count.
 fn counters() -> World {
     World::new(3, |_, ctx, event| {
         if event == Event::Boot {
@@ -112,9 +111,9 @@ fn counters() -> World {
     })
 }
 
-/// A host that lost its disk boots with a blank one; durable data is gone as well.
+/// A wipe also erases durable data.
 #[test]
-fn a_wiped_host_boots_blank() {
+fn a_wiped_host_boots_with_an_empty_disk() {
     let mut world = counters();
     world.until(30);
     let hold = inject(&mut world, 30, Fault::Crash(N1, None));
@@ -124,7 +123,7 @@ fn a_wiped_host_boots_blank() {
     assert_eq!(world.sim.view().durable(N1).len("boots"), None);
     world.stop_at(70).release(hold);
     assert_eq!(world.seen(90), ["81ms n2 has 1 of n1", "81ms n3 has 1 of n1"]);
-    // Only what is up can be wiped so; a disk alone, only of what is down.
+    // `Wipe` requires a host that is up. `blank_disk` requires a host that is down.
     let hold = inject(&mut world, 100, Fault::Crash(N1, None));
     assert_eq!(world.sim.inject(Fault::Wipe(N1)), None);
     assert!(world.sim.blank_disk(N1) && !world.sim.blank_disk(N1) && !world.sim.blank_disk(N2));
@@ -132,7 +131,7 @@ fn a_wiped_host_boots_blank() {
     assert_eq!(world.seen(120), ["111ms n2 has 1 of n1", "111ms n3 has 1 of n1"]);
 }
 
-/// n1 writes on order, tells n2 when that is durable, and writes a little more.
+/// On each request, n1 writes, syncs, notifies n2 and writes again without a sync.
 fn writers(wait_for: Duration) -> World {
     World::obeying(3, move |ctx, _, order| {
         ctx.disk().append("log", b"first").unwrap();
@@ -143,7 +142,7 @@ fn writers(wait_for: Duration) -> World {
     })
 }
 
-/// A planned stop drains the outbox, makes durable what was written, and handles nothing more.
+/// A graceful stop drains the outbox and syncs all writes. The host handles no further events.
 #[test]
 fn a_stop_drains_and_syncs() {
     for (busy, down_at) in [(0, 31), (20, 51)] {
@@ -157,19 +156,19 @@ fn a_stop_drains_and_syncs() {
         assert!(!world.sim.is_up(N1), "busy for {busy}");
         assert_eq!(world.sim.view().durable(N1).read("log").unwrap()[..], *b"firstsecond");
         let said = format!("{}ms n2 has 1 of n1", 21 + busy);
-        assert_eq!(world.log.take(), [said], "the second order was never handled");
+        assert_eq!(world.log.take(), [said], "the host must not handle the second request");
         world.stop_at(100).release(hold);
         world.until(101);
         assert!(world.sim.is_up(N1));
     }
 }
 
-/// Something that may bring a host back.
+/// An action that may restart a host.
 type Back = fn(&mut World);
 
-/// Whether a host has left or was told to stop, a restart brings it back; a heal only the latter.
+/// A heal restarts a stopped host, but not a host that has left.
 #[test]
-fn who_has_left_comes_back_by_a_join_or_a_restart_only() {
+fn a_host_that_left_returns_only_by_join_or_restart() {
     let backs: [(bool, Back); 4] = [
         (false, |world| world.sim.heal()),
         (false, |world| world.sim.heal_core(&[N1])),
@@ -192,12 +191,13 @@ fn who_has_left_comes_back_by_a_join_or_a_restart_only() {
     world.stop_at(50).heal();
     world.until(60);
     assert!(world.sim.is_up(N1));
-    assert_eq!(world.sim.inject(Fault::Join(N1)), None, "it takes part");
+    assert_eq!(world.sim.inject(Fault::Join(N1)), None, "the host has not left");
 }
 
-/// Released while it still stops, a host boots as soon as it is down; crashed, it just is.
+/// If the stop is released early, the host boots as soon as it is down. If the host crashes during
+/// the stop, it stays down until the crash is released.
 #[test]
-fn a_stop_may_be_overtaken() {
+fn a_stopping_host_can_be_released_or_crashed() {
     let mut world = writers(Duration::ZERO);
     world.order_at(10, N1, 1);
     let hold = inject(&mut world, 11, Fault::Stop(N1));
@@ -238,7 +238,7 @@ fn a_spare_host_boots_when_it_joins() {
     world.until(100);
     assert_eq!(world.sim.members(), [N1, N2]);
     assert!(!world.sim.is_up(N3) && !world.sim.takes_part(N3));
-    assert!(!world.sim.restart(N3), "it has never been there");
+    assert!(!world.sim.restart(N3), "a spare must join before it can restart");
     world.stop_at(100).heal();
     inject(&mut world, 200, Fault::Join(N3));
     assert_eq!(world.sim.inject(Fault::Join(N3)), None);
@@ -246,12 +246,12 @@ fn a_spare_host_boots_when_it_joins() {
     assert_eq!(world.seen(210), ["201ms n1 has 1 of n3", "201ms n2 has 1 of n3"]);
     assert_eq!(*peers.borrow(), [(N1, vec![N2]), (N2, vec![N1]), (N3, vec![N1, N2])]);
     assert!(world.sim.takes_part(N3) && world.sim.members() == [N1, N2]);
-    // From then on it crashes and heals like any other.
+    // After the join, it crashes and heals like any other host.
     inject(&mut world, 220, Fault::Crash(N3, None));
     world.stop_at(230).heal();
     world.until(240);
     assert!(world.sim.is_up(N3));
-    // Who has joined may leave, and join again.
+    // It can also leave and join again.
     inject(&mut world, 250, Fault::Leave(N3));
     world.until(260);
     inject(&mut world, 270, Fault::Join(N3));
@@ -259,7 +259,7 @@ fn a_spare_host_boots_when_it_joins() {
     assert!(world.sim.is_up(N3));
 }
 
-/// Other params count from the next boot on, and are in the digest.
+/// The digest includes the text of the new params.
 #[test]
 fn params_change_at_the_next_boot() {
     let run = |other: bool, text: &str| {
@@ -288,16 +288,16 @@ fn params_change_at_the_next_boot() {
     };
     let (old, new) = (run(false, ""), run(true, "{}"));
     assert_eq!((old.0, new.0), (2, 2));
-    // The new node writes into a log of its own.
+    // The new node writes to a separate log, so compare the send counts.
     assert_eq!((old.2, new.2), (3, 3));
     assert_ne!(old.3, new.3);
     assert_ne!(new.3, run(true, "{ }").3);
 }
 
-/// A host that crashes by itself while it leaves has left; one that stops stays down while it is
-/// held. No supervisor brings either back.
+/// A host that crashes itself while leaving stays down. A host that crashes itself while stopping
+/// stays down until the stop is released.
 #[test]
-fn who_crashes_while_it_stops_has_stopped() {
+fn the_supervisor_does_not_restart_a_host_that_crashes_while_stopping() {
     for fault in [Fault::Leave(N1), Fault::Stop(N1)] {
         let mut world = World::tuned(
             2,
@@ -315,7 +315,7 @@ fn who_crashes_while_it_stops_has_stopped() {
         world.until(210);
         assert_eq!(world.sim.is_up(N1), matches!(fault, Fault::Stop(_)));
     }
-    // And without any of it, there is the supervisor.
+    // Without a stop or leave, the supervisor restarts the host.
     let mut world =
         World::tuned(2, |config| config.restart_after = ms(20), obey(|ctx, _, _| ctx.crash()));
     world.order_at(100, N1, 1).until(110);
@@ -324,18 +324,15 @@ fn who_crashes_while_it_stops_has_stopped() {
     assert!(world.sim.is_up(N1));
 }
 
-/// However long a step takes, it ends, if only at the end of time.
 #[test]
-fn a_step_without_end_ends_with_time() {
+fn a_huge_step_duration_does_not_overflow() {
     let mut world = workers(slow(1, 1_000_000_000_000));
     world.order_at(100, N1, 7);
     assert_eq!(world.seen(1_000), Vec::<String>::new());
 }
 
-/// Work beside a step takes as long as the processor is slow, and the host handles other things
-/// meanwhile.
 #[test]
-fn work_beside_a_step_follows_the_processor() {
+fn background_work_scales_with_cpu_speed() {
     for (cpu, done_ms) in [(Cpu::PLAIN, 110), (slow(500_000, 0), 120), (slow(1_000_000, 3), 113)] {
         let tune = |config: &mut Config| {
             config.hosts[0].cpu = cpu;
@@ -348,13 +345,12 @@ fn work_beside_a_step_follows_the_processor() {
     let mut world = World::obeying(1, |ctx, _, _| ctx.work(1, ms(10)));
     let hold = inject(&mut world, 5, Fault::Slow(N1, slow(100_000, 0)));
     world.order_at(10, N1, 0);
-    assert_eq!(world.sim.run(at(50)), Stop::TookEffect(hold), "and the fault has had an effect");
+    assert_eq!(world.sim.run(at(50)), Stop::TookEffect(hold), "the fault must take effect");
     assert_eq!(world.seen(200), ["110ms n1 timer 1"]);
 }
 
-/// What is on a disk when it is delivered is durable, and there for the first boot.
 #[test]
-fn a_disk_comes_with_its_files() {
+fn initial_files_are_durable_and_readable_at_first_boot() {
     let mut world = World::tuned(
         1,
         |config| config.hosts[0].files = vec![("in/one".into(), (*b"text").into())],

@@ -1,4 +1,4 @@
-//! Faults that strike messages of some kinds only.
+//! Faults that affect only some message kinds.
 
 use seedbed_sim::{
     CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Chance, Distribution, Fault, HoldId, LinkFilter,
@@ -6,7 +6,7 @@ use seedbed_sim::{
 };
 
 use crate::puppet::{C1, N1, N2, N3, World};
-use crate::wire::{Story, Wire, told};
+use crate::wire::{Outcome, Wire, transmit};
 
 const MS: u64 = 1_000_000;
 
@@ -16,15 +16,18 @@ fn shape(change: impl Fn(&mut Shaping)) -> Fault {
     Fault::Shape(vec![(N1, N2)].into(), shaping)
 }
 
-/// Whether something happened to a message that takes a millisecond otherwise.
-fn struck(story: &Story) -> bool {
-    let late = story.after_ns.is_some_and(|after| after > MS);
-    late || story.fate != "arrives" || story.copied || story.corrupted || story.astray.is_some()
+/// Whether a fault affected the message. An unaffected message takes 1 ms.
+fn affected(outcome: &Outcome) -> bool {
+    let late = outcome.after_ns.is_some_and(|after| after > MS);
+    late || outcome.fate != "arrives"
+        || outcome.copied
+        || outcome.corrupted
+        || outcome.misdirected_to.is_some()
 }
 
-/// Every chance can be restricted: kinds go round, and only those of kind 1 are struck.
+/// The messages cycle through three kinds. Each fault must affect only kind 1.
 #[test]
-fn only_some_kinds_are_shaped() {
+fn each_fault_can_be_restricted_to_message_kinds() {
     let late = || Distribution::Constant(7 * MS);
     let faults = [
         shape(|it: &mut Shaping| it.loss = Chance::ALWAYS),
@@ -39,39 +42,38 @@ fn only_some_kinds_are_shaped() {
         Fault::CutKinds(vec![(N1, N2)].into(), vec![1]),
     ];
     for fault in faults {
-        let told = told(30, |_| {}, [fault.clone()]);
-        for (index, story) in told.stories.iter().enumerate() {
-            assert_eq!(struck(story), index % 3 == 1, "{fault:?}: {index}");
+        let report = transmit(30, |_| {}, [fault.clone()]);
+        for (index, outcome) in report.outcomes.iter().enumerate() {
+            assert_eq!(affected(outcome), index % 3 == 1, "{fault:?}: {index}");
         }
     }
 }
 
-/// A cut of some kinds is counted as cut, has links, and ends with its hold.
+/// The dropped messages count as `cut`.
 #[test]
-fn a_cut_of_some_kinds_ends() {
+fn cut_kinds_drops_messages_on_its_links_until_released() {
     let mut wire = Wire::new(3, |_| {});
     let cut = |links: Vec<_>, kinds| Fault::CutKinds(links.into(), kinds);
     let other = wire.world.sim.inject(cut(vec![(N2, N1), (N1, N3)], vec![0, 1, 2])).unwrap();
     let first = wire.world.sim.inject(cut(vec![(N3, N1), (N1, N2)], vec![2, 0])).unwrap();
     let second = wire.world.sim.inject(cut(vec![(N1, N2)], vec![2])).unwrap();
-    assert!(!wire.world.sim.is_cut(N1, N2), "some messages pass");
+    assert!(!wire.world.sim.is_cut(N1, N2), "other kinds still pass");
     wire.send(10, 3);
     wire.world.sim.release(first);
     wire.send(20, 3);
     wire.world.sim.release(second);
     wire.send(30, 3);
     wire.world.sim.release(other);
-    let told = wire.told();
-    let fates: Vec<_> = told.stories.iter().map(|story| story.fate.as_str()).collect();
+    let report = wire.finish();
+    let fates: Vec<_> = report.outcomes.iter().map(|outcome| outcome.fate.as_str()).collect();
     let (cut, arrives) = ("cut", "arrives");
     let expected = [cut, arrives, cut, arrives, arrives, cut, arrives, arrives, arrives];
     assert_eq!(fates, expected);
-    assert_eq!((told.counts.cut, told.counts.delivered), (3, 6));
+    assert_eq!((report.counts.cut, report.counts.delivered), (3, 6));
 }
 
-/// Some of its links can be freed, as those of any cut; healing hosts does that too.
 #[test]
-fn links_of_a_cut_of_some_kinds_are_freed() {
+fn links_of_cut_kinds_can_be_freed_or_healed() {
     let play = |free: &dyn Fn(&mut Wire, HoldId) -> bool| {
         let mut wire = Wire::new(3, |_| {});
         let fault = Fault::CutKinds(vec![(N1, N2), (N3, N2)].into(), vec![0, 1, 2]);
@@ -79,7 +81,7 @@ fn links_of_a_cut_of_some_kinds_are_freed() {
         wire.send(10, 3);
         let freed = free(&mut wire, hold);
         wire.send(20, 3);
-        (freed, wire.told().counts.cut)
+        (freed, wire.finish().counts.cut)
     };
     let link = |to_free| {
         move |wire: &mut Wire, hold: HoldId| {
@@ -96,9 +98,8 @@ fn links_of_a_cut_of_some_kinds_are_freed() {
     assert_eq!(play(&heal), (true, 3));
 }
 
-/// What no message could meet has no effect.
 #[test]
-fn kinds_that_never_pass_are_no_fault() {
+fn faults_that_can_match_no_message_are_rejected() {
     let mut world = World::new(3, |_, _, _| {});
     let lossy = |kinds| Shaping { loss: Chance::ALWAYS, kinds, ..Shaping::default() };
     let sim = world.stop_at(5);

@@ -1,18 +1,18 @@
-//! Distributions of durations: their quantiles by the word, and on the network.
+//! Quantiles of duration distributions, sampled directly and measured on the network.
 
 use seedbed_sim::Distribution;
 
-use crate::wire::{assert_share, told};
+use crate::wire::{assert_share, transmit};
 
 const MS: u64 = 1_000_000;
 
-/// The positions that are looked at, in thousandths.
+/// The quantiles to check, in thousandths.
 const POSITIONS: [u64; 5] = [100, 500, 900, 990, 999];
 
-/// Each distribution with its quantiles there, computed apart from this code, in nanoseconds.
+/// Each distribution with its independently computed quantiles at [`POSITIONS`], in nanoseconds.
 fn distributions() -> Vec<(Distribution, [u64; 5])> {
     let uniform = |min, max| Distribution::Uniform { min, max };
-    // FoundationDB's simulator: nearly all messages are fast, one in a thousand is slow.
+    // As in FoundationDB's simulator, one message in a thousand is slow.
     let fast_or_slow = [(999, uniform(MS / 10, 8 * MS / 10)), (1, uniform(0, 100 * MS))];
     let table = [
         (0, 40 * MS),
@@ -58,9 +58,9 @@ fn distributions() -> Vec<(Distribution, [u64; 5])> {
     ]
 }
 
-/// Words spread evenly give the distribution itself: every quantile is met within one percent.
+/// Evenly spaced inputs reproduce the distribution without sampling noise.
 #[test]
-fn quantiles_are_met_within_one_percent() {
+fn quantiles_match_within_one_percent() {
     let count = 1_000_000;
     for (distribution, expected) in distributions() {
         assert_eq!(distribution.validate(), Ok(()));
@@ -72,7 +72,7 @@ fn quantiles_are_met_within_one_percent() {
             let found = samples[(position * count / 1000) as usize];
             assert!(
                 found.abs_diff(expected) <= expected / 100,
-                "{distribution:?} at {position}: {found}, not {expected}"
+                "{distribution:?} at {position}: found {found}, expected {expected}"
             );
         }
         let mean = samples.iter().sum::<u64>() / count;
@@ -81,13 +81,13 @@ fn quantiles_are_met_within_one_percent() {
     }
 }
 
-/// On the network, as many messages come within a quantile as there should, by three sigma.
+/// The share of messages below each quantile must match within three standard deviations.
 #[test]
-fn messages_take_as_long_as_their_distribution_says() {
+fn message_latencies_follow_their_distribution() {
     let count = 20_000;
     for (distribution, quantiles) in distributions() {
-        let told = told(count, |it| it.network.everywhere.latency = distribution.clone(), []);
-        let latencies = told.latencies();
+        let report = transmit(count, |it| it.network.everywhere.latency = distribution.clone(), []);
+        let latencies = report.latencies();
         assert_eq!(latencies.len() as u64, count);
         if distribution.max_ns() == Some(3 * MS) {
             assert!(latencies.iter().all(|latency| *latency == 3 * MS));
@@ -100,16 +100,15 @@ fn messages_take_as_long_as_their_distribution_says() {
     }
 }
 
-/// The slow part of a mixture is there, and as slow as it says.
 #[test]
-fn the_rare_part_of_a_mixture_is_met() {
+fn the_rare_component_of_a_mixture_is_sampled() {
     let parts = [(999, Distribution::Constant(MS)), (1, Distribution::Constant(70 * MS))];
     let nested = [(1, Distribution::Mixture(parts.into())), (1, Distribution::Constant(9 * MS))];
     let mixture = Distribution::Mixture(nested.into());
     assert_eq!((mixture.validate(), mixture.max_ns()), (Ok(()), Some(70 * MS)));
-    let told = told(40_000, |it| it.network.everywhere.latency = mixture, []);
-    let slow = told.count(|story| story.after_ns == Some(70 * MS));
-    let middling = told.count(|story| story.after_ns == Some(9 * MS));
+    let report = transmit(40_000, |it| it.network.everywhere.latency = mixture, []);
+    let slow = report.count(|outcome| outcome.after_ns == Some(70 * MS));
+    let middling = report.count(|outcome| outcome.after_ns == Some(9 * MS));
     assert_share(slow, 40_000, 0.0005, 1.0);
     assert_share(middling, 40_000, 0.5, 1.0);
 }

@@ -1,5 +1,5 @@
-//! The promise of a stream under a storm: what arrives is in order and whole, up to a break that
-//! both ends are told of.
+//! The stream guarantee under random faults: messages arrive in order and without gaps, unless the
+//! stream reports a disconnect.
 
 use proptest::prelude::*;
 use seedbed_sim::{
@@ -53,31 +53,32 @@ fn fault(act: Act) -> Option<(Fault, u64)> {
     })
 }
 
-/// Whether `heard` by one host, of numbers sent one after the other, is what a stream promises.
-fn judge(heard: &[(u64, Heard)], crashes: &[u64], sent: u64) -> Result<(), String> {
+/// Checks that a host received the values `0..sent` in order. Only a disconnect or a crash of that
+/// host may explain a gap.
+fn check_stream(heard: &[(u64, Heard)], crashes: &[u64], sent: u64) -> Result<(), String> {
     let mut expected = 0;
-    let mut told = false;
+    let mut gap_allowed = false;
     let mut crashes = crashes.iter().peekable();
     for &(at, heard) in heard {
-        // Memory is gone, and with it what it heard and was to be told; at the same instant it may
-        // have been before this or after.
+        // A crash discards pending messages and disconnects, so it explains a gap. A crash at the
+        // same instant may have come before or after this event.
         let mut just_now = false;
         while let Some(crash) = crashes.next_if(|crash| **crash <= at) {
-            told = true;
+            gap_allowed = true;
             just_now = *crash == at;
         }
         match heard {
-            Heard::Disconnect { .. } => told = true,
-            Heard::Word { value, .. } if value == expected || (told && value > expected) => {
-                told = just_now;
+            Heard::Disconnect { .. } => gap_allowed = true,
+            Heard::Word { value, .. } if value == expected || (gap_allowed && value > expected) => {
+                gap_allowed = just_now;
                 expected = value + 1;
             }
             Heard::Word { value, .. } => {
-                return Err(format!("{value} at {at} ns where {expected} was due"));
+                return Err(format!("received {value} at {at} ns, expected {expected}"));
             }
         }
     }
-    let lost_at_the_end = expected < sent && !told && crashes.next().is_none();
+    let lost_at_the_end = expected < sent && !gap_allowed && crashes.next().is_none();
     if lost_at_the_end { Err(format!("{expected} of {sent}, loss not reported")) } else { Ok(()) }
 }
 
@@ -95,7 +96,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(3000))]
 
     #[test]
-    fn what_arrives_is_whole_up_to_a_break(
+    fn streams_deliver_in_order_without_unreported_gaps(
         acts in prop::collection::vec((act(), 1..900_u64), 1..40),
     ) {
         let mut world = world();
@@ -105,7 +106,7 @@ proptest! {
         let mut now = 0;
         for (act, pause) in acts {
             now += pause;
-            // What ends before goes first.
+            // First release the expired holds, in time order.
             holds.sort_by_key(|(until, _)| *until);
             while holds.first().is_some_and(|(until, _)| *until <= now) {
                 let (until, hold) = holds.remove(0);
@@ -136,9 +137,9 @@ proptest! {
             let of_host = |who: NodeId| who == host;
             let mine: Vec<_> =
                 heard.iter().filter(|it| of_host(it.1)).map(|it| (it.0, it.2)).collect();
-            // A message that a crash took out of the inbox is lost with its receiver.
-            let verdict = judge(&mine, &crashes[host.index()], sent[peer.index()]);
-            prop_assert_eq!(verdict, Ok(()), "{} heard {:?}", host, mine);
+            // A crash of the receiver discards the messages in its inbox.
+            let verdict = check_stream(&mine, &crashes[host.index()], sent[peer.index()]);
+            prop_assert_eq!(verdict, Ok(()), "{} received {:?}", host, mine);
         }
         world.assert_fates();
         prop_assert_eq!(world.sim.messages().in_flight_at_end, 0);

@@ -1,7 +1,8 @@
-//! Every setting and fault of the kernel, measured: each test fails if its setting does nothing.
+//! Measures the effect of each kernel setting and fault. A test must fail if its setting is
+//! ignored.
 
 #[path = "../kernel/puppet.rs"]
-#[allow(dead_code, reason = "the tests of the kernel use the rest of it")]
+#[allow(dead_code, reason = "the kernel tests use the remaining items")]
 mod puppet;
 #[path = "../kernel/spy.rs"]
 mod spy;

@@ -1,9 +1,9 @@
-//! Messages that come to another host.
+//! Messages delivered to the wrong host.
 
 use seedbed_sim::{Chance, Config, Fault, LinkConfig, NodeId, Shaping};
 
 use crate::puppet::{C1, N1, N2, N3, World, obey, spread, word};
-use crate::wire::{Told, Wire, assert_share, told};
+use crate::wire::{Report, Wire, assert_share, transmit};
 
 const COUNT: u64 = 20_000;
 const N4: NodeId = NodeId::host(3);
@@ -12,34 +12,33 @@ fn fifth() -> Chance {
     Chance::from_ratio(1, 5)
 }
 
-fn misdirecting(hosts: u32) -> [Told; 2] {
+fn misdirecting(hosts: u32) -> [Report; 2] {
     let shaping = Shaping { misdirect: fifth(), ..Shaping::default() };
     let mut own = Wire::new(hosts, |it| it.network.everywhere.misdirect = fifth());
     let mut fault = Wire::new(hosts, |_| {});
     fault.world.sim.inject(Fault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
     own.send(10, COUNT);
     fault.send(10, COUNT);
-    [own.told(), fault.told()]
+    [own.finish(), fault.finish()]
 }
 
-/// As many as the chance says go astray, to each other host alike; they count as delivered.
+/// Misdirected messages spread evenly over the other hosts and count as delivered.
 #[test]
-fn misdirection_has_its_share() {
-    for told in misdirecting(5) {
-        let astray = told.count(|story| story.astray.is_some());
-        assert_share(astray, COUNT, 0.2, 1.0);
-        assert_eq!(astray, told.counts.misdirected);
-        assert_eq!(told.counts.delivered, COUNT);
+fn messages_are_misdirected_at_the_configured_rate() {
+    for report in misdirecting(5) {
+        let misdirected = report.count(|outcome| outcome.misdirected_to.is_some());
+        assert_share(misdirected, COUNT, 0.2, 1.0);
+        assert_eq!(misdirected, report.counts.misdirected);
+        assert_eq!(report.counts.delivered, COUNT);
         for host in [N3, N4, NodeId::host(4)] {
-            let here = told.count(|story| story.astray == Some(host));
-            assert_share(here, astray, 1.0 / 3.0, 1.0);
+            let here = report.count(|outcome| outcome.misdirected_to == Some(host));
+            assert_share(here, misdirected, 1.0 / 3.0, 1.0);
         }
     }
 }
 
-/// The wrong host is told the true sender.
 #[test]
-fn the_sender_is_the_true_one() {
+fn a_misdirected_message_keeps_its_sender() {
     let mut world = World::tuned(
         3,
         |it| it.network.everywhere.misdirect = Chance::ALWAYS,
@@ -49,21 +48,20 @@ fn the_sender_is_the_true_one() {
     assert_eq!(world.seen(30), ["11ms n3 has 1 of n1", "21ms n1 has 2 of n3"]);
 }
 
-/// Of two hosts there is no other one: nothing goes astray, and the fault has no effect.
 #[test]
-fn two_hosts_have_no_third() {
+fn misdirection_has_no_effect_with_two_hosts() {
     let mut wire = Wire::new(2, |it| it.network.everywhere.misdirect = Chance::ALWAYS);
     wire.send(10, 10);
-    let told = wire.told();
-    assert_eq!((told.counts.misdirected, told.counts.delivered), (0, 10));
+    let report = wire.finish();
+    assert_eq!((report.counts.misdirected, report.counts.delivered), (0, 10));
     let mut world = World::new(2, |_, _, _| {});
     let shaping = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
     assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(N1, N2)].into(), shaping)), None);
 }
 
-/// A partition holds for what goes astray as well, on both ways; so does a clog.
+/// This applies to the link to the intended host and to the link to the wrong host.
 #[test]
-fn nothing_goes_astray_through_a_cut() {
+fn cuts_and_clogs_block_misdirected_messages() {
     let play = |fault| {
         let mut wire = Wire::new(3, |it| it.network.everywhere.misdirect = Chance::ALWAYS);
         let hold = wire.world.sim.inject(fault).unwrap();
@@ -71,7 +69,7 @@ fn nothing_goes_astray_through_a_cut() {
         wire.world.until(50);
         let before = wire.world.sim.messages();
         wire.world.sim.release(hold);
-        (before, wire.told().counts)
+        (before, wire.finish().counts)
     };
     for link in [(N1, N2), (N1, N3)] {
         let (_, after) = play(Fault::Cut(vec![link].into()));
@@ -82,32 +80,33 @@ fn nothing_goes_astray_through_a_cut() {
     }
 }
 
-/// Where messages name their addressee, the wrong host drops what is not for it.
 #[test]
-fn addressees_are_checked() {
+fn the_addressee_check_drops_misdirected_messages() {
     let tune = |it: &mut Config| {
         it.network.everywhere.misdirect = fifth();
         it.network.addressee = true;
     };
-    let told = told(COUNT, tune, []);
-    assert_share(told.counts.undecodable, COUNT, 0.2, 1.0);
-    assert_eq!(told.counts.misdirected, told.counts.undecodable);
-    assert_eq!(told.count(|story| story.astray.is_some() && story.after_ns.is_some()), 0);
+    let report = transmit(COUNT, tune, []);
+    assert_share(report.counts.undecodable, COUNT, 0.2, 1.0);
+    assert_eq!(report.counts.misdirected, report.counts.undecodable);
+    assert_eq!(
+        report.count(|outcome| outcome.misdirected_to.is_some() && outcome.after_ns.is_some()),
+        0
+    );
 }
 
-/// When they come stays as it was.
 #[test]
-fn misdirection_leaves_latencies_as_they_were() {
-    let plain = told(2000, |it| it.network.everywhere.latency = spread(), []);
+fn misdirection_does_not_change_latencies() {
+    let plain = transmit(2000, |it| it.network.everywhere.latency = spread(), []);
     let tune = |link: &mut LinkConfig| (link.latency, link.misdirect) = (spread(), fifth());
-    let told = told(2000, |it| tune(&mut it.network.everywhere), []);
-    let times = |told: &Told| told.stories.iter().map(|it| it.after_ns).collect::<Vec<_>>();
-    assert_eq!(times(&plain), times(&told));
+    let report = transmit(2000, |it| tune(&mut it.network.everywhere), []);
+    let times = |report: &Report| report.outcomes.iter().map(|it| it.after_ns).collect::<Vec<_>>();
+    assert_eq!(times(&plain), times(&report));
 }
 
-/// A connection knows its ends.
+/// Client messages use connections, which have fixed endpoints.
 #[test]
-fn client_mail_never_goes_astray() {
+fn client_messages_are_never_misdirected() {
     let mut world = World::new(3, |_, _, _| {});
     let shaping = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
     assert_eq!(

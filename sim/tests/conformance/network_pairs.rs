@@ -1,4 +1,4 @@
-//! Each pair of faults on one link: both are there, and neither changes what the other one does.
+//! Pairs of faults on one link: both take effect, and neither changes the effect of the other.
 
 use std::time::Duration;
 
@@ -7,19 +7,19 @@ use seedbed_sim::{
 };
 
 use crate::puppet::{N1, N2, spread, word};
-use crate::wire::{Story, Told, Wire, assert_share};
+use crate::wire::{Outcome, Report, Wire, assert_share};
 
 const MS: u64 = 1_000_000;
-/// How many messages are sent before, during and after cuts and clogs.
+/// Messages per batch. One batch is sent before cuts and clogs, one during them and one after.
 const BATCH: u64 = 1000;
 const DELAY_NS: u64 = 300 * MS;
 const HELD_NS: u64 = 700 * MS;
-/// By how much a rule delays its message. Every sum of these three delays is another one.
+/// The delay that a rule adds. Each subset of these three delays has a distinct sum.
 const RULE_NS: u64 = 100 * MS;
 /// A rule affects one in this many messages.
 const RULE_EVERY: u64 = 4;
-/// How long a throttled link takes for a byte: so little that waiting for a whole batch is told
-/// from those delays.
+/// The transmission time of one byte on a throttled link. A whole batch takes less time than any of
+/// the delays above, so the test can separate them.
 const BYTE_NS: u64 = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -53,16 +53,16 @@ const KINDS: [Kind; 12] = [
     Kind::Rule,
 ];
 
-/// Pairs that cannot be told apart: together they take what either takes.
+/// Pairs with indistinguishable effects. Together they drop every message that either drops alone.
 const ALIKE: [[Kind; 2]; 2] = [[Kind::Loss, Kind::Bursts], [Kind::Cut, Kind::CutKinds]];
 
-/// The share of messages that chances strike.
+/// The share of messages that each random fault affects.
 const SHARE: f64 = 0.25;
 
-/// Which messages of a batch are of the kind that is cut.
+/// The message kind that `CutKinds` drops.
 const CUT_KIND: u16 = 1;
 
-/// The faults of this kind: rules are many, as each of them chooses one message.
+/// Returns the faults for `kind`. `Rule` needs many, because each rule matches one message.
 fn faults(kind: Kind) -> Vec<Fault> {
     if kind != Kind::Rule {
         return vec![fault(kind)];
@@ -102,14 +102,14 @@ fn fault(kind: Kind) -> Fault {
             let capacity = Capacity { bandwidth, queue: None, cost: Duration::ZERO };
             return Fault::Throttle(links.into(), capacity);
         }
-        Kind::Rule => unreachable!("rules are many"),
+        Kind::Rule => unreachable!("`faults` builds the rules"),
     }
     Fault::Shape(links.into(), shaping)
 }
 
-/// Three batches: at one, three and five seconds. Chances and rules hold all the time, cuts and
-/// clogs from two to four seconds, and a throttle from two seconds on.
-fn play(kinds: &[Kind]) -> Told {
+/// Sends batches at 1 s, 3 s and 5 s. Random faults and rules are always active. Cuts and clogs
+/// last from 2 s to 4 s, and a throttle starts at 2 s.
+fn play(kinds: &[Kind]) -> Report {
     let mut wire = Wire::new(4, |it| it.network.everywhere.latency = spread());
     let brief = |kind: &Kind| [Kind::Cut, Kind::Clog, Kind::CutKinds].contains(kind);
     let late = |kind: &Kind| brief(kind) || *kind == Kind::Throttle;
@@ -127,27 +127,27 @@ fn play(kinds: &[Kind]) -> Told {
     wire.world.stop_at(4000);
     holds.into_iter().for_each(|hold| wire.world.sim.release(hold));
     wire.send(5000, BATCH);
-    wire.told()
+    wire.finish()
 }
 
-/// By how much a message is later than without faults; what a clog held counts from its end.
-fn lateness(story: &Story, plain: &Story) -> Option<u64> {
-    let waited = if story.fate == "clogged" { 1000 * MS } else { 0 };
-    Some(story.after_ns? - waited - plain.after_ns?)
+/// Returns the extra delay compared with the fault-free run, excluding time spent in a clog.
+fn lateness(outcome: &Outcome, plain: &Outcome) -> Option<u64> {
+    let waited = if outcome.fate == "clogged" { 1000 * MS } else { 0 };
+    Some(outcome.after_ns? - waited - plain.after_ns?)
 }
 
-/// What of its lateness a message has from each fault that makes it late.
+/// The extra delay of a message, split by cause.
 struct Late {
     reordered: bool,
     delayed: bool,
     ruled: bool,
-    /// On a throttled link: its own turn, and those of the messages before it.
+    /// Queueing and transmission time on a throttled link.
     throttled_ns: u64,
 }
 
 impl Late {
-    fn of(story: &Story, plain: &Story) -> Option<Late> {
-        let mut rest_ns = lateness(story, plain)?;
+    fn of(outcome: &Outcome, plain: &Outcome) -> Option<Late> {
+        let mut rest_ns = lateness(outcome, plain)?;
         let [reordered, delayed, ruled] = [HELD_NS, DELAY_NS, RULE_NS].map(|part_ns| {
             let is_part = rest_ns >= part_ns;
             rest_ns -= if is_part { part_ns } else { 0 };
@@ -157,18 +157,18 @@ impl Late {
     }
 }
 
-/// Whether the fault has struck a message, as far as that can be seen.
-fn struck(kind: Kind, story: &Story, plain: &Story) -> Option<bool> {
-    let left = ["arrives", "clogged", "queued"].contains(&story.fate.as_str());
-    let late = Late::of(story, plain);
+/// Whether the fault affected the message, or `None` if the message's fate hides the effect.
+fn affected(kind: Kind, outcome: &Outcome, plain: &Outcome) -> Option<bool> {
+    let left = ["arrives", "clogged", "queued"].contains(&outcome.fate.as_str());
+    let late = Late::of(outcome, plain);
     match kind {
-        // A cut link loses nothing, and a lost message comes in no other way.
-        Kind::Loss | Kind::Bursts => (story.fate != "cut").then_some(story.fate == "lost"),
-        Kind::Cut | Kind::CutKinds => Some(story.fate == "cut"),
-        Kind::Clog => left.then_some(story.fate == "clogged"),
-        Kind::Duplicate => left.then_some(story.copied),
-        Kind::Corrupt => left.then_some(story.corrupted),
-        Kind::Misdirect => left.then_some(story.astray.is_some()),
+        // A cut hides whether the message would have been lost.
+        Kind::Loss | Kind::Bursts => (outcome.fate != "cut").then_some(outcome.fate == "lost"),
+        Kind::Cut | Kind::CutKinds => Some(outcome.fate == "cut"),
+        Kind::Clog => left.then_some(outcome.fate == "clogged"),
+        Kind::Duplicate => left.then_some(outcome.copied),
+        Kind::Corrupt => left.then_some(outcome.corrupted),
+        Kind::Misdirect => left.then_some(outcome.misdirected_to.is_some()),
         Kind::Delay => late.map(|late| late.delayed),
         Kind::Reorder => late.map(|late| late.reordered),
         Kind::Throttle => late.map(|late| late.throttled_ns > 0),
@@ -176,48 +176,48 @@ fn struck(kind: Kind, story: &Story, plain: &Story) -> Option<bool> {
     }
 }
 
-fn all_struck(kind: Kind, told: &Told, plain: &Told) -> Vec<Option<bool>> {
-    let pairs = told.stories.iter().zip(&plain.stories);
-    pairs.map(|(story, plain)| struck(kind, story, plain)).collect()
+fn all_affected(kind: Kind, report: &Report, plain: &Report) -> Vec<Option<bool>> {
+    let pairs = report.outcomes.iter().zip(&plain.outcomes);
+    pairs.map(|(outcome, plain)| affected(kind, outcome, plain)).collect()
 }
 
-/// Asserts that each message of a throttled link has waited for exactly the turns of those before
-/// it and its own: what is lost or cut, and what is copied, takes its turns as well.
-fn assert_turns(told: &Told, plain: &Told) {
-    for (batch, stories) in told.stories.chunks(BATCH as usize).enumerate() {
+/// Asserts that a throttle delays each message by its own transmission time plus that of the
+/// earlier messages in its batch. Lost, cut and duplicated messages also use the link.
+fn assert_throttle_delays(report: &Report, plain: &Report) {
+    for (batch, outcomes) in report.outcomes.chunks(BATCH as usize).enumerate() {
         let mut bytes = 0;
-        for (index, story) in stories.iter().enumerate() {
-            // A copy goes first.
-            bytes += word(index as u64).size() * if story.copied { 2 } else { 1 };
-            let before = &plain.stories[batch * BATCH as usize + index];
-            if let Some(late) = Late::of(story, before) {
+        for (index, outcome) in outcomes.iter().enumerate() {
+            // The link transmits a duplicate before its original.
+            bytes += word(index as u64).size() * if outcome.copied { 2 } else { 1 };
+            let before = &plain.outcomes[batch * BATCH as usize + index];
+            if let Some(late) = Late::of(outcome, before) {
                 let expected = if batch == 0 { 0 } else { bytes * BYTE_NS };
-                assert_eq!(late.throttled_ns, expected, "{batch} {index}: {story:?}");
+                assert_eq!(late.throttled_ns, expected, "{batch} {index}: {outcome:?}");
             }
         }
     }
 }
 
-/// Of two faults one strikes the messages that it would strike alone, as far as the other one lets
-/// that be seen, and there are enough of those.
+/// Each fault of a pair affects the same messages as it does alone, unless the other fault hides
+/// the effect. Enough effects must stay visible to make the comparison meaningful.
 #[test]
-fn each_pair_of_faults_is_there_and_independent() {
+fn paired_faults_take_effect_independently() {
     let plain = play(&[]);
     let alone: Vec<_> = KINDS
         .iter()
         .map(|kind| {
-            let told = play(&[*kind]);
+            let report = play(&[*kind]);
             if *kind == Kind::Throttle {
-                assert_turns(&told, &plain);
+                assert_throttle_delays(&report, &plain);
             }
-            all_struck(*kind, &told, &plain)
+            all_affected(*kind, &report, &plain)
         })
         .collect();
     for (first, one) in KINDS.iter().enumerate() {
         for (second, other) in KINDS.iter().enumerate().skip(first + 1) {
             let both = play(&[*one, *other]);
             if ALIKE.contains(&[*one, *other]) {
-                let lost = all_struck(*one, &both, &plain);
+                let lost = all_affected(*one, &both, &plain);
                 let either = alone[first].iter().zip(&alone[second]);
                 let either: Vec<_> = either
                     .map(|(one, other)| Some(*one == Some(true) || *other == Some(true)))
@@ -226,11 +226,11 @@ fn each_pair_of_faults_is_there_and_independent() {
                 continue;
             }
             if [*one, *other].contains(&Kind::Throttle) {
-                assert_turns(&both, &plain);
+                assert_throttle_delays(&both, &plain);
             }
             for (kind, alone) in [(*one, &alone[first]), (*other, &alone[second])] {
                 let mut hits = 0;
-                for (index, now) in all_struck(kind, &both, &plain).into_iter().enumerate() {
+                for (index, now) in all_affected(kind, &both, &plain).into_iter().enumerate() {
                     if let Some(now) = now {
                         assert_eq!(
                             Some(now),
@@ -247,28 +247,27 @@ fn each_pair_of_faults_is_there_and_independent() {
     }
 }
 
-/// Rules and cuts of some kinds choose by themselves: which messages they strike is known.
+/// Neither fault is random, so the test can predict the affected messages.
 #[test]
-fn rules_and_cuts_of_kinds_strike_whom_they_name() {
+fn rules_and_cut_kinds_affect_exactly_the_matching_messages() {
     let plain = play(&[]);
     let both = play(&[Kind::CutKinds, Kind::Rule]);
-    for (index, (story, plain)) in both.stories.iter().zip(&plain.stories).enumerate() {
+    for (index, (outcome, plain)) in both.outcomes.iter().zip(&plain.outcomes).enumerate() {
         let index = index as u64;
         let cut = index / BATCH == 1 && index % BATCH % 3 == u64::from(CUT_KIND);
-        assert_eq!(struck(Kind::CutKinds, story, plain), Some(cut), "{index}");
+        assert_eq!(affected(Kind::CutKinds, outcome, plain), Some(cut), "{index}");
         let ruled = index.is_multiple_of(RULE_EVERY);
-        assert_eq!(struck(Kind::Rule, story, plain), (!cut).then_some(ruled), "{index}");
+        assert_eq!(affected(Kind::Rule, outcome, plain), (!cut).then_some(ruled), "{index}");
     }
 }
 
-/// Faults of different salts strike independent messages: as many are struck by both as the product
-/// of their shares says.
+/// The share of messages that both faults affect is the product of their shares.
 #[test]
-fn pairs_strike_together_as_often_as_chance_says() {
+fn faults_with_different_salts_are_statistically_independent() {
     let plain = play(&[]);
     let chances = &KINDS[..7];
     let alone: Vec<_> =
-        chances.iter().map(|kind| all_struck(*kind, &play(&[*kind]), &plain)).collect();
+        chances.iter().map(|kind| all_affected(*kind, &play(&[*kind]), &plain)).collect();
     for (first, one) in alone.iter().enumerate() {
         for other in &alone[first + 1..] {
             let both: Vec<_> = one
@@ -277,7 +276,7 @@ fn pairs_strike_together_as_often_as_chance_says() {
                 .filter_map(|(one, other)| Some((*one)? && (*other)?))
                 .collect();
             let together = both.iter().filter(|both| **both).count() as u64;
-            // Bursts of one in two spread wider: three times at most.
+            // A loss correlation of 1/2 at most triples the variance.
             assert_share(together, both.len() as u64, SHARE * SHARE, 3.0);
         }
     }

@@ -1,18 +1,19 @@
-//! Messages that are held back, and for how long.
+//! The rate and delay of reordered messages.
 
 use seedbed_sim::{Chance, Distribution, Fault, LinkConfig, Shaping};
 
 use crate::puppet::{N1, N2, spread};
-use crate::wire::{Told, assert_share, told};
+use crate::wire::{Report, assert_share, transmit};
 
 const COUNT: u64 = 20_000;
 const MS: u64 = 1_000_000;
 
-fn plain() -> Told {
-    told(COUNT, |it| it.network.everywhere.latency = spread(), [])
+fn plain() -> Report {
+    transmit(COUNT, |it| it.network.everywhere.latency = spread(), [])
 }
 
-/// By how much each message is later than without, in order of sending.
+/// Returns the extra delay of each message, in send order. Runs twice: with reordering as a link
+/// setting, and as a fault.
 fn held(reorder: Chance, by: Option<Distribution>) -> [Vec<u64>; 2] {
     let own = |link: &mut LinkConfig| {
         (link.latency, link.reorder, link.reorder_delay) = (spread(), reorder, by.clone());
@@ -20,18 +21,17 @@ fn held(reorder: Chance, by: Option<Distribution>) -> [Vec<u64>; 2] {
     let shaping = Shaping { reorder, reorder_delay: by.clone(), ..Shaping::default() };
     let fault = Fault::Shape(vec![(N1, N2)].into(), shaping);
     [
-        told(COUNT, |it| own(&mut it.network.everywhere), []),
-        told(COUNT, |it| it.network.everywhere.latency = spread(), [fault]),
+        transmit(COUNT, |it| own(&mut it.network.everywhere), []),
+        transmit(COUNT, |it| it.network.everywhere.latency = spread(), [fault]),
     ]
-    .map(|told| {
-        let pairs = told.stories.iter().zip(plain().stories);
+    .map(|report| {
+        let pairs = report.outcomes.iter().zip(plain().outcomes);
         pairs.map(|(here, there)| here.after_ns.unwrap() - there.after_ns.unwrap()).collect()
     })
 }
 
-/// As many as the chance says are held back, evenly up to eight mean latencies.
 #[test]
-fn reordering_holds_back_by_up_to_eight_means() {
+fn the_default_reorder_delay_is_uniform_up_to_eight_mean_latencies() {
     let longest = 8 * spread().mean_ns();
     for held in held(Chance::from_ratio(1, 4), None) {
         let late: Vec<_> = held.into_iter().filter(|by| *by > 0).collect();
@@ -44,11 +44,11 @@ fn reordering_holds_back_by_up_to_eight_means() {
     }
 }
 
-/// The long reordering of a well-known course: two messages of three are held back by 200 to 2199
-/// milliseconds, mostly by little: 200 plus a number below a number below 1999.
+/// Models the "long reordering" of the MIT 6.824 labs: two thirds of the messages are delayed by
+/// 200 to 2199 ms, with short delays more likely.
 #[test]
-fn a_message_is_held_back_as_long_as_is_said() {
-    // The quantiles of a product of two uniform numbers, at every tenth.
+fn the_reorder_delay_follows_the_configured_distribution() {
+    // These deciles roughly follow the product of two uniform variables.
     let product = [0, 18, 48, 91, 147, 222, 321, 455, 642, 928, 1999];
     let table: Vec<u64> = product.iter().map(|by| (200 + by) * MS).collect();
     for held in held(Chance::from_ratio(2, 3), Some(Distribution::Empirical(table.clone().into())))

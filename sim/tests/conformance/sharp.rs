@@ -11,11 +11,11 @@ fn point(at: CrashTiming, salt: u64) -> CrashPoint {
 }
 
 fn arm(world: &mut World, millis: u64, crash: CrashPoint) -> HoldId {
-    world.stop_at(millis).inject(Fault::CrashAt(N1, crash)).expect("a host that is up")
+    world.stop_at(millis).inject(Fault::CrashAt(N1, crash)).expect("the host must be up")
 }
 
-/// Orders n1 to do something at 10 ms, and says when the crash struck.
-fn strike(world: &mut World, hold: HoldId, until: u64) -> Option<u64> {
+/// Submits a request to n1 at 10 ms. Returns the time of the crash in milliseconds, if any.
+fn run_to_crash(world: &mut World, hold: HoldId, until: u64) -> Option<u64> {
     world.sim.wake_at(at(10), 0);
     loop {
         match world.sim.run(at(until)) {
@@ -30,9 +30,9 @@ fn strike(world: &mut World, hold: HoldId, until: u64) -> Option<u64> {
     }
 }
 
-/// Six things in program order: a message, a write that creates its file (two operations), two
-/// copies of a broadcast, a write. Nothing waits for the disk.
-fn six() -> World {
+/// The handler has six effects, in this order: a message, a write that creates its file (two
+/// operations), the two messages of a broadcast, and a write. It does not sync.
+fn six_effects() -> World {
     World::obeying(3, |ctx, _, _| {
         ctx.send(N2, word(1));
         ctx.disk().append("log", b"a").unwrap();
@@ -42,32 +42,29 @@ fn six() -> World {
     })
 }
 
-/// The first k outputs and disk operations have happened, the others never did; k is drawn, and
-/// nothing to all of them are equally likely.
+/// Only the first k outputs and disk operations happen. k is uniform from 0 to 6.
 #[test]
 fn a_crash_in_a_step_keeps_a_prefix() {
     let mut outcomes: BTreeMap<(usize, Option<Vec<u8>>), u64> = BTreeMap::new();
     let salts = 7_000;
     for salt in 0..salts {
-        let mut world = six();
+        let mut world = six_effects();
         let hold = arm(
             &mut world,
             5,
             CrashPoint { model: Some(CrashModel::Reorder), ..point(CrashTiming::Step, salt) },
         );
-        // What the crash leaves of un-synced writes is another matter: here, all that it did.
         let view = world.sim.view().disk(N1).len("log");
-        assert_eq!((view, strike(&mut world, hold, 9)), (None, None));
-        assert_eq!(strike(&mut world, hold, 20), Some(10));
+        assert_eq!((view, run_to_crash(&mut world, hold, 9)), (None, None));
+        assert_eq!(run_to_crash(&mut world, hold, 20), Some(10));
         assert!(!world.sim.is_up(N1));
         world.until(20);
         let heard = world.log.take().len();
         let left = world.sim.view().disk(N1).read("log").ok().map(std::borrow::Cow::into_owned);
         *outcomes.entry((heard, left)).or_default() += 1;
     }
-    // k messages and operations: 0 nothing, 1 the message, 2 and the file, 3 and "a", 4 and 5 the
-    // broadcast, 6 and "b"; of the operations the crash may take any back, but for those that
-    // never happened.
+    // The effects in order: 1 the message, 2 the file creation, 3 "a", 4 and 5 the broadcast, 6
+    // "b". The crash may also lose any of the disk operations that happened.
     let b: fn(&[u8]) -> Option<Vec<u8>> = |bytes| Some(bytes.to_vec());
     let share = |wanted: &dyn Fn(usize, &Option<Vec<u8>>) -> bool| {
         let met = outcomes.iter().filter(|((heard, left), _)| wanted(*heard, left));
@@ -88,9 +85,9 @@ fn a_crash_in_a_step_keeps_a_prefix() {
     assert!(share(&|heard, left| heard == 1 && *left == b(b"a")) > 0);
 }
 
-/// A step that does nothing outside the host is not cut; one that takes time is cut at its end.
+/// The crash skips steps without effects. If a step takes time, the host crashes at its end.
 #[test]
-fn it_waits_for_a_step_with_an_output() {
+fn a_crash_in_a_step_waits_for_a_step_with_an_output() {
     let mut world = World::obeying(2, |ctx, _, order| {
         ctx.busy(ms(3));
         if order > 1 {
@@ -98,7 +95,7 @@ fn it_waits_for_a_step_with_an_output() {
         }
     });
     let hold = arm(&mut world, 5, point(CrashTiming::Step, 0));
-    assert_eq!(strike(&mut world, hold, 30), None);
+    assert_eq!(run_to_crash(&mut world, hold, 30), None);
     world.sim.wake_at(at(40), 0);
     assert_eq!(world.sim.run(at(50)), Stop::Wake(0));
     world.sim.submit(N1, 2);
@@ -108,7 +105,7 @@ fn it_waits_for_a_step_with_an_output() {
 
 /// Gated outputs wait for the disk and are lost in a crash, so they reveal only durable state.
 #[test]
-fn gated_outputs_die_with_the_step() {
+fn a_crash_in_a_step_drops_gated_outputs() {
     for salt in 0..50 {
         let mut world = World::obeying(2, |ctx, _, _| {
             ctx.disk().append("log", b"promised").unwrap();
@@ -116,14 +113,14 @@ fn gated_outputs_die_with_the_step() {
             ctx.send(N2, word(1));
         });
         let hold = arm(&mut world, 5, point(CrashTiming::Step, salt));
-        assert_eq!(strike(&mut world, hold, 20), Some(10));
+        assert_eq!(run_to_crash(&mut world, hold, 20), Some(10));
         assert_eq!(world.seen(100), Vec::<String>::new());
     }
 }
 
-/// While a write is in flight: between its request and its completion, evenly.
+/// The crash time is uniform between the request of the sync and its completion.
 #[test]
-fn a_crash_in_a_write_strikes_while_it_is_in_flight() {
+fn a_crash_in_a_write_happens_while_the_sync_is_in_flight() {
     let mut moments = [0_u64; 10];
     let salts = 1_000;
     for salt in 0..salts {
@@ -133,16 +130,17 @@ fn a_crash_in_a_write_strikes_while_it_is_in_flight() {
             ctx.send(N2, word(1));
         });
         let hold = arm(&mut world, 5, point(CrashTiming::Write, salt));
-        let struck = strike(&mut world, hold, 100).expect("a write");
-        assert!((10..20).contains(&struck), "the sync takes 10 ms from 10 ms on: {struck}");
-        moments[struck as usize - 10] += 1;
+        let crash_ms =
+            run_to_crash(&mut world, hold, 100).expect("the sync must trigger the crash");
+        assert!((10..20).contains(&crash_ms), "crash at {crash_ms} ms, expected 10..20");
+        moments[crash_ms as usize - 10] += 1;
         assert_eq!(world.seen(100), Vec::<String>::new());
     }
-    // A tenth each, within three standard deviations.
+    // Each millisecond gets a tenth of the crashes, within three standard deviations.
     assert!(moments.iter().all(|count| count.abs_diff(salts / 10) <= 28), "{moments:?}");
 }
 
-/// n1 tells n2, then n3, then writes; with a beta for n3.
+/// n1 writes "a", sends to itself and n2, writes "b", sends kind 1 to n3 and writes "c".
 fn senders() -> World {
     World::obeying(3, |ctx, _, _| {
         ctx.disk().append("log", b"a").unwrap();
@@ -154,15 +152,15 @@ fn senders() -> World {
     })
 }
 
-/// Right after a message has left, of a kind if one is given: what followed never happened.
+/// The host crashes right after it sends to another host. If a kind is given, it must match.
 #[test]
-fn a_crash_after_a_send_lets_nothing_follow() {
+fn a_crash_after_a_send_discards_the_rest_of_the_step() {
     let left = [
         (CrashTiming::Send(None), vec!["11ms n2 has 1 of n1"], "a"),
         (CrashTiming::Send(Some(0)), vec!["11ms n2 has 1 of n1"], "a"),
         (CrashTiming::Send(Some(1)), vec!["11ms n2 has 1 of n1", "11ms n3 has 2 of n1"], "ab"),
     ];
-    for (sharp, heard, written) in left {
+    for (timing, heard, written) in left {
         let mut longest = Vec::new();
         for salt in 0..20 {
             let mut world = senders();
@@ -170,10 +168,10 @@ fn a_crash_after_a_send_lets_nothing_follow() {
             let hold = arm(
                 &mut world,
                 5,
-                CrashPoint { model: Some(CrashModel::Reorder), ..point(sharp, salt) },
+                CrashPoint { model: Some(CrashModel::Reorder), ..point(timing, salt) },
             );
-            assert_eq!(strike(&mut world, hold, 20), Some(10));
-            assert_eq!(world.seen(20), heard, "{sharp:?}");
+            assert_eq!(run_to_crash(&mut world, hold, 20), Some(10));
+            assert_eq!(world.seen(20), heard, "{timing:?}");
             let left = world.sim.view().disk(N1).read("log").unwrap_or_default().to_vec();
             longest = longest.max(left);
         }
@@ -181,17 +179,17 @@ fn a_crash_after_a_send_lets_nothing_follow() {
     }
     let mut world = senders();
     let hold = arm(&mut world, 5, point(CrashTiming::Send(Some(2)), 0));
-    assert_eq!(strike(&mut world, hold, 20), None);
+    assert_eq!(run_to_crash(&mut world, hold, 20), None);
     world.sim.release(hold);
     assert!(world.sim.is_up(N1));
 }
 
-/// Of a broadcast one message is out; of gated outputs the first one that leaves.
+/// Only the first message leaves, whether or not a sync gates the broadcast.
 #[test]
-fn a_crash_after_a_send_falls_into_a_broadcast_and_into_a_gate() {
+fn a_crash_after_a_send_interrupts_a_broadcast() {
     let mut world = World::obeying(3, |ctx, _, _| ctx.broadcast(word(1)));
     let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
-    assert_eq!(strike(&mut world, hold, 20), Some(10));
+    assert_eq!(run_to_crash(&mut world, hold, 20), Some(10));
     assert_eq!(world.seen(20), ["11ms n2 has 1 of n1"]);
     let mut world = World::obeying(3, |ctx, _, _| {
         ctx.disk().append("log", b"promised").unwrap();
@@ -199,18 +197,18 @@ fn a_crash_after_a_send_falls_into_a_broadcast_and_into_a_gate() {
         ctx.broadcast(word(1));
     });
     let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
-    assert_eq!(strike(&mut world, hold, 30), Some(20));
+    assert_eq!(run_to_crash(&mut world, hold, 30), Some(20));
     assert_eq!(world.seen(30), ["21ms n2 has 1 of n1"]);
     assert_eq!(world.sim.view().disk(N1).read("log").unwrap()[..], *b"promised");
 }
 
-/// A crash that has struck is a crash like any other: released, the host restarts. One whose
-/// moment has not come is nothing; only a host that is up can be waited for.
+/// Releasing a triggered crash restarts the host. Releasing an untriggered one has no effect. A
+/// crash point can be armed only on a host that is up.
 #[test]
-fn once_it_has_struck_it_is_a_crash() {
+fn a_triggered_crash_point_acts_as_a_normal_crash() {
     let mut world = senders();
     let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
-    strike(&mut world, hold, 20).unwrap();
+    run_to_crash(&mut world, hold, 20).unwrap();
     assert_eq!(world.sim.inject(Fault::CrashAt(N1, point(CrashTiming::Step, 0))), None);
     world.stop_at(30).release(hold);
     world.until(40);
@@ -222,10 +220,9 @@ fn once_it_has_struck_it_is_a_crash() {
     world.sim.release(hold);
 }
 
-/// Somebody who crashes for another reason is waited for in its next life.
 #[test]
-fn it_waits_through_another_crash() {
-    let mut world = six();
+fn a_crash_point_stays_armed_across_another_crash() {
+    let mut world = six_effects();
     let hold = arm(&mut world, 5, point(CrashTiming::Write, 0));
     let other = world.stop_at(6).inject(Fault::Crash(N1, None)).unwrap();
     world.stop_at(7).release(other);
@@ -233,16 +230,15 @@ fn it_waits_through_another_crash() {
         ctx.disk().append("log", b"x").unwrap();
         ctx.sync();
     });
-    assert_eq!(strike(&mut world, hold, 20), None, "nothing is synced here");
+    assert_eq!(run_to_crash(&mut world, hold, 20), None, "this handler never syncs");
     let hold = arm(&mut syncs, 5, point(CrashTiming::Write, 3));
     let other = syncs.stop_at(6).inject(Fault::Crash(N1, None)).unwrap();
     syncs.stop_at(7).release(other);
-    assert!(strike(&mut syncs, hold, 20).is_some());
+    assert!(run_to_crash(&mut syncs, hold, 20).is_some());
 }
 
-/// A crash that only waits changes nothing of the run: no draw, no order, no time.
 #[test]
-fn waiting_changes_nothing() {
+fn an_untriggered_crash_point_does_not_change_deliveries() {
     let run = |hosts: &[NodeId]| {
         let mut world = World::tuned(
             3,
@@ -256,8 +252,8 @@ fn waiting_changes_nothing() {
         );
         world.stop_at(1);
         for host in hosts {
-            let sharp = CrashTiming::Send(Some(2));
-            let _ = world.sim.inject(Fault::CrashAt(*host, point(sharp, 1)));
+            let timing = CrashTiming::Send(Some(2));
+            let _ = world.sim.inject(Fault::CrashAt(*host, point(timing, 1)));
         }
         for millis in 10..30 {
             world.order_at(millis, N1, millis).order_at(millis, N3, millis);

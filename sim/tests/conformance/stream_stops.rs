@@ -1,31 +1,32 @@
-//! Ordered streams of a host that ends in good order: what it said still arrives.
+//! Streams of a host that stops gracefully: its sent messages still arrive.
 
 use seedbed_sim::{Capacity, Fault, MessageAction, MessageRule, StreamConfig, Transport};
 
 use crate::puppet::{self, obey, word};
 use crate::talker::{N1, N2, World};
 
-/// All that was said arrives, and then the news; what was on its way to the host is lost.
+/// The peer receives all messages and then the disconnect. Messages in flight to the stopped host
+/// are lost.
 #[test]
-fn what_was_said_before_a_stop_arrives() {
+fn messages_sent_before_a_stop_arrive() {
     for end in [Fault::Stop(N1), Fault::Leave(N1)] {
         let mut world = World::of_streams(2, |_| {});
         world.say(10, (N1, N2), 1, 2, 10).say(10, (N2, N1), 7, 1, 10);
         world.stop_at(10).inject(end);
         assert!(!world.sim.is_up(N1));
         let expected = ["11ms n2 has 1", "11ms n2 has 2", "11ms n2 loses n1"];
-        assert_eq!(world.told(50), expected);
+        assert_eq!(world.log_lines(50), expected);
         assert_eq!(world.sim.messages().lost, 1);
-        // From here on no host listens.
+        // n1 is down, so it refuses the new connection.
         world.say(60, (N2, N1), 8, 1, 10);
-        assert_eq!(world.told(1_000), ["62ms n2 loses n1"]);
+        assert_eq!(world.log_lines(1_000), ["62ms n2 loses n1"]);
         world.assert_fates();
     }
 }
 
-/// What waits for the disk leaves when that is done, in the moment in which the host is down.
+/// The gated message leaves when the sync completes, just as the host goes down.
 #[test]
-fn what_a_stop_drains_arrives() {
+fn messages_drained_by_a_stop_arrive() {
     let streams = Transport::Stream(StreamConfig::default());
     let mut world = puppet::World::tuned(
         2,
@@ -42,21 +43,21 @@ fn what_a_stop_drains_arrives() {
     assert!(!world.sim.is_up(N1));
 }
 
-/// The machine goes on with what was lost after the process has ended.
+/// As in TCP, retransmission continues after the process exits.
 #[test]
-fn what_was_lost_is_sent_again_after_a_stop() {
+fn lost_messages_are_retransmitted_after_a_stop() {
     let mut world = World::of_streams(2, |_| {});
     let (from, to, action) = (vec![], vec![], MessageAction::Lose);
     world.inject(0, Fault::Message(MessageRule { from, to, kind: None, nth: 1, action }));
     world.say(10, (N1, N2), 1, 2, 10);
     world.inject(11, Fault::Stop(N1));
-    assert_eq!(world.told(1_000), ["211ms n2 has 1", "211ms n2 has 2", "211ms n2 loses n1"]);
+    assert_eq!(world.log_lines(1_000), ["211ms n2 has 1", "211ms n2 has 2", "211ms n2 loses n1"]);
     world.assert_fates();
 }
 
-/// So does what waits for room, and what is in the transmitter: the news is behind both.
+/// The disconnect follows both the queued messages and those that wait for queue space.
 #[test]
-fn what_waits_for_room_leaves_after_a_stop() {
+fn buffered_messages_are_sent_after_a_stop() {
     let mut world = World::of_streams(2, |config| {
         config.network.everywhere.capacity =
             Capacity { bandwidth: Some(1_000_000), queue: Some(250), ..Capacity::default() };
@@ -66,14 +67,13 @@ fn what_waits_for_room_leaves_after_a_stop() {
     let mut expected: Vec<_> =
         (0..5).map(|value| format!("{}ms n2 has {value}", 12 + value)).collect();
     expected.push("16ms n2 loses n1".into());
-    assert_eq!(world.told(1_000), expected);
+    assert_eq!(world.log_lines(1_000), expected);
     world.assert_fates();
 }
 
-/// What a host says when it is back is on another stream, behind the old one; each end is told of
-/// each stream that is no more.
+/// A restarted host opens a new stream. The peer receives one disconnect for each closed stream.
 #[test]
-fn a_host_that_is_back_speaks_after_what_it_said_before() {
+fn messages_after_a_restart_arrive_after_those_of_the_old_stream() {
     let mut world = World::of_streams(2, |_| {});
     let clog = world.inject(5, Fault::Clog(vec![(N1, N2)].into()));
     for value in 0..2 {
@@ -81,7 +81,7 @@ fn a_host_that_is_back_speaks_after_what_it_said_before() {
         world.say(then, (N1, N2), value, 1, 10);
         let stop = world.inject(then, Fault::Stop(N1));
         world.release(then + 10, stop);
-        // It goes to a connection that is no more.
+        // This message uses the closed stream and is lost.
         world.say(then + 20, (N2, N1), 7, 1, 10);
     }
     world.say(110, (N1, N2), 2, 1, 10).release(200, clog);
@@ -92,22 +92,23 @@ fn a_host_that_is_back_speaks_after_what_it_said_before() {
         "201ms n2 loses n1",
         "201ms n2 has 2",
     ];
-    assert_eq!(world.told(1_000), expected);
+    assert_eq!(world.log_lines(1_000), expected);
     world.say(1_000, (N2, N1), 8, 1, 10);
-    assert_eq!(world.told(2_000), ["1001ms n1 has 8"]);
+    assert_eq!(world.log_lines(2_000), ["1001ms n1 has 8"]);
     assert_eq!(world.sim.messages().lost, 2);
     world.assert_fates();
 }
 
-/// A cut of `dead_link` ends this too, and so does a crash of the host that has come back.
+/// The stream of a stopped host loses its pending messages if a cut lasts for `dead_link`, or if
+/// the host restarts and crashes.
 #[test]
-fn what_lingers_is_lost_with_its_link_or_its_machine() {
+fn a_long_cut_or_a_crash_ends_a_lingering_stream() {
     let cut = || Fault::Cut(vec![(N1, N2)].into());
     let mut world = World::of_streams(2, |_| {});
     world.inject(5, cut());
     world.say(10, (N1, N2), 1, 1, 10);
     world.inject(10, Fault::Stop(N1));
-    assert_eq!(world.told(60_000), ["10010ms n2 loses n1"]);
+    assert_eq!(world.log_lines(60_000), ["10010ms n2 loses n1"]);
     assert_eq!(world.sim.messages().cut, 1);
     world.assert_fates();
 
@@ -118,6 +119,6 @@ fn what_lingers_is_lost_with_its_link_or_its_machine() {
     world.release(20, stop);
     world.inject(30, Fault::Crash(N1, None));
     world.release(40, hold);
-    assert_eq!(world.told(60_000), ["41ms n2 loses n1"]);
+    assert_eq!(world.log_lines(60_000), ["41ms n2 loses n1"]);
     world.assert_fates();
 }

@@ -1,4 +1,4 @@
-//! Ordered streams: what they promise, when they break, and who is told.
+//! Ordered streams: delivery guarantees, breaks and disconnect notifications.
 
 use std::rc::Rc;
 
@@ -7,7 +7,7 @@ use seedbed_sim::{
     STREAM_BROKEN, Shaping, StreamConfig, Transport,
 };
 
-use crate::talker::{Habits, Heard, MILLISECOND, N1, N2, N3, Order, World, at, ms};
+use crate::talker::{Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms};
 
 const LINK: (NodeId, NodeId) = (N1, N2);
 
@@ -15,9 +15,9 @@ fn both_ways() -> Vec<(NodeId, NodeId)> {
     vec![(N1, N2), (N2, N1)]
 }
 
-/// What is lost is sent again when the fault that lost it ends; what follows waits for it.
+/// The stream retransmits the message when the loss fault ends.
 #[test]
-fn a_lost_message_is_late_and_holds_up_what_follows() {
+fn a_lost_message_is_retransmitted_and_blocks_later_messages() {
     let mut world = World::of_streams(3, |_| {});
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let hold = world.inject(0, Fault::Shape(vec![LINK].into(), always));
@@ -27,14 +27,13 @@ fn a_lost_message_is_late_and_holds_up_what_follows() {
     world.say(800, LINK, 3, 1, 10);
     let expected =
         ["12ms n1 has 7", "12ms n3 has 8", "701ms n2 has 1", "701ms n2 has 2", "801ms n2 has 3"];
-    assert_eq!(world.told(5_000), expected);
+    assert_eq!(world.log_lines(5_000), expected);
     let messages = world.sim.messages();
     assert_eq!((messages.sent, messages.delivered, messages.lost), (5, 5, 0));
 }
 
-/// The time-out doubles each time that a message is lost.
 #[test]
-fn what_is_lost_again_waits_twice_as_long() {
+fn the_retransmission_timeout_doubles_after_each_loss() {
     let mut world = World::of_streams(2, |config| {
         config.network.everywhere.loss = Chance::from_ratio(1, 2);
     });
@@ -52,10 +51,9 @@ fn what_is_lost_again_waits_twice_as_long() {
     assert!(late.len() >= 4 && expected.starts_with(&late), "{late:?}");
 }
 
-/// When kinds are carried again, or some links are shaped no more, what was lost does not sit out
-/// a pause that has doubled many times.
+/// When a `CutKinds` or `Shape` fault ends, the stream retransmits at once.
 #[test]
-fn a_heal_ends_the_pause() {
+fn a_heal_ends_the_retransmission_backoff() {
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let told = |fault: &Fault, heal: fn(&mut World, HoldId)| {
         let mut world = World::of_streams(2, |_| {});
@@ -63,7 +61,7 @@ fn a_heal_ends_the_pause() {
         world.say(5, LINK, 1, 2, 10);
         world.stop_at(6_500);
         heal(&mut world, hold);
-        world.told(60_000)
+        world.log_lines(60_000)
     };
     for fault in
         [Fault::CutKinds(both_ways().into(), vec![0]), Fault::Shape(both_ways().into(), always)]
@@ -74,19 +72,18 @@ fn a_heal_ends_the_pause() {
     }
 }
 
-/// The end of one fault is no news if another goes on: the stream breaks when it would have.
 #[test]
-fn the_end_of_another_fault_does_not_put_off_the_break() {
+fn ending_one_of_two_faults_does_not_postpone_the_break() {
     let always = || Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let mut world = World::of_streams(2, |_| {});
     world.inject(0, Fault::Shape(vec![LINK].into(), always()));
     let other = world.inject(0, Fault::Shape(vec![LINK].into(), always()));
     world.say(5, LINK, 1, 1, 10);
     world.release(6_500, other);
-    assert_eq!(world.told(60_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
+    assert_eq!(world.log_lines(60_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
 }
 
-/// A stream that is about to break tries once more: its link may be free by then.
+/// The link may have recovered since the last attempt.
 #[test]
 fn a_stream_tries_once_more_before_it_breaks() {
     let mut world = World::of_streams(2, |config| {
@@ -97,13 +94,13 @@ fn a_stream_tries_once_more_before_it_breaks() {
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
     world.inject(0, Fault::Message(rule));
     world.say(10, LINK, 1, 1, 10);
-    assert_eq!(world.told(1_000), ["111ms n2 has 1"]);
+    assert_eq!(world.log_lines(1_000), ["111ms n2 has 1"]);
     assert_eq!(reached(&world), None);
 }
 
-/// A datagram's latency is a stream's, unless it has to wait for an earlier one.
+/// A stream message has the same latency as a datagram, unless it waits for an earlier message.
 #[test]
-fn latencies_are_as_before_and_order_is_kept() {
+fn a_stream_keeps_order_with_the_same_sampled_latencies() {
     let run = |transport: Transport| {
         let mut world = World::new(2, |config| {
             config.network.transport = transport;
@@ -122,7 +119,7 @@ fn latencies_are_as_before_and_order_is_kept() {
         heard
     };
     let mut datagrams = run(Transport::Datagram);
-    assert!(!datagrams.is_sorted(), "datagrams overtake each other");
+    assert!(!datagrams.is_sorted(), "some datagrams must be reordered");
     datagrams.sort_unstable();
     let streamed = run(Transport::Stream(StreamConfig::default()));
     let mut latest = 0;
@@ -133,10 +130,10 @@ fn latencies_are_as_before_and_order_is_kept() {
     assert_eq!(streamed, expected.collect::<Vec<_>>());
 }
 
-/// What is lost, changed, led astray, doubled or held back does not show; faults that could only
-/// double have no effect.
+/// A stream masks loss, corruption, misdirection, duplication and reordering. A fault that only
+/// duplicates has no effect.
 #[test]
-fn a_stream_is_whole_whatever_the_network_does() {
+fn a_stream_masks_message_faults() {
     let mut world = World::of_streams(3, |config| {
         let it = &mut config.network.everywhere;
         it.loss = Chance::from_ratio(1, 20);
@@ -152,7 +149,7 @@ fn a_stream_is_whole_whatever_the_network_does() {
     let doubled = world.inject(0, Fault::Message(nth(1, MessageAction::Duplicate)));
     let lost = world.inject(0, Fault::Message(nth(3, MessageAction::Lose)));
     world.say(0, LINK, 0, 2_000, 10);
-    // The third message was lost once, whatever the chance has done to it.
+    // The rule drops the third message once, regardless of random loss.
     assert!(world.values(150, N2).len() < 3);
     assert_eq!(world.values(600_000, N2).last(), Some(&1_999));
     assert!(world.sim.rule_met(lost) && !world.sim.rule_met(doubled));
@@ -169,11 +166,11 @@ fn a_short_cut_only_delays() {
     let hold = world.inject(10, Fault::Cut(both_ways().into()));
     world.say(20, LINK, 1, 3, 10);
     let second = world.inject(5_000, Fault::Cut(vec![LINK].into()));
-    assert_eq!(world.told(10_000), ["1ms n2 has 0"]);
+    assert_eq!(world.log_lines(10_000), ["1ms n2 has 0"]);
     world.release(10_001, hold);
     world.release(10_009, second);
     let expected = ["10010ms n2 has 1", "10010ms n2 has 2", "10010ms n2 has 3"];
-    assert_eq!(world.told(60_000), expected);
+    assert_eq!(world.log_lines(60_000), expected);
     assert_eq!(world.sim.messages().cut, 0);
     assert_eq!(reached(&world), None);
 }
@@ -183,8 +180,8 @@ fn reached(world: &World) -> Option<u64> {
     broken.unwrap().1.map(|time| time.nanos() / MILLISECOND)
 }
 
-/// A cut of `dead_link` breaks the stream: what it held is lost, both ends are told once, and the
-/// next message opens a new one.
+/// A cut that lasts for `dead_link` breaks the stream. Pending messages are lost, each end receives
+/// one disconnect, and the next message opens a new stream.
 #[test]
 fn a_long_cut_breaks_the_stream() {
     let mut world = World::of_streams(3, |_| {});
@@ -192,20 +189,20 @@ fn a_long_cut_breaks_the_stream() {
     let hold = world.inject(10, Fault::Cut(vec![LINK].into()));
     world.say(20, LINK, 1, 3, 10).say(20, (N2, N1), 9, 1, 10);
     let expected = ["1ms n2 has 0", "1ms n3 has 5", "21ms n1 has 9"];
-    assert_eq!(world.told(10_009), expected);
+    assert_eq!(world.log_lines(10_009), expected);
     assert_eq!(reached(&world), None);
-    assert_eq!(world.told(10_020), ["10010ms n1 loses n2", "10010ms n2 loses n1"]);
+    assert_eq!(world.log_lines(10_020), ["10010ms n1 loses n2", "10010ms n2 loses n1"]);
     assert_eq!(reached(&world), Some(10_010));
     assert_eq!(world.sim.messages().cut, 3);
     world.release(11_000, hold);
     world.say(12_000, LINK, 4, 1, 10).say(12_000, (N2, N1), 6, 1, 10);
-    assert_eq!(world.told(60_000), ["12001ms n2 has 4", "12001ms n1 has 6"]);
+    assert_eq!(world.log_lines(60_000), ["12001ms n2 has 4", "12001ms n1 has 6"]);
     world.assert_fates();
 }
 
-/// What was under way when the stream broke never arrives, in neither direction.
+/// This includes the direction that is not cut.
 #[test]
-fn what_was_under_way_is_gone() {
+fn a_break_drops_messages_in_flight() {
     let slow = Distribution::Constant(20_000 * MILLISECOND);
     let mut world = World::of_streams(2, |config| {
         let link = LinkConfig { latency: slow, ..config.network.everywhere.clone() };
@@ -214,55 +211,55 @@ fn what_was_under_way_is_gone() {
     world.say(0, (N2, N1), 0, 5, 10);
     let hold = world.inject(10, Fault::Cut(vec![LINK].into()));
     world.say(12_000, (N2, N1), 5, 1, 10).release(12_000, hold);
-    assert_eq!(world.told(20_000), ["10010ms n1 loses n2", "10010ms n2 loses n1"]);
-    assert_eq!(world.told(40_000), ["32000ms n1 has 5"], "and the new stream owes nothing");
+    assert_eq!(world.log_lines(20_000), ["10010ms n1 loses n2", "10010ms n2 loses n1"]);
+    assert_eq!(world.log_lines(40_000), ["32000ms n1 has 5"], "old messages must not arrive");
     let messages = world.sim.messages();
     assert_eq!((messages.lost, messages.cut, messages.delivered), (5, 0, 1));
 }
 
-/// A stream that opens into a cut has its whole `dead_link` from then on.
+/// The `dead_link` timeout starts when the stream opens, not when the cut starts.
 #[test]
-fn a_stream_that_opens_into_a_cut_breaks_later() {
+fn a_stream_opened_during_a_cut_gets_the_full_timeout() {
     let mut world = World::of_streams(2, |config| {
         config.network.transport =
             Transport::Stream(StreamConfig { dead_link: ms(500), ..StreamConfig::default() });
     });
     let hold = world.inject(0, Fault::Cut(vec![(N2, N1)].into()));
     world.say(300, LINK, 0, 1, 10);
-    assert_eq!(world.told(799), ["301ms n2 has 0"]);
-    assert_eq!(world.told(810), ["800ms n1 loses n2", "800ms n2 loses n1"]);
-    // Opened again, and cut for another 100 ms, which it bears.
+    assert_eq!(world.log_lines(799), ["301ms n2 has 0"]);
+    assert_eq!(world.log_lines(810), ["800ms n1 loses n2", "800ms n2 loses n1"]);
+    // The new stream is cut for only 100 ms, so it survives.
     world.say(1_000, LINK, 2, 1, 10).release(1_100, hold);
-    assert_eq!(world.told(5_000), ["1001ms n2 has 2"]);
+    assert_eq!(world.log_lines(5_000), ["1001ms n2 has 2"]);
 }
 
-/// A message that is lost again and again for `dead_link` breaks the stream too.
+/// The stream breaks when retransmissions have failed for `dead_link`.
 #[test]
 fn a_link_that_loses_everything_breaks_the_stream() {
     let mut world = World::of_streams(2, |_| {});
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     world.inject(0, Fault::Shape(vec![LINK].into(), always));
     world.say(5, LINK, 0, 2, 10);
-    assert_eq!(world.told(30_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
+    assert_eq!(world.log_lines(30_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
     assert_eq!(world.sim.messages().lost, 2);
     world.assert_fates();
 }
 
-/// A clog holds a stream as long as it likes; a pause is not even noticed.
+/// Both faults last much longer than `dead_link`.
 #[test]
-fn clogs_and_pauses_do_not_break() {
+fn clogs_and_pauses_do_not_break_a_stream() {
     let mut world = World::of_streams(2, |config| config.inbox = 2);
     let clog = world.inject(0, Fault::Clog(both_ways().into()));
     let pause = world.inject(0, Fault::Pause(N2));
     world.say(5, LINK, 0, 5, 10).release(50_000, clog);
     world.release(90_000, pause);
     let expected: Vec<_> = (0..5).map(|value| format!("90000ms n2 has {value}")).collect();
-    assert_eq!(world.told(100_000), expected, "and nothing is dropped from its inbox");
+    assert_eq!(world.log_lines(100_000), expected, "a full inbox must not drop stream messages");
 }
 
-/// A crash breaks the stream at once. Its machine says so: the news takes the mean latency.
+/// A crash breaks the stream at once. The disconnect reaches the peer after the mean latency.
 #[test]
-fn a_crash_is_told_one_latency_later() {
+fn a_crash_is_reported_one_latency_later() {
     let mut world = World::of_streams(3, |config| {
         let slow = Distribution::Constant(30 * MILLISECOND);
         let link = LinkConfig { latency: slow, ..config.network.everywhere.clone() };
@@ -270,30 +267,30 @@ fn a_crash_is_told_one_latency_later() {
             vec![(vec![(N2, N1)].into(), link.clone()), (vec![(N1, N2)].into(), link)];
     });
     world.say(0, LINK, 0, 1, 10).say(20, (N2, N1), 1, 1, 10).say(20, LINK, 2, 1, 10);
-    assert_eq!(world.told(35), ["30ms n2 has 0"]);
+    assert_eq!(world.log_lines(35), ["30ms n2 has 0"]);
     let hold = world.inject(40, Fault::Crash(N2, None));
     assert_eq!(reached(&world), Some(40));
-    // n1 does not know yet; n3 never talked to n2.
+    // n1 has not received the disconnect yet. n3 has no stream to n2, so it receives none.
     world.say(60, LINK, 3, 1, 10).release(65, hold);
     world.say(68, (N2, N1), 4, 1, 10).say(75, LINK, 5, 1, 10);
     let expected = ["70ms n1 loses n2", "98ms n1 has 4", "105ms n2 has 5"];
-    assert_eq!(world.told(1_000), expected);
+    assert_eq!(world.log_lines(1_000), expected);
     let messages = world.sim.messages();
     assert_eq!((messages.lost, messages.host_down, messages.delivered), (3, 0, 3));
     world.assert_fates();
 }
 
-/// The news of a crash waits for a cut to be mended, or for `dead_link`.
+/// The disconnect waits until the cut ends or `dead_link` expires.
 #[test]
-fn the_news_of_a_crash_is_held_by_a_cut() {
-    let told = |mended: u64| {
+fn a_cut_delays_the_disconnect_after_a_crash() {
+    let told = |cut_end: u64| {
         let mut world = World::of_streams(2, |_| {});
         world.say(0, LINK, 0, 1, 10);
         let cut = world.inject(10, Fault::Cut(both_ways().into()));
         let crash = world.inject(20, Fault::Crash(N2, None));
         world.release(30, crash);
-        world.release(mended, cut);
-        world.told(60_000)
+        world.release(cut_end, cut);
+        world.log_lines(60_000)
     };
     assert_eq!(told(9_000), ["1ms n2 has 0", "9001ms n1 loses n2"]);
     assert_eq!(told(11_000), ["1ms n2 has 0", "10010ms n1 loses n2"]);
@@ -301,21 +298,20 @@ fn the_news_of_a_crash_is_held_by_a_cut() {
 
 /// Sending to a host that is down reports an error one round trip later.
 #[test]
-fn a_host_that_is_down_refuses() {
+fn a_host_that_is_down_refuses_connections() {
     let mut world = World::of_streams(2, |_| {});
     world.inject(0, Fault::Crash(N2, None));
     world.say(10, LINK, 0, 2, 10);
-    assert_eq!(world.told(100), ["12ms n1 loses n2"]);
+    assert_eq!(world.log_lines(100), ["12ms n1 loses n2"]);
     let messages = world.sim.messages();
     assert_eq!((messages.host_down, messages.lost), (1, 1));
-    assert_eq!(reached(&world), None, "there was none to break");
+    assert_eq!(reached(&world), None, "a refused connection must not count as a break");
 }
 
-/// A node that is told may speak at once, and is heard, on the new stream.
 #[test]
-fn whoever_is_told_may_connect_again_at_once() {
-    let habits = Habits { reconnect: Some(77), ..Habits::default() };
-    let mut world = World::with_habits(2, habits, |config| {
+fn a_node_can_reconnect_from_on_disconnect() {
+    let params = TalkerParams { reconnect: Some(77), ..TalkerParams::default() };
+    let mut world = World::with_params(2, params, |config| {
         config.network.transport = Transport::Stream(StreamConfig::default());
     });
     world.say(0, LINK, 0, 1, 10);
@@ -333,12 +329,12 @@ fn whoever_is_told_may_connect_again_at_once() {
         "30006ms n2 has 77",
         "30006ms n1 has 77",
     ];
-    assert_eq!(world.told(60_000), expected);
+    assert_eq!(world.log_lines(60_000), expected);
 }
 
-/// The news waits behind what the host has to do first, and what it says until it is told is lost.
+/// Messages that the host sends before it handles the disconnect are lost.
 #[test]
-fn the_news_waits_like_a_message() {
+fn a_disconnect_waits_for_a_busy_or_paused_host() {
     let mut world = World::of_streams(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
     world.inject(10, Fault::Cut(vec![LINK].into()));
@@ -346,11 +342,10 @@ fn the_news_waits_like_a_message() {
     let pause = world.inject(10_008, Fault::Pause(N2));
     world.release(11_000, pause);
     let expected = ["1ms n2 has 0", "10055ms n1 loses n2", "11000ms n2 loses n1"];
-    assert_eq!(world.told(60_000), expected);
+    assert_eq!(world.log_lines(60_000), expected);
     assert_eq!(world.sim.messages().lost, 1);
 }
 
-/// Datagrams are lost without a word, whatever happens.
 #[test]
 fn a_datagram_is_never_reported_lost() {
     let mut world = World::new(2, |_| {});
@@ -358,13 +353,13 @@ fn a_datagram_is_never_reported_lost() {
     world.inject(10, Fault::Cut(both_ways().into()));
     world.say(11, LINK, 1, 1, 10);
     world.inject(20_000, Fault::Crash(N2, None));
-    assert_eq!(world.told(60_000), ["1ms n2 has 0"]);
+    assert_eq!(world.log_lines(60_000), ["1ms n2 has 0"]);
     assert!(world.sim.milestones().all(|(name, ..)| name != STREAM_BROKEN));
 }
 
-/// On a link that carries only so much, a stream waits for room instead of losing.
+/// A full queue causes backpressure instead of loss.
 #[test]
-fn a_stream_waits_for_room() {
+fn a_stream_waits_for_queue_space() {
     let mut world = World::of_streams(2, |config| {
         config.network.everywhere.capacity =
             Capacity { bandwidth: Some(1_000_000), queue: Some(500), ..Capacity::default() };
@@ -374,16 +369,16 @@ fn a_stream_waits_for_room() {
     let expected =
         (0..1_000).map(|value| ((value + 2) * MILLISECOND, N2, Heard::Word { from: N1, value }));
     assert_eq!(seen, expected.collect::<Vec<_>>());
-    // A break takes what waits for room and what waits in the queue.
+    // A break drops both the queued messages and those that wait for queue space.
     world.say(10_000, LINK, 0, 100, 125);
     world.inject(10_002, Fault::Crash(N1, None));
-    let seen = world.told(20_000);
+    let seen = world.log_lines(20_000);
     assert_eq!(seen[seen.len() - 1], "10003ms n2 loses n1");
     assert!(seen.len() <= 3, "{seen:?}");
     world.assert_fates();
 }
 
-/// The same run twice is the same; another `dead_link` is another run; and the news is an event.
+/// The digest is reproducible and depends on `dead_link`. Each disconnect counts as an event.
 #[test]
 fn breaks_are_in_the_digest() {
     let run = |dead_link: u64| {
@@ -401,21 +396,19 @@ fn breaks_are_in_the_digest() {
     assert_eq!(run(100).0, run(6_000).0 + 2);
 }
 
-/// A desk can tell a node.
 #[test]
-fn a_desk_tells_a_node() {
-    let habits = Rc::new(Habits { reconnect: Some(3), ..Habits::default() });
-    let mut desk =
-        seedbed_sim::testing::NodeHarness::<crate::talker::Talker>::new(N1, 2, habits, 0);
-    desk.boot();
-    assert_eq!(desk.disconnect(N2).len(), 1);
-    assert_eq!(at(0), desk.now());
+fn the_node_harness_delivers_disconnects() {
+    let params = Rc::new(TalkerParams { reconnect: Some(3), ..TalkerParams::default() });
+    let mut harness =
+        seedbed_sim::testing::NodeHarness::<crate::talker::Talker>::new(N1, 2, params, 0);
+    harness.boot();
+    assert_eq!(harness.disconnect(N2).len(), 1);
+    assert_eq!(at(0), harness.now());
 }
 
-/// A message that was lost and is sent again when its link is let go is still the same message: a
-/// rule has counted it, and the chance that took it is not drawn again.
+/// The end of a clog retransmits the lost message. Rules must not count it a second time.
 #[test]
-fn letting_a_link_go_is_not_a_first_attempt() {
+fn a_retransmission_after_a_clog_is_not_a_new_message() {
     let mut world = World::of_streams(2, |_| {});
     let rule = |nth| MessageRule {
         from: vec![],
@@ -429,9 +422,9 @@ fn letting_a_link_go_is_not_a_first_attempt() {
     world.say(10, LINK, 1, 1, 10);
     let clog = world.inject(50, Fault::Clog(vec![LINK].into()));
     world.release(100, clog);
-    assert_eq!(world.told(150), ["101ms n2 has 1"]);
+    assert_eq!(world.log_lines(150), ["101ms n2 has 1"]);
     assert!(!world.sim.rule_met(second));
     world.say(200, LINK, 2, 1, 10);
-    assert_eq!(world.told(1_000), ["401ms n2 has 2"]);
+    assert_eq!(world.log_lines(1_000), ["401ms n2 has 2"]);
     assert!(world.sim.rule_met(second));
 }

@@ -1,5 +1,4 @@
-//! A node that says what it is ordered to, in messages of a given size, and writes down what it
-//! hears and when.
+//! A test node that sends messages of a given size on request, and logs the events it receives.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -27,7 +26,7 @@ pub const fn at(millis: u64) -> SimTime {
     SimTime::from_nanos(millis * MILLISECOND)
 }
 
-/// A numbered message that is as long as it says.
+/// A numbered message with a declared size.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Word {
     pub value: u64,
@@ -48,18 +47,18 @@ impl Message for Word {
     }
 }
 
-/// What a talker is ordered to do.
+/// A request to a [`Talker`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Order {
-    /// Say the numbers from `first` on, `count` of them.
+    /// Send `count` messages with consecutive values, starting at `first`.
     Say { to: NodeId, first: u64, count: u64, bytes: u64 },
     /// Block for this many milliseconds, then send a message.
     WorkAndSay(u64, NodeId),
-    /// Answer a client.
+    /// Reply to the client.
     Answer,
 }
 
-/// Orders, by clients and operators.
+/// The service that accepts an [`Order`].
 pub struct Orders;
 
 impl Service for Orders {
@@ -69,20 +68,20 @@ impl Service for Orders {
     type Item = u64;
 }
 
-/// What a talker hears.
+/// An event that a [`Talker`] logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Heard {
     Word { from: NodeId, value: u64 },
     Disconnect { peer: NodeId },
 }
 
-/// When, who, what.
+/// Entries of (time in nanoseconds, receiver, event).
 pub type Log = Rc<RefCell<Vec<(u64, NodeId, Heard)>>>;
 
-/// The params of a talker: where it writes, and a number with which it answers a word and a
-/// disconnect, if any.
+/// The params of a [`Talker`]: its log, whether it echoes messages, and the value that it sends
+/// after a disconnect, if any.
 #[derive(Default)]
-pub struct Habits {
+pub struct TalkerParams {
     pub log: Log,
     pub echo: bool,
     pub reconnect: Option<u64>,
@@ -91,13 +90,13 @@ pub struct Habits {
 #[derive(Serialize)]
 pub struct Talker {
     #[serde(skip)]
-    habits: Rc<Habits>,
+    params: Rc<TalkerParams>,
 }
 
 impl Talker {
     fn note(&self, ctx: &Context<'_, Self>, heard: Heard) {
         let now = ctx.elapsed().as_nanos() as u64;
-        self.habits.log.borrow_mut().push((now, ctx.me(), heard));
+        self.params.log.borrow_mut().push((now, ctx.me(), heard));
     }
 }
 
@@ -105,15 +104,15 @@ impl Node for Talker {
     type Service = Orders;
     type Message = Word;
     type Timer = ();
-    type Params = Rc<Habits>;
+    type Params = Rc<TalkerParams>;
 
-    fn boot(_: &mut Context<'_, Self>, habits: &Rc<Habits>) -> Self {
-        Talker { habits: habits.clone() }
+    fn boot(_: &mut Context<'_, Self>, params: &Rc<TalkerParams>) -> Self {
+        Talker { params: params.clone() }
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, word: Word) {
         self.note(ctx, Heard::Word { from, value: word.value });
-        if self.habits.echo && word.value < 1_000_000 {
+        if self.params.echo && word.value < 1_000_000 {
             ctx.send(from, Word { value: word.value + 1_000_000, bytes: word.bytes });
         }
     }
@@ -137,13 +136,13 @@ impl Node for Talker {
 
     fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
         self.note(ctx, Heard::Disconnect { peer });
-        if let Some(value) = self.habits.reconnect {
+        if let Some(value) = self.params.reconnect {
             ctx.send(peer, Word { value, bytes: 10 });
         }
     }
 }
 
-/// A client that asks once.
+/// A client that sends one request.
 pub struct Asker;
 
 impl Workload<Orders> for Asker {
@@ -160,29 +159,29 @@ impl Workload<Orders> for Asker {
     }
 }
 
-/// A run of talkers.
+/// A simulation of [`Talker`] nodes.
 pub struct World {
     pub sim: Sim<Talker>,
     pub log: Log,
 }
 
 impl World {
-    /// `count` talkers that boot together, with a latency of 1 ms and nothing else to it.
+    /// Creates `count` hosts that boot together, with reliable links and a latency of 1 ms.
     pub fn new(count: u32, tune: impl FnOnce(&mut Config)) -> World {
-        World::with_habits(count, Habits::default(), tune)
+        World::with_params(count, TalkerParams::default(), tune)
     }
 
-    pub fn with_habits(count: u32, habits: Habits, tune: impl FnOnce(&mut Config)) -> World {
-        let log = habits.log.clone();
+    pub fn with_params(count: u32, params: TalkerParams, tune: impl FnOnce(&mut Config)) -> World {
+        let log = params.log.clone();
         let mut config = Config::new(5, count);
         config.boot_spread = Duration::ZERO;
         config.network.everywhere =
             LinkConfig { latency: Distribution::Constant(MILLISECOND), ..LinkConfig::default() };
         tune(&mut config);
-        World { sim: Sim::new(config, Rc::new(habits)), log }
+        World { sim: Sim::new(config, Rc::new(params)), log }
     }
 
-    /// The same over streams.
+    /// Like [`World::new`], with the stream transport.
     pub fn of_streams(count: u32, tune: impl FnOnce(&mut Config)) -> World {
         World::new(count, |config| {
             config.network.transport = Transport::Stream(StreamConfig::default());
@@ -190,14 +189,14 @@ impl World {
         })
     }
 
-    /// Comes back at `millis`.
+    /// Runs until `millis`.
     pub fn stop_at(&mut self, millis: u64) -> &mut Sim<Talker> {
         self.sim.wake_at(at(millis), 0);
         assert_eq!(self.sim.run(at(millis)), Stop::Wake(0), "{:?}", self.sim.violations());
         &mut self.sim
     }
 
-    /// Orders a host to say numbers at `millis`.
+    /// Submits an [`Order::Say`] to `from` at `millis`.
     pub fn say(
         &mut self,
         millis: u64,
@@ -212,21 +211,22 @@ impl World {
     }
 
     pub fn inject(&mut self, millis: u64, fault: Fault) -> HoldId {
-        self.stop_at(millis).inject(fault).expect("a fault that takes effect")
+        self.stop_at(millis).inject(fault).expect("the fault must take effect")
     }
 
     pub fn release(&mut self, millis: u64, hold: HoldId) {
         self.stop_at(millis).release(hold);
     }
 
-    /// What was heard since the last time, through `millis`.
+    /// Runs until `millis` and drains the log.
     pub fn heard(&mut self, millis: u64) -> Vec<(u64, NodeId, Heard)> {
         self.stop_at(millis);
         self.log.take()
     }
 
-    /// The same as text: `6ms n2 has 1`, `7ms n2 loses n1`, in microseconds where those are needed.
-    pub fn told(&mut self, millis: u64) -> Vec<String> {
+    /// Like [`World::heard`], as text: `6ms n2 has 1` for a message, `7ms n2 loses n1` for a
+    /// disconnect. Fractional milliseconds are shown as microseconds.
+    pub fn log_lines(&mut self, millis: u64) -> Vec<String> {
         let lines = self.heard(millis).into_iter().map(|(nanos, host, heard)| {
             let when = match nanos % MILLISECOND {
                 0 => format!("{}ms", nanos / MILLISECOND),
@@ -240,7 +240,7 @@ impl World {
         lines.collect()
     }
 
-    /// The numbers that `host` heard, in order, through `millis`.
+    /// Like [`World::heard`], but returns only the values that `host` received.
     pub fn values(&mut self, millis: u64, host: NodeId) -> Vec<u64> {
         let heard = self.heard(millis).into_iter().filter(|(_, who, _)| *who == host);
         let words = heard.filter_map(|(_, _, heard)| match heard {
@@ -250,7 +250,7 @@ impl World {
         words.collect()
     }
 
-    /// Every message has exactly one fate.
+    /// Asserts that the outcome counters add up to the number of messages.
     pub fn assert_fates(&self) {
         let messages = self.sim.messages();
         let fates = messages.delivered

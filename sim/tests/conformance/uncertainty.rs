@@ -1,4 +1,4 @@
-//! Clocks that know how far off they may be.
+//! Clocks with an uncertainty interval, as in Spanner's TrueTime.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -9,11 +9,11 @@ use seedbed_sim::{ClockFault, Fault};
 
 use crate::puppet::{N1, World, ms};
 
-/// As in the paper: polls 30 s apart, 200 ppm, 1 ms to the time masters.
+/// The values from the Spanner paper: a poll every 30 s, 200 ppm drift and 1 ms error.
 const SPANNER: Uncertainty =
     Uncertainty { poll: Duration::from_secs(30), drift_bound_ppm: 200, error: ms(1) };
 
-/// The width of an interval, and how far the true time is from its middle, in nanoseconds.
+/// The half-width of an interval, and the offset of its midpoint from the true time.
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     half_ns: i64,
@@ -26,8 +26,8 @@ impl Seen {
     }
 }
 
-/// Reads the clock of one host every 100 ms for ten minutes, while it drifts or worse.
-fn readings(drift_ppm: i64, seed: u64, spoil: Option<(u64, ClockFault)>) -> Vec<Seen> {
+/// Reads a clock every 100 ms for ten minutes. Optionally injects a fault at a given millisecond.
+fn readings(drift_ppm: i64, seed: u64, injected: Option<(u64, ClockFault)>) -> Vec<Seen> {
     let seen = Rc::new(RefCell::new(Vec::new()));
     let out = seen.clone();
     let mut world = World::tuned(
@@ -48,7 +48,7 @@ fn readings(drift_ppm: i64, seed: u64, spoil: Option<(u64, ClockFault)>) -> Vec<
         },
     );
     for tenth in 1..6_000 {
-        if let Some((_, fault)) = spoil.filter(|(millis, _)| *millis == tenth * 100) {
+        if let Some((_, fault)) = injected.filter(|(millis, _)| *millis == tenth * 100) {
             world.stop_at(tenth * 100).inject(Fault::Clock(N1, fault)).unwrap();
         }
         world.order_at(tenth * 100, N1, tenth * 100);
@@ -57,13 +57,13 @@ fn readings(drift_ppm: i64, seed: u64, spoil: Option<(u64, ClockFault)>) -> Vec<
     seen.take()
 }
 
-/// The uncertainty is a sawtooth: 1 ms after each poll, and 200 us more for each second since.
+/// The uncertainty is 1 ms after each poll and grows by 200 us per second.
 #[test]
 fn the_uncertainty_is_a_sawtooth() {
     let seen = readings(0, 3, None);
     let teeth: Vec<usize> =
         (1..seen.len()).filter(|index| seen[*index].half_ns < seen[index - 1].half_ns).collect();
-    assert_eq!(teeth.len(), 20, "a poll every 30 s in ten minutes");
+    assert_eq!(teeth.len(), 20, "expected a poll every 30 s for ten minutes");
     assert!(teeth.windows(2).all(|pair| pair[1] - pair[0] == 300), "{teeth:?}");
     for pair in seen.windows(2) {
         let grows = pair[1].half_ns - pair[0].half_ns;
@@ -75,16 +75,15 @@ fn the_uncertainty_is_a_sawtooth() {
     );
     assert!((1_000_000..1_020_100).contains(&least), "{least}");
     assert!((6_980_000..=7_002_000).contains(&most), "{most}");
-    // Each poll leaves its own error, between the two signs.
+    // Each poll draws a new error, which may be positive or negative.
     let errors: Vec<i64> = teeth.iter().map(|index| seen[*index].off_ns).collect();
     assert!(errors.iter().all(|error| error.abs() <= 1_000_000), "{errors:?}");
     assert!(errors.iter().any(|error| *error > 300_000), "{errors:?}");
     assert!(errors.iter().any(|error| *error < -300_000), "{errors:?}");
 }
 
-/// The true time lies within as long as the drift is within the bound.
 #[test]
-fn the_true_time_lies_within() {
+fn the_interval_contains_the_true_time_if_drift_is_within_the_bound() {
     for drift_ppm in [-200, -199, -50, 0, 120, 200] {
         for seed in 0..5 {
             let seen = readings(drift_ppm, seed, None);
@@ -94,9 +93,9 @@ fn the_true_time_lies_within() {
     }
 }
 
-/// A clock that drifts by more breaks its promise, until a poll sets it right.
+/// Each poll corrects the clock, so only some readings are wrong.
 #[test]
-fn a_drift_beyond_the_bound_breaks_the_promise() {
+fn the_interval_misses_the_true_time_if_drift_exceeds_the_bound() {
     for drift_ppm in [-600, 600] {
         let seen = readings(drift_ppm, 1, None);
         let broken = seen.iter().filter(|seen| !seen.holds()).count();
@@ -107,13 +106,14 @@ fn a_drift_beyond_the_bound_breaks_the_promise() {
     assert!(seen.iter().any(|seen| !seen.holds()));
 }
 
-/// So does a step, until the next poll; a strobe does whenever it is out.
+/// A step invalidates the interval until the next poll. A strobe invalidates it whenever the offset
+/// applies.
 #[test]
 fn a_step_lasts_until_the_next_poll() {
     let seen = readings(0, 2, Some((60_000, ClockFault::Step(50_000_000))));
     let broken = seen.iter().filter(|seen| !seen.holds()).count();
     assert!((1..=300).contains(&broken), "{broken}");
-    assert!(seen[599..599 + broken].iter().all(|seen| !seen.holds()), "then a poll came");
+    assert!(seen[599..599 + broken].iter().all(|seen| !seen.holds()), "must be contiguous");
     let strobe = ClockFault::Strobe { by_ns: 50_000_000, period: Duration::from_secs(1) };
     let seen = readings(0, 2, Some((60_000, strobe)));
     for (index, seen) in seen.iter().enumerate().skip(599) {
@@ -121,9 +121,9 @@ fn a_step_lasts_until_the_next_poll() {
     }
 }
 
-/// A frozen clock believes that it is as right as it was; some time after it goes on it is polled.
+/// The first poll after the release corrects the clock.
 #[test]
-fn a_freeze_hides_the_time_that_passes() {
+fn a_frozen_clock_keeps_its_interval() {
     let seen = Rc::new(RefCell::new(Vec::new()));
     let out = seen.clone();
     let mut world = World::tuned(

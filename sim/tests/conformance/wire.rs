@@ -1,4 +1,4 @@
-//! One link, many messages, and the story of each.
+//! A harness that sends many messages over one link and records the outcome of each.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,37 +8,37 @@ use seedbed_sim::{Config, Fault, MessageCounts, NodeId, SimTime, TraceEntry, Tra
 
 use crate::puppet::{Event, N1, N2, Word, World};
 
-/// What became of one message that n1 sent to n2.
+/// The outcome of one message from n1 to n2.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Story {
-    /// `arrives`, `clogged`, `lost` or `cut`.
+pub struct Outcome {
+    /// The fate at send time, such as `arrives`, `clogged`, `queued`, `lost` or `cut`.
     pub fate: String,
-    /// How long after it was sent it was handled, in nanoseconds; none if it never was.
+    /// The time from sending to handling, or `None` if the message was never handled.
     pub after_ns: Option<u64>,
-    /// The same for its copy.
+    /// Like `after_ns`, for the duplicate.
     pub copy_after_ns: Option<u64>,
     pub copied: bool,
     pub corrupted: bool,
     pub undecodable: bool,
-    /// Where it went instead.
-    pub astray: Option<NodeId>,
+    /// The actual destination of a misdirected message.
+    pub misdirected_to: Option<NodeId>,
 }
 
-/// What the network did.
-pub struct Told {
-    /// In the order of sending.
-    pub stories: Vec<Story>,
+/// The message outcomes and counters of a run.
+pub struct Report {
+    /// In send order.
+    pub outcomes: Vec<Outcome>,
     pub counts: MessageCounts,
 }
 
-impl Told {
-    pub fn count(&self, is: impl Fn(&Story) -> bool) -> u64 {
-        self.stories.iter().filter(|story| is(story)).count() as u64
+impl Report {
+    pub fn count(&self, is: impl Fn(&Outcome) -> bool) -> u64 {
+        self.outcomes.iter().filter(|outcome| is(outcome)).count() as u64
     }
 
-    /// The latencies of those that came, in ascending order.
+    /// The latencies of the handled messages, in ascending order.
     pub fn latencies(&self) -> Vec<u64> {
-        let mut latencies: Vec<_> = self.stories.iter().filter_map(|it| it.after_ns).collect();
+        let mut latencies: Vec<_> = self.outcomes.iter().filter_map(|it| it.after_ns).collect();
         latencies.sort_unstable();
         latencies
     }
@@ -46,39 +46,39 @@ impl Told {
 
 #[derive(Default)]
 struct Ledger {
-    stories: Vec<Story>,
-    /// Which message a parcel is, whether it is the copy, and when the message was sent.
-    parcels: BTreeMap<u32, (usize, bool, SimTime)>,
+    outcomes: Vec<Outcome>,
+    /// Maps a message id to (index in `outcomes`, whether it is a duplicate, send time).
+    by_id: BTreeMap<u32, (usize, bool, SimTime)>,
 }
 
 impl Ledger {
     fn record(&mut self, entry: &TraceEntry<'_>) {
         match entry.what {
             TraceEvent::Sent { message_id, fate, to: N2, .. } if entry.host == Some(N1) => {
-                self.parcels.insert(message_id, (self.stories.len(), false, entry.time));
-                self.stories.push(Story { fate: fate.to_owned(), ..Story::default() });
+                self.by_id.insert(message_id, (self.outcomes.len(), false, entry.time));
+                self.outcomes.push(Outcome { fate: fate.to_owned(), ..Outcome::default() });
             }
             TraceEvent::Copied { message_id, copy } => {
-                if let Some(&(index, _, sent)) = self.parcels.get(&message_id) {
-                    self.stories[index].copied = true;
-                    self.parcels.insert(copy, (index, true, sent));
+                if let Some(&(index, _, sent)) = self.by_id.get(&message_id) {
+                    self.outcomes[index].copied = true;
+                    self.by_id.insert(copy, (index, true, sent));
                 }
             }
             TraceEvent::Corrupted { message_id } => {
-                self.tell(message_id, |story| story.corrupted = true)
+                self.update(message_id, |outcome| outcome.corrupted = true)
             }
             TraceEvent::Misdirected { message_id, to, .. } => {
-                self.tell(message_id, |story| story.astray = Some(to));
+                self.update(message_id, |outcome| outcome.misdirected_to = Some(to));
             }
             TraceEvent::Dropped { message_id, why: "undecodable", .. } => {
-                self.tell(message_id, |story| story.undecodable = true);
+                self.update(message_id, |outcome| outcome.undecodable = true);
             }
             TraceEvent::Handled { message_id, .. } => {
-                if let Some((index, is_copy, sent)) = self.parcels.remove(&message_id) {
+                if let Some((index, is_copy, sent)) = self.by_id.remove(&message_id) {
                     let after_ns = Some((entry.time - sent).as_nanos() as u64);
-                    let story = &mut self.stories[index];
+                    let outcome = &mut self.outcomes[index];
                     let place =
-                        if is_copy { &mut story.copy_after_ns } else { &mut story.after_ns };
+                        if is_copy { &mut outcome.copy_after_ns } else { &mut outcome.after_ns };
                     *place = after_ns;
                 }
             }
@@ -86,10 +86,10 @@ impl Ledger {
         }
     }
 
-    /// What happens to a copy is no part of the message's own story.
-    fn tell(&mut self, message_id: u32, change: impl Fn(&mut Story)) {
-        if let Some(&(index, false, _)) = self.parcels.get(&message_id) {
-            change(&mut self.stories[index]);
+    /// Updates the outcome of an original message. Ignores duplicates.
+    fn update(&mut self, message_id: u32, change: impl Fn(&mut Outcome)) {
+        if let Some(&(index, false, _)) = self.by_id.get(&message_id) {
+            change(&mut self.outcomes[index]);
         }
     }
 }
@@ -104,7 +104,7 @@ impl Tracer for Listener {
     fn event_over(&mut self, _: u64, _: u64) {}
 }
 
-/// n1, n2 and any other hosts. On each command, n1 sends a batch of words to n2.
+/// A world in which n1 sends a batch of messages to n2 on each request.
 pub struct Wire {
     pub world: World,
     ledger: Rc<RefCell<Ledger>>,
@@ -123,35 +123,35 @@ impl Wire {
         Wire { world, ledger }
     }
 
-    /// Sends `count` words at this millisecond.
+    /// Sends `count` messages at `millis`.
     pub fn send(&mut self, millis: u64, count: u64) -> &mut Self {
         self.world.order_at(millis, N1, count).until(millis);
         self
     }
 
-    /// Runs until nothing is left, and tells what happened.
-    pub fn told(mut self) -> Told {
+    /// Runs the remaining events and returns the report.
+    pub fn finish(mut self) -> Report {
         self.world.until(1_000_000_000);
-        Told { stories: self.ledger.take().stories, counts: self.world.sim.messages() }
+        Report { outcomes: self.ledger.take().outcomes, counts: self.world.sim.messages() }
     }
 }
 
-/// `count` words from n1 to n2 in a world of three hosts, under these faults.
-pub fn told(
+/// Sends `count` messages from n1 to n2 under `faults`, in a world of three hosts.
+pub fn transmit(
     count: u64,
     tune: impl FnOnce(&mut Config),
     faults: impl IntoIterator<Item = Fault>,
-) -> Told {
+) -> Report {
     let mut wire = Wire::new(3, tune);
     for fault in faults {
-        wire.world.sim.inject(fault).expect("a fault that takes effect");
+        wire.world.sim.inject(fault).expect("the fault must take effect");
     }
     wire.send(10, count);
-    wire.told()
+    wire.finish()
 }
 
-/// Asserts that `found` of `count` is within three standard deviations of what independent chances
-/// of `share` give. `spread` widens or narrows the variance: 1 for independent ones.
+/// Asserts that `found` is within three standard deviations of `count * share`. `spread` scales the
+/// binomial variance; pass 1 for independent trials.
 pub fn assert_share(found: u64, count: u64, share: f64, spread: f64) {
     let (found, count) = (found as f64, count as f64);
     let sigma = (count * share * (1.0 - share) * spread).sqrt();

@@ -1,4 +1,4 @@
-//! Zones: which link lies between which hosts.
+//! Link settings derived from zones.
 
 use seedbed_sim::{Chance, Distribution, LinkConfig, NodeId, ZonesConfig};
 
@@ -10,7 +10,7 @@ fn takes(millis: u64) -> LinkConfig {
     LinkConfig { latency: Distribution::Constant(millis * MS), ..LinkConfig::default() }
 }
 
-/// Everybody talks to everybody once; from whom to whom it takes how many milliseconds.
+/// Each host broadcasts once. Returns the latencies in milliseconds, indexed by `[from][to]`.
 fn times(
     hosts: u32,
     zones: ZonesConfig,
@@ -44,7 +44,7 @@ fn times(
 }
 
 /// n1 and n2 are in zone 0, n3 in zone 1, n4 in none.
-fn three_places() -> ZonesConfig {
+fn two_zones() -> ZonesConfig {
     ZonesConfig {
         hosts: vec![Some(0), Some(0), Some(1)],
         clients: Vec::new(),
@@ -52,37 +52,36 @@ fn three_places() -> ZonesConfig {
     }
 }
 
-/// A link is as its zones say, in its direction; a host in no zone is as everywhere.
+/// Zone settings are directional. A host without a zone uses `everywhere`.
 #[test]
-fn a_link_is_as_its_zones_say() {
+fn a_link_uses_the_settings_of_its_zone_pair() {
     let expected = [vec![0, 3, 50, 1], vec![3, 0, 50, 1], vec![70, 70, 0, 1], vec![1, 1, 1, 0]];
-    assert_eq!(times(4, three_places(), Vec::new()), expected);
+    assert_eq!(times(4, two_zones(), Vec::new()), expected);
 }
 
-/// A link of its own comes first, also where it is as everywhere.
+/// This holds even if the link's settings equal `everywhere`.
 #[test]
-fn a_link_of_its_own_comes_first() {
+fn link_settings_override_zone_settings() {
     let [n2, n3] = [NodeId::host(1), NodeId::host(2)];
     let links = vec![(N1, n3, takes(1)), (n3, n2, takes(9))];
     let expected = [vec![0, 3, 1, 1], vec![3, 0, 50, 1], vec![70, 9, 0, 1], vec![1, 1, 1, 0]];
-    assert_eq!(times(4, three_places(), links), expected);
+    assert_eq!(times(4, two_zones(), links), expected);
 }
 
-/// A zone's settings are all those of a link.
 #[test]
-fn zones_lose_too() {
-    let mut zones = three_places();
+fn zones_support_loss_and_misdirection() {
+    let mut zones = two_zones();
     zones.pairs[0].2.loss = Chance::ALWAYS;
     zones.pairs[1].2.misdirect = Chance::ALWAYS;
     let times = times(4, zones, Vec::new());
-    assert_eq!(times[0][2], 0, "lost");
-    // n3's words for n1 and n2 go to n2 or n4 and to n1 or n4, n3's word for n4 does not.
+    assert_eq!(times[0][2], 0, "the message from n1 to n3 must be lost");
+    // n3's messages to n1 and n2 are misdirected. Its message to n4 is not.
     assert!(times[2].iter().filter(|time| **time == 70).count() >= 1, "{times:?}");
 }
 
-/// Ten thousand hosts in three zones cost a table of pairs of zones, and no table of links.
+/// Settings are stored per pair of zones, not per link.
 #[test]
-fn many_hosts_are_cheap() {
+fn zones_scale_to_ten_thousand_hosts() {
     let hosts = 10_000;
     let place = |host: u32| Some((host % 3) as u16);
     let zones = ZonesConfig {

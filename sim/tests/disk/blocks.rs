@@ -1,11 +1,11 @@
-//! Large files: stored in blocks that are shared, read like any other.
+//! Large files, which are stored in shared blocks but behave like small files.
 
 use proptest::prelude::*;
 use seedbed_sim::rng::mix;
 
 use super::*;
 
-/// More than a file has in one piece.
+/// A size above the limit for contiguous storage.
 const LARGE: usize = 300_000;
 
 fn pattern(len: usize, seed: usize) -> Vec<u8> {
@@ -13,14 +13,14 @@ fn pattern(len: usize, seed: usize) -> Vec<u8> {
 }
 
 #[test]
-fn data_that_repeats_itself_is_stored_once() {
+fn repeated_data_is_stored_once() {
     let piece = pattern(64 * 1024, 0);
     let mut disk = Disk::default();
     for _ in 0..3200 {
         disk.append("data", &piece).unwrap();
         sync(&mut disk, SyncScope::All);
     }
-    // 200 MiB, twice: in the cache and durable.
+    // The cache and the durable state each hold 200 MiB.
     assert_eq!(disk.durable().len("data"), Some(3200 * 64 * 1024));
     let held = disk.memory_bytes();
     assert!(held < 3 * 1024 * 1024, "{held} bytes");
@@ -29,14 +29,14 @@ fn data_that_repeats_itself_is_stored_once() {
     assert_eq!(disk.read_at("data", (3199 << 16) + 5, 99_999).unwrap(), &piece[5..]);
 }
 
-/// Bytes of which no two blocks are alike.
+/// Returns pseudorandom bytes in which no block repeats.
 fn noise(len: usize, seed: u64) -> Vec<u8> {
     let words = (0..len as u64 / 8).map(|at| mix(seed, at).to_le_bytes());
     words.flatten().collect()
 }
 
 #[test]
-fn data_that_does_not_repeat_itself_is_stored_once_for_cache_and_platter() {
+fn the_cache_and_the_durable_state_share_blocks() {
     let mut disk = Disk::default();
     for round in 0..128 {
         disk.append("data", &noise(64 * 1024, round)).unwrap();
@@ -47,7 +47,7 @@ fn data_that_does_not_repeat_itself_is_stored_once_for_cache_and_platter() {
 }
 
 #[test]
-fn blocks_that_nothing_uses_are_swept() {
+fn unused_blocks_are_freed() {
     let mut disk = Disk::default();
     for round in 0..40 {
         disk.append("data", &noise(1 << 20, round)).unwrap();
@@ -60,7 +60,7 @@ fn blocks_that_nothing_uses_are_swept() {
 }
 
 #[test]
-fn a_gap_costs_a_pointer_a_block() {
+fn a_gap_costs_one_pointer_per_block() {
     let mut disk = Disk::default();
     disk.write_at("data", FILE_BYTES_MAX - 1, b"x").unwrap();
     let held = disk.memory_bytes();
@@ -69,7 +69,7 @@ fn a_gap_costs_a_pointer_a_block() {
 }
 
 #[test]
-fn an_untouched_disk_takes_no_memory_and_a_small_file_what_it_holds() {
+fn an_unused_disk_allocates_nothing_and_a_small_file_allocates_little() {
     let mut disk = Disk::default();
     assert_eq!(disk.read("none").unwrap_err().kind, DiskErrorKind::NotFound);
     assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
@@ -79,14 +79,14 @@ fn an_untouched_disk_takes_no_memory_and_a_small_file_what_it_holds() {
 }
 
 #[test]
-fn a_cursor_reads_what_is_new_of_a_large_file() {
+fn a_cursor_reads_only_the_new_bytes_of_a_large_file() {
     let mut disk = with_durable("data", &pattern(LARGE, 0));
     let mut cursor = Cursor::default();
     assert_eq!(disk.view().changed_since("data", &mut cursor).new, &pattern(LARGE, 0)[..]);
     disk.append("data", b"more").unwrap();
     let changes = disk.view().changed_since("data", &mut cursor);
     assert_eq!((changes.keep, &*changes.new), (LARGE as u64, &b"more"[..]));
-    assert!(matches!(changes.new, Cow::Borrowed(_)), "in one piece");
+    assert!(matches!(changes.new, Cow::Borrowed(_)), "contiguous bytes must not be copied");
 }
 
 #[derive(Clone, Debug)]
@@ -118,7 +118,7 @@ proptest! {
     })]
 
     #[test]
-    fn a_large_file_holds_what_a_vector_would(steps in prop::collection::vec(step(), 1..25)) {
+    fn a_large_file_behaves_like_a_vec(steps in prop::collection::vec(step(), 1..25)) {
         let (mut disk, mut cursor) = (Disk::default(), Cursor::default());
         let (mut cache, mut durable, mut copy) = (Vec::new(), Vec::new(), Vec::new());
         disk.append("data", b"").unwrap();
@@ -152,7 +152,7 @@ proptest! {
             let changes = disk.view().changed_since("data", &mut cursor);
             copy.truncate(changes.keep as usize);
             copy.extend_from_slice(&changes.new);
-            prop_assert!(copy == cache, "by cursor");
+            prop_assert!(copy == cache, "the cursor's copy differs from the cache");
             prop_assert!(*disk.view().read("data").unwrap() == *cache);
             prop_assert!(*disk.durable().read("data").unwrap() == *durable);
         }

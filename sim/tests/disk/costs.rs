@@ -1,4 +1,4 @@
-//! What the disk must not cost.
+//! Bounds on the memory use of the disk.
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn an_idle_disk_is_one_pointer() {
 }
 
 #[test]
-fn a_file_that_is_always_synced_alone_does_not_grow_the_journal() {
+fn per_file_syncs_do_not_grow_the_journal() {
     let mut disk = Disk::default();
     disk.append("wal", b"").unwrap();
     for round in 0..200_000_u64 {
@@ -27,13 +27,14 @@ fn a_file_that_is_always_synced_alone_does_not_grow_the_journal() {
     assert!(cached == durable && cached.len() == 1_600_000);
 }
 
-/// How much the disk holds: every number in there grows, and its digits with it; they are left out.
+/// Estimates the size of the disk's state from its `Debug` output. Ignores digits, because counters
+/// grow without using more memory.
 fn held(disk: &Disk) -> usize {
     format!("{disk:?}").replace(|digit: char| digit.is_ascii_digit(), "").len()
 }
 
 #[test]
-fn a_journal_that_is_never_empty_forgets_what_is_durable() {
+fn a_journal_that_is_never_empty_still_drops_durable_entries() {
     let mut disk = Disk::default();
     disk.append("wal", b"").unwrap();
     let sizes: Vec<usize> = (0..2000)
@@ -48,7 +49,7 @@ fn a_journal_that_is_never_empty_forgets_what_is_durable() {
 }
 
 #[test]
-fn files_that_are_gone_leave_nothing_behind() {
+fn removed_and_lost_files_do_not_leak_memory() {
     let mut disk = Disk::default();
     let mut sizes = BTreeSet::new();
     for _ in 0..20 {

@@ -1,9 +1,9 @@
-//! What a crash leaves.
+//! The state of the disk after a crash.
 
 use super::*;
 
 #[test]
-fn a_strict_crash_leaves_the_durable_disk() {
+fn a_strict_crash_keeps_only_durable_state() {
     let mut disk = with_durable("log", b"durable");
     disk.append("log", b"more").unwrap();
     disk.rename("log", "moved").unwrap();
@@ -18,7 +18,7 @@ fn a_strict_crash_leaves_the_durable_disk() {
 }
 
 #[test]
-fn a_sync_of_before_a_crash_completes_nothing_after_it() {
+fn a_sync_started_before_a_crash_cannot_complete_after_it() {
     let mut disk = with_durable("a", b"");
     disk.append("a", b"old").unwrap();
     let old = starts(&mut disk, SyncScope::All);
@@ -31,7 +31,7 @@ fn a_sync_of_before_a_crash_completes_nothing_after_it() {
 }
 
 #[test]
-fn an_ordered_crash_leaves_the_first_operations() {
+fn an_ordered_crash_keeps_a_prefix_of_the_operations() {
     let outcomes: Vec<Vec<u8>> = (0..=3)
         .map(|kept| {
             let mut disk = with_durable("a", b"");
@@ -47,12 +47,12 @@ fn an_ordered_crash_leaves_the_first_operations() {
 }
 
 #[test]
-fn a_torn_crash_cuts_the_next_write_at_sectors_of_the_file() {
+fn a_torn_crash_cuts_the_next_write_at_a_sector_boundary() {
     let lengths: Vec<u64> = (0..=2)
         .map(|boundary| {
             let mut disk = with_durable("a", &[1; 500]);
             disk.append("a", &[2; 1000]).unwrap();
-            // Bytes 500 to 1500: the boundaries inside are 512 and 1024.
+            // The write covers bytes 500 to 1500, so it crosses the boundaries at 512 and 1024.
             let loss = crash_drawing(&mut disk, CrashModel::Torn, &[(2, 0), (3, boundary)]);
             let len = disk.view().len("a").unwrap();
             assert_eq!(loss, CrashLoss { operations: 1, bytes: 1500 - len });
@@ -89,7 +89,7 @@ fn a_reordering_crash_keeps_any_subset() {
 }
 
 #[test]
-fn a_rename_can_survive_the_data_it_was_to_publish() {
+fn a_rename_can_survive_a_crash_that_loses_the_data() {
     let mut disk = with_durable("state", b"old");
     disk.append("state.tmp", b"new").unwrap();
     disk.rename("state.tmp", "state").unwrap();
@@ -98,7 +98,7 @@ fn a_rename_can_survive_the_data_it_was_to_publish() {
 }
 
 #[test]
-fn data_that_survives_keeps_its_file() {
+fn a_surviving_write_preserves_the_creation_of_its_file() {
     let mut disk = Disk::default();
     disk.append("a", b"1").unwrap();
     disk.append("a", b"2").unwrap();
@@ -117,7 +117,7 @@ fn a_file_whose_rename_is_lost_keeps_its_old_name() {
 }
 
 #[test]
-fn a_rename_that_survives_finds_the_file_whose_earlier_rename_is_lost() {
+fn a_rename_can_survive_the_loss_of_an_earlier_rename() {
     let mut disk = with_durable("a", b"1");
     disk.rename("a", "b").unwrap();
     disk.rename("b", "c").unwrap();
@@ -149,7 +149,7 @@ fn a_crash_inside_a_step_undoes_its_later_operations() {
 }
 
 #[test]
-fn a_blank_disk_holds_nothing_and_owes_nothing() {
+fn blanking_a_disk_drops_all_files_and_pending_syncs() {
     let mut disk = with_durable("log", b"durable");
     disk.append("log", b"more").unwrap();
     let pending = starts(&mut disk, SyncScope::All);
@@ -159,11 +159,11 @@ fn a_blank_disk_holds_nothing_and_owes_nothing() {
     assert_ne!(disk.fingerprint(), before);
     assert_eq!((files(disk.view()), files(disk.durable())), (vec![], vec![]));
     assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
-    assert!(!disk.complete_sync(pending), "a sync of the disk that is gone");
+    assert!(!disk.complete_sync(pending), "blanking must cancel the sync");
     disk.append("log", b"durable").unwrap();
     let changes = disk.view().changed_since("log", &mut cursor);
     assert_eq!((changes.keep, &*changes.new), (0, &b"durable"[..]));
     assert_eq!(crash_strictly(&mut disk), CrashLoss { operations: 2, bytes: 7 });
-    assert!(!disk.blank(), "it was blank");
+    assert!(!disk.blank(), "the disk is already blank");
     assert!(!Disk::default().blank());
 }

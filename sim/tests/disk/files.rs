@@ -16,7 +16,7 @@ fn a_read_sees_every_write_before_it() {
 }
 
 #[test]
-fn a_gap_and_a_longer_length_read_as_zeros() {
+fn gaps_and_extensions_read_as_zeros() {
     let mut disk = Disk::default();
     disk.write_at("file", 3, b"x").unwrap();
     disk.truncate("file", 6).unwrap();
@@ -26,7 +26,7 @@ fn a_gap_and_a_longer_length_read_as_zeros() {
 }
 
 #[test]
-fn a_rename_replaces_the_file_that_had_the_name() {
+fn a_rename_replaces_an_existing_target() {
     let mut disk = Disk::default();
     disk.append("old", b"old").unwrap();
     disk.append("new", b"new").unwrap();
@@ -37,7 +37,7 @@ fn a_rename_replaces_the_file_that_had_the_name() {
 }
 
 #[test]
-fn an_operation_on_a_missing_file_says_which_and_why() {
+fn a_missing_file_error_names_the_operation_and_path() {
     let mut disk = Disk::default();
     let error = disk.read("a").unwrap_err();
     assert_eq!((error.operation, error.kind), (DiskOperation::Read, DiskErrorKind::NotFound));
@@ -49,7 +49,7 @@ fn an_operation_on_a_missing_file_says_which_and_why() {
 }
 
 #[test]
-fn a_wild_offset_is_an_error_and_leaves_no_file() {
+fn an_oversized_offset_fails_and_creates_no_file() {
     let mut disk = Disk::default();
     let error = disk.write_at("a", u64::MAX, b"x").unwrap_err();
     assert_eq!(error.kind, DiskErrorKind::TooLarge);
@@ -60,7 +60,7 @@ fn a_wild_offset_is_an_error_and_leaves_no_file() {
 }
 
 #[test]
-fn names_are_listed_in_order_below_their_prefix() {
+fn list_returns_the_sorted_names_with_a_prefix() {
     let mut disk = Disk::default();
     for path in ["raft/log", "raft", "raft/b/c", "raft2/x", "kv"] {
         disk.append(path, b"").unwrap();

@@ -1,4 +1,4 @@
-//! The rules of the virtual disk, one sentence a test.
+//! Tests of the virtual disk. Each test name states one rule.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -39,14 +39,15 @@ fn with_durable(path: &str, bytes: &[u8]) -> Disk {
 }
 
 fn crash_strictly(disk: &mut Disk) -> CrashLoss {
-    disk.crash(None, CrashModel::Strict, &mut |_| panic!("a strict crash draws nothing"))
+    disk.crash(None, CrashModel::Strict, &mut |_| panic!("a strict crash must not draw"))
 }
 
-/// Answers the draws of a crash from a list of (bound, answer), all of which must be asked for.
+/// Crashes the disk with scripted random draws, given as (bound, result). The crash must use all of
+/// them.
 fn crash_drawing(disk: &mut Disk, model: CrashModel, answers: &[(u64, u64)]) -> CrashLoss {
     let mut answers = answers.iter();
     let loss = disk.crash(None, model, &mut |bound| {
-        let (expected, answer) = answers.next().expect("one draw more than expected");
+        let (expected, answer) = answers.next().expect("the crash made too many draws");
         assert_eq!(bound, *expected);
         *answer
     });
@@ -55,7 +56,7 @@ fn crash_drawing(disk: &mut Disk, model: CrashModel, answers: &[(u64, u64)]) -> 
 }
 
 fn files<'a>(view: DiskView<'a>) -> Vec<(&'a str, &'a [u8])> {
-    // Small sound files are lent, never copied.
+    // A read of a small file without bit rot must borrow the bytes.
     let lent = |path| match view.read(path).unwrap() {
         Cow::Borrowed(bytes) => bytes,
         Cow::Owned(_) => panic!("{path} was copied"),

@@ -1,4 +1,4 @@
-//! What invariants and digests see: views, cursors, fingerprints.
+//! Views, cursors and fingerprints, through which invariants and digests observe the disk.
 
 use super::*;
 
@@ -18,7 +18,7 @@ fn a_view_of_a_directory_has_paths_relative_to_it() {
 }
 
 #[test]
-fn a_cursor_reads_only_what_is_new() {
+fn a_cursor_reads_from_the_first_changed_byte() {
     let mut disk = Disk::default();
     let mut cursor = Cursor::default();
     let mut look = |disk: &Disk| {
@@ -40,7 +40,7 @@ fn a_cursor_reads_only_what_is_new() {
 }
 
 #[test]
-fn a_cursor_reads_another_file_of_the_same_name_from_its_start() {
+fn a_cursor_rereads_a_replaced_file_from_the_start() {
     let mut disk = with_durable("log", b"same");
     let mut cursor = Cursor::default();
     disk.view().changed_since("log", &mut cursor);
@@ -54,7 +54,7 @@ fn a_cursor_reads_another_file_of_the_same_name_from_its_start() {
 }
 
 #[test]
-fn a_cursor_notices_what_a_crash_took_back_and_nothing_else() {
+fn a_crash_rewinds_a_cursor_only_over_the_lost_bytes() {
     let mut disk = with_durable("log", b"durable");
     disk.append("log", b"+lost").unwrap();
     let mut read = Cursor::default();
@@ -82,7 +82,7 @@ fn a_durable_cursor_follows_the_syncs() {
 }
 
 #[test]
-fn a_long_history_of_overwrites_loses_no_cursor() {
+fn cursors_stay_valid_after_many_overwrites() {
     let mut disk = Disk::default();
     disk.append("log", &[0; 1000]).unwrap();
     let mut cursors = vec![];
@@ -95,7 +95,7 @@ fn a_long_history_of_overwrites_loses_no_cursor() {
     for (offset, cursor) in &mut cursors {
         let changes = disk.view().changed_since("log", cursor);
         assert!(changes.keep <= *offset);
-        // Those that looked lately pay nothing for the length of the history.
+        // Old cursors may reread extra bytes, but recent cursors are exact.
         assert!(*offset < 480 || changes.keep == *offset);
     }
 }
@@ -118,7 +118,7 @@ fn one_flipped_bit_of_any_byte_changes_the_fingerprint() {
 }
 
 #[test]
-fn every_operation_sync_and_crash_moves_the_fingerprint() {
+fn every_operation_sync_and_crash_changes_the_fingerprint() {
     let mut disk = Disk::default();
     let mut fingerprints = vec![disk.fingerprint()];
     let mut step = |disk: &mut Disk, what: &dyn Fn(&mut Disk)| {

@@ -1,5 +1,5 @@
-//! The virtual disk against a naive one that replays everything from the start, and that knows
-//! every outcome a crash may have.
+//! Compares the virtual disk with a naive reference model. The model replays all operations and
+//! enumerates the possible outcomes of a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,10 +8,10 @@ use seedbed_sim::disk::{
     CrashModel, Cursor, Disk, DiskView, SECTOR_BYTES, SyncId, SyncRequest, SyncScope,
 };
 
-/// What a reader sees: names and contents.
+/// File contents by path.
 type Files = BTreeMap<String, Vec<u8>>;
 
-/// Journals up to this long have all their subsets looked at.
+/// The largest number of pending operations for which the model enumerates all subsets.
 const SUBSETS_OF_MAX: usize = 9;
 
 const PATHS: [&str; 5] = ["a", "b", "d/a", "d/b", "e/a"];
@@ -46,7 +46,7 @@ impl Op {
     }
 }
 
-/// The naive disk state: which file a name means, and what each file holds.
+/// The state of the model: file ids by path, and contents by file id.
 #[derive(Clone, Debug, Default)]
 struct World {
     names: BTreeMap<String, u64>,
@@ -105,7 +105,7 @@ impl Reference {
         self.base.with(self.entries.iter().map(|entry| &entry.op))
     }
 
-    /// Synced operations in program order: nothing else is needed to define what is durable.
+    /// The durable state, defined as the synced operations applied in program order.
     fn durable(&self) -> World {
         self.base.with(self.entries.iter().filter(|entry| entry.durable).map(|entry| &entry.op))
     }
@@ -114,7 +114,8 @@ impl Reference {
         (0..self.entries.len()).filter(|slot| !self.entries[*slot].durable).collect()
     }
 
-    /// The state with the durable operations and `kept` among the others, in program order.
+    /// Applies the durable operations and those in `kept`, in program order. `cut` gives the slot
+    /// and surviving length of a torn write.
     fn surviving(&self, kept: &BTreeSet<usize>, cut: Option<(usize, usize)>) -> World {
         let mut world = self.base.clone();
         for (slot, entry) in self.entries.iter().enumerate() {
@@ -160,8 +161,8 @@ impl Reference {
                 let mut covered: BTreeSet<usize> = all()
                     .filter(|slot| self.entries[*slot].op.names().iter().any(inside))
                     .collect();
-                // To a fixed point: an earlier pending change of names that shares a file or a
-                // name with a covered one is covered.
+                // A pending name change also covers earlier name changes that share its file or one
+                // of its names. Repeat until a fixed point.
                 loop {
                     let rests_on = |early: &usize, late: &usize| {
                         let (early_op, late_op) =
@@ -186,7 +187,7 @@ impl Reference {
         }
     }
 
-    /// Every state that a crash may leave, or none if they are too many to list.
+    /// Returns every state that a crash may leave, or `None` if there are too many.
     fn outcomes(&self, model: CrashModel) -> Option<Vec<World>> {
         let pending = self.pending();
         let prefix = |len: usize| pending[..len].iter().copied().collect::<BTreeSet<usize>>();
@@ -231,7 +232,7 @@ impl Reference {
         kept
     }
 
-    /// The slot of a write with each length that ends at a sector of the file.
+    /// Returns (slot, length) for each sector boundary at which the write can tear.
     fn cuts(&self, slot: usize) -> Vec<(usize, usize)> {
         let Op::Write(_, offset, bytes) = &self.entries[slot].op else {
             return vec![];
@@ -242,7 +243,7 @@ impl Reference {
     }
 }
 
-/// What a test does. Numbers are taken modulo what there is to choose from.
+/// One step of a test. Paths and directories are indices into [`PATHS`] and [`DIRECTORIES`].
 #[derive(Clone, Debug)]
 enum Action {
     Append { path: usize, len: usize, fill: u8 },
@@ -285,7 +286,7 @@ fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// A reader that keeps a copy of a file by cursor alone.
+/// A reader that mirrors a file using only a cursor.
 #[derive(Clone, Debug, Default)]
 struct Follower {
     cursor: Cursor,
@@ -296,7 +297,7 @@ impl Follower {
     fn look(&mut self, view: DiskView<'_>, path: &str) {
         let changes = view.changed_since(path, &mut self.cursor);
         let keep = usize::try_from(changes.keep).unwrap();
-        assert!(keep <= self.copy.len(), "keeps what was never read");
+        assert!(keep <= self.copy.len(), "`keep` exceeds the bytes read so far");
         self.copy.truncate(keep);
         self.copy.extend_from_slice(&changes.new);
         assert_eq!(self.copy, *view.read(path).unwrap_or_default(), "{path}");
@@ -310,7 +311,7 @@ struct Harness {
     in_flight: Vec<SyncId>,
     cache_followers: [Follower; PATHS.len()],
     durable_followers: [Follower; PATHS.len()],
-    /// The stamp and the names that each view had after the last action.
+    /// The `names_version` and names of each view after the last action.
     named: [(u64, Vec<String>); 2],
 }
 
@@ -318,7 +319,7 @@ fn files(view: DiskView<'_>) -> Files {
     view.list("").map(|path| (path.to_string(), view.read(path).unwrap().to_vec())).collect()
 }
 
-/// Bytes that differ from one another, so that a shifted copy is noticed.
+/// Returns bytes that vary by position, so that the test detects a wrong offset.
 fn filled(len: usize, fill: u8) -> Vec<u8> {
     (0..len).map(|position| fill.wrapping_add((position % 251) as u8)).collect()
 }
@@ -412,7 +413,7 @@ impl Harness {
         match request {
             SyncRequest::Starts(id) => {
                 assert!(self.in_flight.last().is_none_or(|last| *last < id));
-                assert!(!unstarted.is_empty(), "a sync with nothing to do");
+                assert!(!unstarted.is_empty(), "a sync started with no new operations");
                 for slot in unstarted {
                     self.reference.entries[slot].sync = Some(id);
                 }
@@ -430,8 +431,8 @@ impl Harness {
         }
     }
 
-    /// Whether these are all about files that are durably gone, or change nothing: a real sync may
-    /// leave them out.
+    /// Whether these operations leave the durable files unchanged, for example because their file
+    /// is durably removed. The disk may omit such operations from a sync.
     fn invisible(&self, slots: &[usize]) -> bool {
         let kept: BTreeSet<usize> = slots.iter().copied().collect();
         let with = self.reference.surviving(&kept, None);
@@ -466,7 +467,7 @@ impl Harness {
         assert!(loss.operations <= self.reference.pending().len() as u64);
         if let Some(outcomes) = outcomes {
             let left = outcomes.iter().any(|world| world.files() == left);
-            assert!(left, "{model:?} does not allow this");
+            assert!(left, "{model:?} does not allow the state after this crash");
         }
         self.in_flight.clear();
         self.restart_reference(&left);
@@ -493,7 +494,7 @@ proptest! {
     })]
 
     #[test]
-    fn the_disk_does_what_the_naive_one_does(
+    fn the_disk_matches_the_reference_model(
         actions in prop::collection::vec(action(), 1..60),
         model in prop_oneof![
             Just(CrashModel::Strict),

@@ -1,9 +1,9 @@
-//! What a sync covers and when it is durable.
+//! The scope and completion order of syncs.
 
 use super::*;
 
 #[test]
-fn a_sync_makes_durable_what_was_written_before_it_was_requested() {
+fn a_sync_covers_only_writes_made_before_its_request() {
     let mut disk = Disk::default();
     disk.append("log", b"before").unwrap();
     let id = starts(&mut disk, SyncScope::All);
@@ -27,7 +27,7 @@ fn a_sync_with_nothing_to_do_starts_nothing() {
 }
 
 #[test]
-fn a_sync_of_what_is_in_flight_joins_it() {
+fn a_redundant_sync_joins_the_sync_in_flight() {
     let mut disk = Disk::default();
     disk.append("dir/a", b"x").unwrap();
     let data = starts(&mut disk, SyncScope::File("dir/a"));
@@ -41,7 +41,7 @@ fn a_sync_of_what_is_in_flight_joins_it() {
 }
 
 #[test]
-fn a_sync_joins_the_last_of_those_that_cover_its_scope() {
+fn a_sync_joins_the_latest_sync_that_overlaps_its_scope() {
     let mut disk = with_durable("d/moves", b"");
     disk.append("d/new", b"").unwrap();
     disk.rename("d/moves", "e/moves").unwrap();
@@ -52,7 +52,7 @@ fn a_sync_joins_the_last_of_those_that_cover_its_scope() {
 }
 
 #[test]
-fn a_sync_completes_those_requested_before_it() {
+fn completing_a_sync_completes_all_earlier_syncs() {
     let mut disk = Disk::default();
     disk.append("a", b"1").unwrap();
     let first = starts(&mut disk, SyncScope::All);
@@ -64,7 +64,7 @@ fn a_sync_completes_those_requested_before_it() {
 }
 
 #[test]
-fn a_narrow_sync_of_a_file_covers_its_data_and_not_its_name() {
+fn a_file_sync_covers_the_data_but_not_the_name() {
     let mut disk = Disk::default();
     disk.append("dir/a", b"data").unwrap();
     disk.append("dir/b", b"other").unwrap();
@@ -77,7 +77,7 @@ fn a_narrow_sync_of_a_file_covers_its_data_and_not_its_name() {
 }
 
 #[test]
-fn a_narrow_sync_of_names_takes_along_the_names_it_rests_on() {
+fn a_directory_sync_covers_the_name_changes_it_depends_on() {
     let mut disk = Disk::default();
     disk.append("from/a", b"1").unwrap();
     disk.rename("from/a", "via/a").unwrap();
@@ -101,7 +101,7 @@ fn data_written_after_a_rename_is_synced_into_the_renamed_file() {
 }
 
 #[test]
-fn a_removed_file_does_not_come_back_with_its_late_data() {
+fn unsynced_data_does_not_restore_a_removed_file() {
     let mut disk = Disk::default();
     disk.append("a", b"data").unwrap();
     disk.remove("a").unwrap();

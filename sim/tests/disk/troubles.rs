@@ -1,16 +1,16 @@
-//! What faults do to a disk, and what of it is left when they let go.
+//! The effects of disk faults, while they are active and after their release.
 
 use seedbed_sim::Chance;
 use seedbed_sim::disk::{DiskFault, FailureMode, Rate, SECTOR_BYTES, SpaceLimit};
 
 use super::*;
 
-fn hold(disk: &mut Disk, number: u32, trouble: FailureMode) -> bool {
-    disk.hold(number, DiskFault::new(trouble, 0x5EED + u64::from(number)))
+fn hold(disk: &mut Disk, number: u32, mode: FailureMode) -> bool {
+    disk.hold(number, DiskFault::new(mode, 0x5EED + u64::from(number)))
 }
 
-/// Syncs everything; whether it failed.
-fn fails_to_sync(disk: &mut Disk) -> Vec<String> {
+/// Syncs everything and returns the error messages.
+fn sync_errors(disk: &mut Disk) -> Vec<String> {
     let id = starts(disk, SyncScope::All);
     disk.complete_sync(id);
     disk.take_sync_errors().iter().map(|(_, error)| error.to_string()).collect()
@@ -21,24 +21,24 @@ fn durable_and_cached(disk: &Disk) -> [Vec<u8>; 2] {
 }
 
 #[test]
-fn a_lost_write_is_acknowledged_and_never_on_the_platter() {
+fn a_lost_write_is_acknowledged_but_never_durable() {
     let mut disk = with_durable("a", b"old+");
     assert!(hold(&mut disk, 1, FailureMode::LostWrites(Rate::next(1))));
     disk.append("a", b"lost").unwrap();
-    assert_eq!(fails_to_sync(&mut disk), [""; 0]);
+    assert_eq!(sync_errors(&mut disk), [""; 0]);
     assert_eq!(durable_and_cached(&disk), [b"old+".to_vec(), b"old+lost".to_vec()]);
     assert_eq!((disk.hits(1), disk.has_lost_writes()), (1, true));
-    // The next write is not lost, and no later sync makes up for the first.
+    // The next write succeeds, but its sync does not recover the lost write.
     disk.append("a", b"kept").unwrap();
-    assert_eq!(fails_to_sync(&mut disk), [""; 0]);
+    assert_eq!(sync_errors(&mut disk), [""; 0]);
     assert_eq!(disk.read("a").unwrap(), &b"old+lostkept"[..]);
     assert_eq!(crash_strictly(&mut disk), CrashLoss::default());
     assert_eq!(disk.read("a").unwrap(), &b"old+\0\0\0\0kept"[..]);
-    assert!(disk.has_lost_writes(), "for good");
+    assert!(disk.has_lost_writes(), "the flag must survive a crash");
 }
 
 #[test]
-fn an_overwrite_that_is_lost_leaves_the_old_bytes() {
+fn a_lost_overwrite_leaves_the_old_bytes() {
     let mut disk = with_durable("a", b"old!");
     hold(&mut disk, 1, FailureMode::LostWrites(Rate::ALWAYS));
     disk.write_at("a", 0, b"new").unwrap();
@@ -54,26 +54,26 @@ fn a_torn_write_leaves_old_and_new_sectors() {
     let mut outcomes = BTreeSet::new();
     for salt in 0..60 {
         let mut disk = with_durable("a", &vec![1; 4 * sector]);
-        let trouble = FailureMode::TornWrites(Rate::ALWAYS);
-        assert!(disk.hold(1, DiskFault::new(trouble, salt)));
+        let mode = FailureMode::TornWrites(Rate::ALWAYS);
+        assert!(disk.hold(1, DiskFault::new(mode, salt)));
         disk.write_at("a", 100, &vec![2; 3 * sector]).unwrap();
         sync(&mut disk, SyncScope::All);
         assert_eq!(disk.view().read("a").unwrap()[100..100 + 3 * sector], vec![2; 3 * sector]);
         crash_strictly(&mut disk);
         let bytes = disk.read("a").unwrap().into_owned();
-        // The write lies in the sectors 0 to 3; each is old or new as a whole.
+        // The write spans sectors 0 to 3. Each sector is written atomically.
         let meant = |at: usize| (100..100 + 3 * sector).contains(&at);
         let torn: Vec<bool> = (0..4)
             .map(|nth| {
                 let places = nth * sector..(nth + 1) * sector;
                 let new: BTreeSet<u8> =
                     places.clone().filter(|at| meant(*at)).map(|at| bytes[at]).collect();
-                assert_eq!(new.len(), 1, "half a sector");
+                assert_eq!(new.len(), 1, "a sector is partly written");
                 assert!(places.filter(|at| !meant(*at)).all(|at| bytes[at] == 1));
                 new.contains(&2)
             })
             .collect();
-        assert!(torn.contains(&true) && torn.contains(&false), "neither all nor nothing");
+        assert!(torn.contains(&true) && torn.contains(&false), "expected old and new sectors");
         outcomes.insert(torn);
     }
     assert!(outcomes.len() >= 12, "{} of the 14 ways to tear four sectors", outcomes.len());
@@ -92,7 +92,7 @@ fn a_write_within_a_sector_is_not_torn_and_not_counted() {
 }
 
 #[test]
-fn a_misdirected_write_lands_elsewhere_and_its_own_place_keeps_what_it_had() {
+fn a_misdirected_write_lands_elsewhere_and_leaves_its_target_unchanged() {
     let mut landings = BTreeSet::new();
     for salt in 0..200 {
         let mut disk = with_durable("a", &[1; 1200]);
@@ -103,11 +103,11 @@ fn a_misdirected_write_lands_elsewhere_and_its_own_place_keeps_what_it_had() {
         assert!(disk.hold(1, fault));
         disk.write_at("a", 520, &[9; 100]).unwrap();
         sync(&mut disk, SyncScope::All);
-        assert_eq!(disk.view().read("b").unwrap(), &[2; 700][..], "the cache is right");
+        assert_eq!(disk.view().read("b").unwrap(), &[2; 700][..], "the cache must be intact");
         crash_strictly(&mut disk);
         let [a, b] = ["a", "b"].map(|path| disk.durable().read(path).unwrap().into_owned());
         assert_eq!((a.len(), b.len()), (1200, 700));
-        assert!(a[520..620].iter().all(|byte| *byte == 1), "the place that was meant");
+        assert!(a[520..620].iter().all(|byte| *byte == 1), "the target must be unchanged");
         for (path, bytes) in [("a", &a), ("b", &b)] {
             if let Some(at) = bytes.iter().position(|byte| *byte == 9) {
                 assert!(bytes[at..(at + 100).min(bytes.len())].iter().all(|byte| *byte == 9));
@@ -120,7 +120,7 @@ fn a_misdirected_write_lands_elsewhere_and_its_own_place_keeps_what_it_had() {
 }
 
 #[test]
-fn a_misdirected_write_without_another_place_is_a_write() {
+fn a_write_is_not_misdirected_if_no_other_sector_exists() {
     let mut disk = with_durable("a", b"only");
     hold(&mut disk, 1, FailureMode::MisdirectedWrites(Rate::ALWAYS));
     disk.write_at("a", 0, b"done").unwrap();
@@ -130,7 +130,7 @@ fn a_misdirected_write_without_another_place_is_a_write() {
 }
 
 #[test]
-fn a_write_that_is_lost_is_not_torn_as_well() {
+fn a_lost_write_is_not_also_torn() {
     let mut disk = with_durable("a", &[1; 1024]);
     hold(&mut disk, 1, FailureMode::LostWrites(Rate::next(1)));
     hold(&mut disk, 2, FailureMode::TornWrites(Rate::next(1)));
@@ -140,11 +140,11 @@ fn a_write_that_is_lost_is_not_torn_as_well() {
         assert_eq!((disk.hits(1), disk.hits(2)), hits);
     }
     let torn = disk.durable().read("a").unwrap().into_owned();
-    assert!(torn.contains(&1) && torn.contains(&3), "old and new sectors");
+    assert!(torn.contains(&1) && torn.contains(&3), "expected old and new sectors");
 }
 
 #[test]
-fn the_fingerprint_tells_where_a_misdirected_write_is() {
+fn the_fingerprint_includes_the_location_of_a_misdirected_write() {
     let mut prints = BTreeSet::new();
     let mut landings = BTreeSet::new();
     for salt in 0..100 {
@@ -153,8 +153,8 @@ fn the_fingerprint_tells_where_a_misdirected_write_is() {
         disk.append("c", &[1; 512]).unwrap();
         sync(&mut disk, SyncScope::All);
         // The salt itself is not in the fingerprint.
-        let trouble = FailureMode::MisdirectedWrites(Rate::next(1));
-        assert!(disk.hold(1, DiskFault::new(trouble, salt)));
+        let mode = FailureMode::MisdirectedWrites(Rate::next(1));
+        assert!(disk.hold(1, DiskFault::new(mode, salt)));
         disk.write_at("a", 0, &[9; 10]).unwrap();
         sync(&mut disk, SyncScope::All);
         let landed = ["a", "b", "c"].map(|path| disk.durable().read(path).unwrap()[0]);
@@ -169,19 +169,19 @@ fn rot(path: &str, range: Range<u64>, places: u32) -> FailureMode {
 }
 
 #[test]
-fn rot_is_a_mask_that_stays_until_it_is_lifted() {
+fn bit_rot_affects_reads_until_released() {
     let mut disk = with_durable("a", b"0123456789");
     assert!(hold(&mut disk, 1, rot("a", 4..5, 1)));
     let rotten = disk.read("a").unwrap().into_owned();
     let differs: Vec<usize> = (0..10).filter(|at| rotten[*at] != b"0123456789"[*at]).collect();
     assert_eq!(differs, [4]);
-    assert_eq!((rotten[4] ^ b'4').count_ones(), 1, "one bit");
-    // A retry sees the same; below the mask the bytes are good.
+    assert_eq!((rotten[4] ^ b'4').count_ones(), 1, "exactly one bit must flip");
+    // A retry reads the same bytes. The durable view shows the bytes without bit rot.
     assert_eq!(disk.read("a").unwrap(), rotten);
     assert_eq!(disk.read_at("a", 4, 1).unwrap(), &rotten[4..5]);
     assert_eq!(disk.durable().read("a").unwrap(), &b"0123456789"[..]);
     crash_strictly(&mut disk);
-    assert_eq!(disk.read("a").unwrap(), rotten, "it is on the platter");
+    assert_eq!(disk.read("a").unwrap(), rotten, "bit rot must survive a crash");
     assert!(disk.has_bit_rot());
     disk.release(1);
     assert_eq!(disk.read("a").unwrap(), &b"0123456789"[..]);
@@ -189,14 +189,14 @@ fn rot_is_a_mask_that_stays_until_it_is_lifted() {
 }
 
 #[test]
-fn a_write_over_rot_ends_it_once_it_is_on_the_platter() {
+fn a_durable_overwrite_repairs_bit_rot() {
     let mut disk = with_durable("a", b"0123");
     hold(&mut disk, 1, rot("a", 2..3, 1));
     let rotten = disk.read("a").unwrap().into_owned();
     disk.write_at("a", 1, b"xyz").unwrap();
-    assert_eq!(disk.read("a").unwrap(), &b"0xyz"[..], "the cache has it");
+    assert_eq!(disk.read("a").unwrap(), &b"0xyz"[..], "the cached write hides the bit rot");
     crash_strictly(&mut disk);
-    assert_eq!(disk.read("a").unwrap(), rotten, "the write is lost, and the rot is back");
+    assert_eq!(disk.read("a").unwrap(), rotten, "losing the write exposes the bit rot");
     disk.write_at("a", 2, b"!").unwrap();
     sync(&mut disk, SyncScope::All);
     crash_strictly(&mut disk);
@@ -205,7 +205,7 @@ fn a_write_over_rot_ends_it_once_it_is_on_the_platter() {
 }
 
 #[test]
-fn a_cursor_sees_rot_come_and_go() {
+fn a_cursor_sees_bit_rot_start_and_end() {
     let mut disk = with_durable("a", b"0123456789");
     let (mut cursor, mut below) = (Cursor::default(), Cursor::default());
     disk.view().changed_since("a", &mut cursor);
@@ -220,11 +220,11 @@ fn a_cursor_sees_rot_come_and_go() {
 }
 
 #[test]
-fn rot_needs_bytes_and_strikes_only_where_it_may() {
+fn bit_rot_affects_only_durable_bytes_in_its_scope() {
     let mut disk = Disk::default();
     assert!(!hold(&mut disk, 1, FailureMode::BitRot { within: vec![], places: 1 }));
     disk.append("a", &[0; 100]).unwrap();
-    assert!(!hold(&mut disk, 1, FailureMode::BitRot { within: vec![], places: 1 }), "un-synced");
+    assert!(!hold(&mut disk, 1, FailureMode::BitRot { within: vec![], places: 1 }), "not synced");
     disk.append("raft/log", &[0; 1000]).unwrap();
     sync(&mut disk, SyncScope::All);
     assert!(!hold(&mut disk, 1, rot("a", 100..200, 1)));
@@ -233,9 +233,9 @@ fn rot_needs_bytes_and_strikes_only_where_it_may() {
     assert!(disk.hold(1, fault.of_files("raft/")));
     assert_eq!(disk.read("a").unwrap(), &[0; 100][..]);
     let rotten = disk.read("raft/log").unwrap().iter().filter(|byte| **byte != 0).count();
-    assert!((30..=40).contains(&rotten), "{rotten} places");
+    assert!((30..=40).contains(&rotten), "{rotten} corrupted bytes");
     disk.release(1);
-    // No range is struck twice, so that there are never more places than ranges.
+    // The fault flips at most one bit in each range.
     let within = (0..20).map(|nth| ("raft/log".to_owned(), nth * 50..nth * 50 + 30)).collect();
     assert!(hold(&mut disk, 2, FailureMode::BitRot { within, places: 15 }));
     let log = disk.read("raft/log").unwrap();
@@ -246,14 +246,14 @@ fn rot_needs_bytes_and_strikes_only_where_it_may() {
 }
 
 #[test]
-fn a_sector_that_cannot_be_read_stays_so_until_it_is_written_or_let_go() {
+fn a_sticky_read_error_lasts_until_an_overwrite_or_release() {
     let mut disk = with_durable("a", &[7; 1024]);
     let once = Rate::next(1);
     hold(&mut disk, 1, FailureMode::ReadErrors { rate: once, sticky: true });
     let error = disk.read_at("a", 600, 10).unwrap_err();
     assert_eq!((error.operation, error.kind), (DiskOperation::Read, DiskErrorKind::Io));
     for _ in 0..3 {
-        assert!(disk.read("a").is_err(), "a retry fails as well");
+        assert!(disk.read("a").is_err(), "a retry must also fail");
         assert_eq!(disk.read_at("a", 0, 512).unwrap(), &[7; 512][..]);
     }
     crash_strictly(&mut disk);
@@ -268,12 +268,12 @@ fn a_sector_that_cannot_be_read_stays_so_until_it_is_written_or_let_go() {
 }
 
 #[test]
-fn a_passing_read_error_is_gone_at_the_next_try() {
+fn transient_read_errors_occur_at_the_configured_rate() {
     let mut disk = with_durable("a", b"fine");
     let half = Rate::of(Chance::from_ratio(1, 2));
     hold(&mut disk, 1, FailureMode::ReadErrors { rate: half, sticky: false });
     let failed = (0..10_000).filter(|_| disk.read("a").is_err()).count();
-    // Three standard deviations of 10,000 coins.
+    // Three standard deviations for 10,000 trials with probability 1/2.
     assert!((4850..=5150).contains(&failed), "{failed} of 10,000");
     assert_eq!(disk.hits(1) as usize, failed);
     disk.release(1);
@@ -281,7 +281,7 @@ fn a_passing_read_error_is_gone_at_the_next_try() {
 }
 
 #[test]
-fn a_failed_write_may_have_done_a_part() {
+fn a_failed_write_may_write_a_prefix() {
     let mut lengths = BTreeSet::new();
     for salt in 0..200 {
         let mut disk = with_durable("a", b"");
@@ -299,7 +299,7 @@ fn a_failed_write_may_have_done_a_part() {
 }
 
 #[test]
-fn a_failed_write_of_nothing_creates_no_file() {
+fn a_failed_empty_write_creates_no_file() {
     let mut disk = Disk::default();
     hold(&mut disk, 1, FailureMode::WriteErrors(Rate::ALWAYS));
     assert!(disk.append("new", b"").is_err());
@@ -311,43 +311,43 @@ fn after_a_failed_sync_the_pages_count_as_clean() {
     let mut disk = with_durable("a", b"old+");
     hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.append("a", b"gone").unwrap();
-    assert_eq!(fails_to_sync(&mut disk), ["cannot sync \"a\": I/O error"]);
-    // Nothing is dirty, so nothing is to be synced: the second try succeeds and is worth nothing.
+    assert_eq!(sync_errors(&mut disk), ["cannot sync \"a\": I/O error"]);
+    // No page is dirty, so a retry succeeds without making the data durable.
     assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
     assert_eq!(disk.read("a").unwrap(), &b"old+gone"[..]);
     disk.append("a", b"kept").unwrap();
-    assert_eq!(fails_to_sync(&mut disk), [""; 0]);
+    assert_eq!(sync_errors(&mut disk), [""; 0]);
     assert_eq!(disk.durable().read("a").unwrap(), &b"old+\0\0\0\0kept"[..]);
-    assert!(!disk.has_lost_writes(), "it said so");
+    assert!(!disk.has_lost_writes(), "a reported failure must not count as a lost write");
     crash_strictly(&mut disk);
     assert_eq!(disk.read("a").unwrap(), &b"old+\0\0\0\0kept"[..]);
 }
 
 #[test]
-fn a_failed_sync_leaves_names_to_the_next_one() {
+fn the_next_sync_retries_the_name_changes_of_a_failed_sync() {
     let mut disk = Disk::default();
     hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.append("new", b"data").unwrap();
-    assert_eq!(fails_to_sync(&mut disk).len(), 1);
+    assert_eq!(sync_errors(&mut disk).len(), 1);
     assert_eq!(disk.durable().len("new"), None);
-    assert_eq!(fails_to_sync(&mut disk), [""; 0]);
-    assert_eq!(disk.durable().len("new"), Some(0), "the name, without what was in it");
+    assert_eq!(sync_errors(&mut disk), [""; 0]);
+    assert_eq!(disk.durable().len("new"), Some(0), "only the name must be durable");
     disk.remove("new").unwrap();
     sync(&mut disk, SyncScope::All);
     assert_eq!(files(disk.durable()), []);
 }
 
 #[test]
-fn a_failed_sync_concerns_the_files_that_it_names() {
+fn a_sync_fault_affects_only_matching_files() {
     let mut disk = with_durable("a", b"");
     let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::ALWAYS), 1).of_files("b");
     disk.hold(1, fault);
     disk.append("a", b"1").unwrap();
-    assert_eq!(fails_to_sync(&mut disk), [""; 0]);
+    assert_eq!(sync_errors(&mut disk), [""; 0]);
     disk.append("b/1", b"").unwrap();
     disk.append("b/2", b"2").unwrap();
     disk.append("a", b"2").unwrap();
-    assert_eq!(fails_to_sync(&mut disk).len(), 2);
+    assert_eq!(sync_errors(&mut disk).len(), 2);
     assert_eq!(disk.durable().read("a").unwrap(), &b"12"[..]);
 }
 
@@ -361,18 +361,18 @@ fn a_failed_sync_keeps_the_order_of_truncations_and_writes() {
     disk.truncate("a", 0).unwrap();
     disk.write_at("a", 0, b"new").unwrap();
     disk.append("b", b"gone").unwrap();
-    assert_eq!(fails_to_sync(&mut disk).len(), 1);
+    assert_eq!(sync_errors(&mut disk).len(), 1);
     assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
     assert_eq!(durable_and_cached(&disk), [b"new", b"new"]);
 }
 
 #[test]
-fn a_truncation_that_a_failed_sync_loses_is_undone_by_a_crash() {
+fn a_crash_undoes_a_truncation_whose_sync_failed() {
     for len in [2, 6] {
         let mut disk = with_durable("a", b"0123");
         hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
         disk.truncate("a", len).unwrap();
-        assert_eq!(fails_to_sync(&mut disk).len(), 1);
+        assert_eq!(sync_errors(&mut disk).len(), 1);
         assert_eq!(disk.request_sync(SyncScope::All), SyncRequest::Nothing);
         assert_eq!((disk.view().len("a"), disk.durable().len("a")), (Some(len), Some(4)));
         crash_strictly(&mut disk);
@@ -381,7 +381,7 @@ fn a_truncation_that_a_failed_sync_loses_is_undone_by_a_crash() {
 }
 
 #[test]
-fn names_that_a_failed_sync_leaves_are_not_overtaken_by_syncs_in_flight() {
+fn name_changes_stay_in_order_after_a_failed_sync() {
     let mut disk = with_durable("tmp1", b"old");
     disk.append("tmp2", b"new").unwrap();
     sync(&mut disk, SyncScope::All);
@@ -402,7 +402,7 @@ fn names_that_a_failed_sync_leaves_are_not_overtaken_by_syncs_in_flight() {
 }
 
 #[test]
-fn an_error_says_which_sync_failed_of_those_that_complete_at_once() {
+fn an_error_identifies_the_failed_sync_when_several_complete_together() {
     let mut disk = with_durable("a", b"");
     hold(&mut disk, 1, FailureMode::FailedSyncs(Rate::next(1)));
     disk.append("a", b"1").unwrap();
@@ -415,7 +415,7 @@ fn an_error_says_which_sync_failed_of_those_that_complete_at_once() {
 }
 
 #[test]
-fn a_full_disk_takes_what_fits_and_no_more_until_something_goes() {
+fn a_full_disk_rejects_growth_until_space_is_freed() {
     let mut disk = Disk::default();
     disk.set_capacity(Some(10));
     disk.append("a", b"12345678").unwrap();
@@ -434,12 +434,12 @@ fn a_full_disk_takes_what_fits_and_no_more_until_something_goes() {
 }
 
 #[test]
-fn a_disk_that_a_fault_fills_up_is_as_large_as_ever_afterwards() {
+fn releasing_a_full_fault_restores_the_capacity() {
     let mut disk = with_durable("a", b"12345");
     disk.set_capacity(Some(20));
     assert!(
         !hold(&mut disk, 1, FailureMode::Full(SpaceLimit::Capacity(20))),
-        "it is no larger anyway"
+        "a limit equal to the capacity has no effect"
     );
     assert!(hold(&mut disk, 2, FailureMode::Full(SpaceLimit::Free(2))));
     assert!(disk.append("a", b"678").is_err());
@@ -451,7 +451,7 @@ fn a_disk_that_a_fault_fills_up_is_as_large_as_ever_afterwards() {
 }
 
 #[test]
-fn a_slow_device_takes_longer_and_a_stuck_one_says_nothing() {
+fn slow_and_stuck_faults_apply_until_released() {
     let mut disk = with_durable("a", b"");
     assert_eq!((disk.device_time_ns(1000, 1), disk.is_stuck()), (1000, false));
     let by = std::time::Duration::from_nanos(7);
@@ -466,8 +466,8 @@ fn a_slow_device_takes_longer_and_a_stuck_one_says_nothing() {
 }
 
 #[test]
-fn what_a_fault_does_follows_from_its_own_salt() {
-    let story = |other: bool| {
+fn the_draws_of_a_fault_do_not_depend_on_other_faults() {
+    let run = |other: bool| {
         let mut disk = with_durable("a", b"");
         let third = Rate::of(Chance::from_ratio(1, 3));
         if other {
@@ -490,10 +490,10 @@ fn what_a_fault_does_follows_from_its_own_salt() {
         }
         lost
     };
-    let lost = story(false);
-    assert_eq!(lost, story(true));
+    let lost = run(false);
+    assert_eq!(lost, run(true));
     let count = lost.iter().filter(|lost| **lost).count();
-    // Three standard deviations of 300 draws of one third.
+    // Three standard deviations for 300 trials with probability 1/3.
     assert!((76..=124).contains(&count), "{count} of 300");
 }
 
@@ -503,8 +503,8 @@ fn sync_quietly(disk: &mut Disk) {
 }
 
 #[test]
-fn every_fault_moves_the_fingerprint() {
-    let troubles = [
+fn every_fault_changes_the_fingerprint() {
+    let modes = [
         FailureMode::LostWrites(Rate::ALWAYS),
         FailureMode::TornWrites(Rate::ALWAYS),
         FailureMode::MisdirectedWrites(Rate::ALWAYS),
@@ -515,13 +515,13 @@ fn every_fault_moves_the_fingerprint() {
         FailureMode::BitRot { within: vec![], places: 1 },
     ];
     let mut prints = BTreeSet::new();
-    for trouble in troubles.iter().map(Some).chain([None]) {
+    for mode in modes.iter().map(Some).chain([None]) {
         let mut disk = with_durable("a", &[5; 2000]);
-        // The fault itself, apart from what it does, is the same for each.
+        // Every case, including the fault-free one, starts with the same hold and release.
         disk.hold(1, DiskFault::new(FailureMode::Stuck, 0));
         disk.release(1);
-        if let Some(trouble) = trouble {
-            hold(&mut disk, 1, trouble.clone());
+        if let Some(mode) = mode {
+            hold(&mut disk, 1, mode.clone());
         }
         let _ = disk.write_at("a", 400, &[6; 1000]);
         let _ = disk.append("a", b"more");

@@ -1,13 +1,13 @@
-//! A client for tests that want random numbers drawn.
+//! A workload that draws from its client's random stream.
 
 use seedbed_sim::{ClientView, Next, Outcome, Rng, Target, Workload};
 
 use crate::puppet::Once;
 
-/// Asks any host for random numbers.
-pub struct Asker;
+/// Sends random numbers to random hosts.
+pub struct RandomWorkload;
 
-impl Workload<Once> for Asker {
+impl Workload<Once> for RandomWorkload {
     fn next(
         &mut self,
         _: &ClientView<'_>,

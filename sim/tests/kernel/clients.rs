@@ -1,4 +1,4 @@
-//! Clients: what they ask, what they make of the answers, and what they write down.
+//! Clients: requests, retries, timeouts and the history.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,12 +12,12 @@ use seedbed_sim::{
 
 use crate::puppet::{Again, C1, Event, N1, N2, N3, Numbers, Once, Puppet, World, at, ms, puppets};
 
-type Ask = dyn FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> Next<u64>;
+type NextFn = dyn FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> Next<u64>;
 
-/// A client program that is a closure.
-struct Program(Box<Ask>);
+/// A workload defined by a closure.
+struct FnWorkload(Box<NextFn>);
 
-impl<S: Numbers> Workload<S> for Program {
+impl<S: Numbers> Workload<S> for FnWorkload {
     fn next(
         &mut self,
         client: &ClientView<'_>,
@@ -28,24 +28,24 @@ impl<S: Numbers> Workload<S> for Program {
     }
 }
 
-/// A world with one client, which begins at 10 ms; `answer` is all that the hosts do.
-fn asked<S: Numbers>(
+/// Creates three hosts and one client that starts at 10 ms. The hosts only call `answer`.
+fn client_world<S: Numbers>(
     config: ClientConfig,
-    program: impl FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> Next<u64> + 'static,
+    workload: impl FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> Next<u64> + 'static,
     answer: impl Fn(&mut Context<'_, Puppet<S>>, OpId, u64) + 'static,
 ) -> World<S> {
-    let (mut settings, strings) = puppets::<S>(3, move |_, ctx, event| {
+    let (mut settings, params) = puppets::<S>(3, move |_, ctx, event| {
         if let Event::Asked { id, op } = event {
             answer(ctx, id, op);
         }
     });
     settings.clients = 1;
-    let mut world = World::of((settings, strings));
-    world.sim.add_client(Box::new(Program(Box::new(program))), config, at(10));
+    let mut world = World::of((settings, params));
+    world.sim.add_client(Box::new(FnWorkload(Box::new(workload))), config, at(10));
     world
 }
 
-/// Asks `target` once.
+/// A workload that sends one operation to `target`.
 fn once(target: Target) -> impl FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> Next<u64> {
     let mut asked = false;
     move |_, _| {
@@ -53,7 +53,7 @@ fn once(target: Target) -> impl FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> 
     }
 }
 
-/// The history, a line each.
+/// Formats the history, one line per record.
 fn history<S: Numbers>(world: &World<S>) -> Vec<String> {
     let history = world.sim.history();
     let lines = history.iter().map(|record| {
@@ -71,11 +71,11 @@ fn history<S: Numbers>(world: &World<S>) -> Vec<String> {
     lines.collect()
 }
 
-/// A request crosses the network, is answered, and ends `ok`; both count as client traffic.
+/// The request and the reply cross the network and count as client traffic.
 #[test]
-fn an_operation_is_asked_and_answered() {
+fn answered_operation_ends_ok() {
     let mut world =
-        asked::<Once>(ClientConfig::default(), once(Target::Host(N2)), |ctx, id, op| {
+        client_world::<Once>(ClientConfig::default(), once(Target::Host(N2)), |ctx, id, op| {
             ctx.reply(id, op + 1);
         });
     assert_eq!(world.seen(50), ["11ms n2 asked 1 by c1#1"]);
@@ -87,13 +87,12 @@ fn an_operation_is_asked_and_answered() {
     assert_eq!(world.sim.operations().ok, 1);
 }
 
-/// A rule can choose a request or a reply, and a condition can wait for one; neither is ever
-/// duplicated.
+/// Rules and conditions can match requests and replies. Client messages are never duplicated.
 #[test]
 fn client_traffic_has_kinds() {
     let fate = |kind, action| {
         let config = ClientConfig { timeout: ms(30), ..ClientConfig::default() };
-        let mut world = asked::<Once>(config, once(Target::Host(N2)), |ctx, id, op| {
+        let mut world = client_world::<Once>(config, once(Target::Host(N2)), |ctx, id, op| {
             ctx.reply(id, op + 1);
         });
         let (from, to) = (Vec::new(), Vec::new());
@@ -114,13 +113,13 @@ fn client_traffic_has_kinds() {
     }
 }
 
-/// In a closed loop each operation starts when the last has ended, or when the program has waited.
+/// Each operation starts when the previous operation or wait ends.
 #[test]
-fn a_closed_loop_waits_for_answers() {
+fn closed_loop_waits_for_replies() {
     let mut step = 0;
-    let program = move |_: &ClientView<'_>, last: Option<Outcome<u64>>| {
+    let workload = move |_: &ClientView<'_>, last: Option<Outcome<u64>>| {
         step += 1;
-        assert_eq!(last.is_some(), step > 2, "a wait is no operation");
+        assert_eq!(last.is_some(), step > 2, "a wait must not count as an operation");
         match step {
             1 => Next::Wait(ms(5)),
             2..=4 => Next::Invoke(step, Target::Host(N1)),
@@ -128,7 +127,7 @@ fn a_closed_loop_waits_for_answers() {
         }
     };
     let mut world =
-        asked::<Once>(ClientConfig::default(), program, |ctx, id, op| ctx.reply(id, op));
+        client_world::<Once>(ClientConfig::default(), workload, |ctx, id, op| ctx.reply(id, op));
     let expected =
         ["16ms n1 asked 2 by c1#1", "18ms n1 asked 3 by c1#2", "20ms n1 asked 4 by c1#3"];
     assert_eq!(world.seen(50), expected);
@@ -139,7 +138,7 @@ fn open_loop(mean_ns: u64) -> ClientConfig {
     ClientConfig { interval, ..ClientConfig::default() }
 }
 
-/// The intended starts of a history, and how much later each operation began, in nanoseconds.
+/// Returns the intended start and the start delay of each operation, in nanoseconds.
 fn starts<S: Numbers>(world: &World<S>) -> Vec<(u64, u64)> {
     let history = world.sim.history();
     let begun = history.iter().filter_map(|record| match record.event {
@@ -151,37 +150,36 @@ fn starts<S: Numbers>(world: &World<S>) -> Vec<(u64, u64)> {
     begun.collect()
 }
 
-/// An open loop is a Poisson process: 100 operations a second, their gaps spread as memoryless
-/// ones are.
+/// The starts form a Poisson process: 100 operations per second, with exponential gaps.
 #[test]
-fn an_open_loop_keeps_its_rate() {
+fn open_loop_keeps_its_rate() {
     let ask = |_: &ClientView<'_>, _: Option<Outcome<u64>>| Next::Invoke(1, Target::Any);
-    let mut world = asked::<Once>(open_loop(10_000_000), ask, |ctx, id, _| ctx.reply(id, 0));
+    let mut world = client_world::<Once>(open_loop(10_000_000), ask, |ctx, id, _| ctx.reply(id, 0));
     world.until(100_000);
     let starts = starts(&world);
-    // A standard deviation is 100.
+    // Mean 10,000, standard deviation 100.
     assert!((9_600..10_400).contains(&starts.len()), "{}", starts.len());
     let gaps = starts.windows(2).map(|pair| pair[1].0 - pair[0].0);
     let long = gaps.filter(|gap| *gap > 20_000_000).count();
-    // e^-2 of them: 1353, standard deviation 34.
+    // The expected share is e^-2: mean 1353, standard deviation 34.
     assert!((1_200..1_500).contains(&long), "{long}");
     assert!(world.sim.view().members().iter().all(|host| world.sim.is_up(*host)));
 }
 
-/// A client has one operation outstanding; those that were meant to start meanwhile begin later,
-/// and their latency counts from the intended start.
+/// A client has at most one outstanding operation. Operations that become due meanwhile start late,
+/// and the history records their intended start.
 #[test]
-fn what_was_intended_is_not_forgotten() {
+fn open_loop_queues_overdue_operations() {
     let ask = |_: &ClientView<'_>, _: Option<Outcome<u64>>| Next::Invoke(1, Target::Host(N1));
-    let mut world = asked::<Once>(open_loop(10_000_000), ask, |ctx, id, _| {
+    let mut world = client_world::<Once>(open_loop(10_000_000), ask, |ctx, id, _| {
         ctx.busy(ms(28));
         ctx.reply(id, 0);
     });
     world.until(3000);
     let begun = starts(&world);
-    // Each takes 30 ms, so they begin three times as seldom as they are meant to.
+    // Each operation takes 30 ms, so the client reaches a third of the intended rate.
     assert!((95..101).contains(&begun.len()), "{}", begun.len());
-    assert!(begun.last().unwrap().1 > 1_500_000_000, "far behind");
+    assert!(begun.last().unwrap().1 > 1_500_000_000, "the client must fall behind schedule");
     assert!(begun.windows(2).all(|pair| pair[0].0 < pair[1].0));
     let mut open = None;
     for record in world.sim.history() {
@@ -192,7 +190,7 @@ fn what_was_intended_is_not_forgotten() {
             }
         }
     }
-    // Heal drops and counts those that have not begun.
+    // `finish_clients` drops and counts the operations that have not started.
     world.stop_at(3000);
     world.sim.finish_clients(Vec::new());
     world.until(4000);
@@ -202,32 +200,30 @@ fn what_was_intended_is_not_forgotten() {
     assert!(starts(&world).len() <= begun.len() + 1);
 }
 
-/// A program that waits is not asked again by the next intended start.
 #[test]
-fn an_arrival_interrupts_no_wait() {
+fn open_loop_arrival_does_not_interrupt_a_wait() {
     let times = Rc::new(RefCell::new(0));
     let count = times.clone();
-    let program = move |_: &ClientView<'_>, _: Option<Outcome<u64>>| {
+    let workload = move |_: &ClientView<'_>, _: Option<Outcome<u64>>| {
         *count.borrow_mut() += 1;
         Next::Wait(ms(100))
     };
-    let mut world = asked::<Once>(open_loop(1_000_000), program, |_, _, _| {});
+    let mut world = client_world::<Once>(open_loop(1_000_000), workload, |_, _, _| {});
     world.until(1000);
     assert_eq!(*times.borrow(), 10);
 }
 
-/// An operation that is not answered in time ends `info`; the client goes on as a new process. A
-/// late reply is counted and ignored.
+/// After a timeout, the client continues as a new generation. It counts and ignores a late reply.
 #[test]
-fn a_timeout_is_info() {
+fn timed_out_operation_ends_info() {
     let mut generations = Vec::new();
-    let program = move |client: &ClientView<'_>, _: Option<Outcome<u64>>| {
+    let workload = move |client: &ClientView<'_>, _: Option<Outcome<u64>>| {
         generations.push(client.generation);
         assert_eq!(generations, (0..generations.len() as u32).collect::<Vec<_>>());
         if generations.len() < 3 { Next::Invoke(1, Target::Host(N1)) } else { Next::Done }
     };
     let config = ClientConfig { timeout: ms(100), ..ClientConfig::default() };
-    let mut world = asked::<Once>(config, program, |ctx, id, _| {
+    let mut world = client_world::<Once>(config, workload, |ctx, id, _| {
         if id.number == 1 {
             ctx.busy(ms(120));
             ctx.reply(id, 1);
@@ -247,33 +243,34 @@ fn a_timeout_is_info() {
     assert_eq!((operations.info, operations.late_replies, operations.ok), (2, 1, 0));
 }
 
-/// A refusal sends the client on: to whom the hint names, else to the next host. It remembers who
-/// answered.
+/// After a refusal, the client tries the hinted host, or the next host if there is no hint. It
+/// remembers the host that replied.
 #[test]
-fn a_refusal_leads_on() {
+fn refusal_redirects_the_client() {
     let mut left = 2;
-    let program = move |_: &ClientView<'_>, _: Option<Outcome<u64>>| {
+    let workload = move |_: &ClientView<'_>, _: Option<Outcome<u64>>| {
         left -= 1;
         if left >= 0 { Next::Invoke(1, Target::Leader) } else { Next::Done }
     };
-    let mut world =
-        asked::<Once>(ClientConfig::default(), program, |ctx, id, _| match ctx.me() == N3 {
+    let mut world = client_world::<Once>(ClientConfig::default(), workload, |ctx, id, _| {
+        match ctx.me() == N3 {
             true => ctx.reply(id, 3),
             false => ctx.refuse(id, (ctx.me() == N1).then_some(N3)),
-        });
+        }
+    });
     let seen = world.seen(200);
     assert!(seen.len() <= 4 && seen.iter().filter(|line| line.contains("n3")).count() == 2);
     assert!(seen.last().unwrap().ends_with("n3 asked 1 by c1#2"), "{seen:?}");
     assert_eq!(world.sim.operations().ok, 2);
 }
 
-/// An operation of which every attempt was refused ends `fail`.
 #[test]
-fn refused_by_all_is_fail() {
+fn operation_fails_if_every_attempt_is_refused() {
     let config = ClientConfig { timeout: ms(100), ..ClientConfig::default() };
-    let mut world = asked::<Once>(config, once(Target::Leader), |ctx, id, _| ctx.refuse(id, None));
+    let mut world =
+        client_world::<Once>(config, once(Target::Leader), |ctx, id, _| ctx.refuse(id, None));
     let seen = world.seen(500);
-    assert_eq!(seen.len(), 9, "an attempt each 12 ms: {seen:?}");
+    assert_eq!(seen.len(), 9, "expected one attempt every 12 ms: {seen:?}");
     for host in [N1, N2, N3] {
         let asks = seen.iter().filter(|line| line.contains(&format!(" {host} "))).count();
         assert!((2..4).contains(&asks));
@@ -281,13 +278,13 @@ fn refused_by_all_is_fail() {
     assert_eq!(history(&world)[1], "110ms c1#1 as 0 fail");
 }
 
-/// Once the fate of one attempt is unknown, an operation can end only `ok` or `info`.
+/// Once the outcome of one attempt is unknown, an operation can end only `ok` or `info`.
 #[test]
-fn a_doubtful_operation_never_fails() {
+fn operation_never_fails_after_an_unanswered_attempt() {
     let config =
         ClientConfig { timeout: ms(200), attempt_timeout: ms(30), ..ClientConfig::default() };
     let first = Rc::new(RefCell::new(true));
-    let mut world = asked::<Again>(config.clone(), once(Target::Any), move |ctx, id, _| {
+    let mut world = client_world::<Again>(config.clone(), once(Target::Any), move |ctx, id, _| {
         if !first.replace(false) {
             ctx.refuse(id, None);
         }
@@ -295,9 +292,9 @@ fn a_doubtful_operation_never_fails() {
     let seen = world.seen(500);
     assert!(seen.len() > 5 && seen.iter().all(|line| line.ends_with("asked 1 by c1#1")));
     assert_eq!(history(&world)[1], "210ms c1#1 as 0 info");
-    // Not even when the one host that it may ask refuses the second attempt.
+    // This also holds if the only allowed host refuses the second attempt.
     let first = Rc::new(RefCell::new(true));
-    let mut world = asked::<Again>(config, once(Target::Host(N1)), move |ctx, id, _| {
+    let mut world = client_world::<Again>(config, once(Target::Host(N1)), move |ctx, id, _| {
         if !first.replace(false) {
             ctx.refuse(id, None);
         }
@@ -306,11 +303,11 @@ fn a_doubtful_operation_never_fails() {
     assert_eq!(history(&world)[1], "42ms c1#1 as 0 info");
 }
 
-/// A service may let clients repeat an operation, with the same id, at another host.
+/// With `Retry::SameOperation`, the client retries at another host with the same id.
 #[test]
-fn an_attempt_is_given_up_for_another() {
+fn timed_out_attempt_is_retried_if_the_service_allows_it() {
     let config = ClientConfig { attempt_timeout: ms(30), ..ClientConfig::default() };
-    let mut world = asked::<Again>(config.clone(), once(Target::Any), |ctx, id, op| {
+    let mut world = client_world::<Again>(config.clone(), once(Target::Any), |ctx, id, op| {
         if ctx.me() == N2 {
             ctx.reply(id, op);
         }
@@ -318,45 +315,44 @@ fn an_attempt_is_given_up_for_another() {
     let seen = world.seen(500);
     assert!(seen.len() < 4 && seen.iter().all(|line| line.ends_with("c1#1")), "{seen:?}");
     assert_eq!(world.sim.operations().ok, 1);
-    // Without such a service nothing is repeated.
-    let mut world = asked::<Once>(config, once(Target::Host(N1)), |_, _, _| {});
+    // By default, the client does not retry.
+    let mut world = client_world::<Once>(config, once(Target::Host(N1)), |_, _, _| {});
     assert_eq!(world.seen(2000), ["11ms n1 asked 1 by c1#1"]);
     assert_eq!(history(&world)[1], "1010ms c1#1 as 0 info");
 }
 
-/// A client that may ask one host only takes its refusal as the end.
 #[test]
-fn a_target_host_is_asked_alone() {
-    let mut world = asked::<Once>(ClientConfig::default(), once(Target::Host(N2)), |ctx, id, _| {
-        ctx.refuse(id, Some(N1));
-    });
+fn refusal_by_a_fixed_target_fails_the_operation() {
+    let mut world =
+        client_world::<Once>(ClientConfig::default(), once(Target::Host(N2)), |ctx, id, _| {
+            ctx.refuse(id, Some(N1));
+        });
     assert_eq!(world.seen(500), ["11ms n2 asked 1 by c1#1"]);
     assert_eq!(history(&world)[1], "12ms c1#1 as 0 fail");
 }
 
-/// A host that has lost track says so: `info` at once, or another attempt.
 #[test]
-fn an_unknown_fate_is_said() {
+fn unknown_answer_ends_info_or_causes_a_retry() {
     fn answer<S: Numbers>(ctx: &mut Context<'_, Puppet<S>>, id: OpId, op: u64) {
         match ctx.me() == N1 {
             true => ctx.answer(id, Answer::Unknown),
             false => ctx.reply(id, op),
         }
     }
-    let mut world = asked::<Once>(ClientConfig::default(), once(Target::Host(N1)), answer);
+    let mut world = client_world::<Once>(ClientConfig::default(), once(Target::Host(N1)), answer);
     world.until(100);
     assert_eq!(history(&world)[1], "12ms c1#1 as 0 info");
-    let mut world = asked::<Again>(ClientConfig::default(), once(Target::Any), answer);
+    let mut world = client_world::<Again>(ClientConfig::default(), once(Target::Any), answer);
     world.until(100);
     assert!(history(&world)[1].ends_with("ok 1"));
 }
 
-/// An answer waits for its gate, and dies there with its host.
+/// A reply waits for the preceding sync. It is lost if the host crashes first.
 #[test]
-fn answers_are_gated() {
+fn replies_are_gated() {
     for crashes in [false, true] {
         let mut world =
-            asked::<Once>(ClientConfig::default(), once(Target::Host(N1)), |ctx, id, op| {
+            client_world::<Once>(ClientConfig::default(), once(Target::Host(N1)), |ctx, id, op| {
                 ctx.disk().append("log", b"x").unwrap();
                 ctx.sync();
                 ctx.reply(id, op);
@@ -371,11 +367,10 @@ fn answers_are_gated() {
     }
 }
 
-/// Clients are hosts on the network: they can be cut off.
 #[test]
 fn clients_can_be_cut_off() {
     let mut world =
-        asked::<Once>(ClientConfig::default(), once(Target::Host(N1)), |ctx, id, op| {
+        client_world::<Once>(ClientConfig::default(), once(Target::Host(N1)), |ctx, id, op| {
             ctx.reply(id, op);
         });
     world.stop_at(5).inject(Fault::Cut(vec![(N1, C1)].into())).unwrap();
@@ -384,14 +379,14 @@ fn clients_can_be_cut_off() {
     assert_eq!(world.sim.messages().cut, 1);
 }
 
-/// At the end programs issue nothing new, the outstanding operation ends, and each final operation
-/// is repeated until it is `ok`: it is given up as soon as an attempt is.
+/// After `finish_clients`, the workload stops and the outstanding operation ends. A final operation
+/// times out after `attempt_timeout`, and the client then invokes it again.
 #[test]
 fn final_operations_are_repeated_until_they_are_ok() {
     let ask = |_: &ClientView<'_>, _: Option<Outcome<u64>>| Next::Invoke(1, Target::Host(N1));
     let config =
         ClientConfig { timeout: ms(100), attempt_timeout: ms(80), ..ClientConfig::default() };
-    let mut world = asked::<Once>(config, ask, |ctx, id, op| {
+    let mut world = client_world::<Once>(config, ask, |ctx, id, op| {
         let up = ctx.elapsed() > ms(500);
         if op == 7 && up {
             ctx.reply(id, op);
@@ -420,11 +415,11 @@ fn final_operations_are_repeated_until_they_are_ok() {
     assert_eq!((finals[1].event.clone(), given_up), (HistoryEvent::Info, ms(80)));
 }
 
-/// A run returns once the given number of operations are `ok`.
 #[test]
-fn operations_are_counted() {
+fn operations_condition_fires_after_enough_ok_operations() {
     let ask = |_: &ClientView<'_>, _: Option<Outcome<u64>>| Next::Invoke(1, Target::Host(N1));
-    let mut world = asked::<Once>(ClientConfig::default(), ask, |ctx, id, op| ctx.reply(id, op));
+    let mut world =
+        client_world::<Once>(ClientConfig::default(), ask, |ctx, id, op| ctx.reply(id, op));
     let three = world.sim.watch(Condition::Operations(3));
     assert_eq!(world.sim.run(at(90)), Stop::Condition(three));
     assert_eq!((world.sim.now(), world.sim.operations().ok), (at(16), 3));
@@ -432,10 +427,10 @@ fn operations_are_counted() {
     assert_eq!(world.sim.run(at(90)), Stop::Condition(two));
 }
 
-/// An operator's operation is handed over at once, on no network; its answer and the position at
-/// which it was taken up are kept.
+/// The host receives the operation immediately. The kernel records its answer and the position at
+/// which the host accepted it.
 #[test]
-fn an_operator_submits() {
+fn submitted_operation_bypasses_the_network() {
     let mut world = World::new(2, |_, ctx, event| {
         if let Event::Asked { id, op } = event {
             ctx.accepted(id, op * 10);
@@ -461,9 +456,8 @@ fn an_operator_submits() {
     assert_eq!(world.sim.submit(NodeId::host(9), 3), None);
 }
 
-/// A reply to an operation that was never invoked fails immediately.
 #[test]
-fn a_reply_needs_a_request() {
+fn reply_without_a_request_is_a_violation() {
     for client in [N2, C1] {
         let mut world = World::obeying(2, move |ctx, _, _| {
             ctx.reply(OpId { client, number: 1 }, 0);
@@ -475,13 +469,13 @@ fn a_reply_needs_a_request() {
     }
 }
 
-/// Where an answer takes longer than an attempt, each few attempts at a final operation wait
-/// longer: 50 ms four times, 100 ms four times, then long enough.
+/// The timeout of a final operation grows until a slow reply arrives in time: four attempts wait 50
+/// ms, the next four 100 ms, and so on.
 #[test]
-fn final_operations_become_more_patient() {
+fn final_operation_timeout_backs_off() {
     let config =
         ClientConfig { timeout: ms(900), attempt_timeout: ms(50), ..ClientConfig::default() };
-    let mut world = asked::<Once>(
+    let mut world = client_world::<Once>(
         config,
         |_, _| Next::Done,
         |ctx, id, op| {
@@ -489,7 +483,7 @@ fn final_operations_become_more_patient() {
             ctx.reply(id, op);
         },
     );
-    // The host answers one after the other; only the last waits for its own answer alone.
+    // The host handles requests serially, so abandoned attempts delay later ones.
     world.stop_at(100).finish_clients(vec![(7, Target::Host(N1))]);
     world.until(10_000);
     assert!(world.sim.clients_finished(), "{:?}", history(&world));
@@ -498,18 +492,17 @@ fn final_operations_become_more_patient() {
     assert_eq!(ends.ok, 1);
 }
 
-/// After the heal of a core, clients ask its hosts and no others.
 #[test]
-fn clients_of_a_healed_core_ask_only_there() {
+fn clients_contact_only_the_healed_core() {
     let config = ClientConfig {
         attempt_timeout: Duration::from_millis(20),
         timeout: Duration::from_millis(50),
         ..ClientConfig::default()
     };
-    // n1 never answers, n2 is down for good; n3 refuses at first.
+    // n1 never answers, n2 stays down, and n3 refuses the first three requests.
     let refused = Rc::new(RefCell::new(0));
     let count = refused.clone();
-    let mut world = asked::<Again>(
+    let mut world = client_world::<Again>(
         config,
         |_, _| Next::Done,
         move |ctx, id, op| {
@@ -524,21 +517,21 @@ fn clients_of_a_healed_core_ask_only_there() {
             }
         },
     );
-    world.stop_at(20).inject(Fault::Crash(N2, None)).expect("it was up");
+    world.stop_at(20).inject(Fault::Crash(N2, None)).expect("n2 is up");
     world.sim.heal_core(&[N3]);
     world.sim.finish_clients(vec![(7, Target::Leader), (8, Target::Any)]);
     let seen = world.seen(1000);
     assert!(world.sim.clients_finished());
-    assert_eq!(seen.len(), 5, "three refusals and two answers, all of n3: {seen:?}");
+    assert_eq!(seen.len(), 5, "expected three refusals and two replies from n3: {seen:?}");
     assert!(seen.iter().all(|line| line.contains(" n3 asked ")), "{seen:?}");
 }
 
-/// What must be put right comes first, and hosts have time to agree before they are asked for the
-/// last time.
+/// The `first` operations run immediately. The final operations wait so that hosts can converge.
 #[test]
-fn final_operations_wait_for_their_moment() {
+fn final_operations_can_be_delayed() {
     let ask = |_: &ClientView<'_>, _: Option<Outcome<u64>>| Next::Done;
-    let mut world = asked::<Once>(ClientConfig::default(), ask, |ctx, id, op| ctx.reply(id, op));
+    let mut world =
+        client_world::<Once>(ClientConfig::default(), ask, |ctx, id, op| ctx.reply(id, op));
     let (first, finals) = (vec![(7, Target::Host(N1))], vec![(8, Target::Host(N2))]);
     world.stop_at(100).finish_clients_later(first, ms(500), finals);
     world.until(599);

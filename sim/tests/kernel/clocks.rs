@@ -9,9 +9,9 @@ use seedbed_sim::{LocalTime, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, World, at, ms};
 
-/// Each host boots at its own offset drawn in 0..`boot_spread`.
+/// Each host boots at a random offset in `0..boot_spread`.
 #[test]
-fn hosts_boot_spread_out() {
+fn hosts_boot_at_random_offsets() {
     let mut world = World::tuned(20, |config| config.boot_spread = ms(10), |_, _, _| {});
     world.until(10);
     let mut boots = world.log.take_boots();
@@ -24,9 +24,8 @@ fn hosts_boot_spread_out() {
     assert_eq!(boots.len(), 20);
 }
 
-/// Zero means together, in id order.
 #[test]
-fn hosts_boot_together() {
+fn hosts_boot_in_id_order_without_boot_spread() {
     let mut world = World::new(4, |_, _, _| {});
     world.until(0);
     let boots = world.log.take_boots();
@@ -35,10 +34,9 @@ fn hosts_boot_together() {
     assert!(boots.iter().all(|(at, _)| at.is_zero()));
 }
 
-/// A host that was left out by a list of names is a gap: it never boots, is not a peer, and
-/// the others keep their numbers.
+/// The other hosts keep their ids.
 #[test]
-fn a_gap_is_no_host() {
+fn absent_host_never_boots_and_is_not_a_peer() {
     let peers = Rc::new(RefCell::new(Vec::new()));
     let seen = peers.clone();
     let mut world = World::tuned(
@@ -71,9 +69,8 @@ fn read_at(millis: u64, tune: impl Fn(&mut seedbed_sim::HostConfig)) -> Reading 
     reading.unwrap()
 }
 
-/// The wall clock has an offset and a drift; the monotonic clock drifts only.
 #[test]
-fn the_two_clocks_differ() {
+fn drift_affects_both_clocks_and_offset_only_the_wall_clock() {
     let local = |millis: i64| LocalTime::from_nanos(millis * 1_000_000);
     let (now, interval, elapsed) = read_at(1000, |_| {});
     assert_eq!((now, elapsed), (local(1000), ms(1000)));
@@ -90,7 +87,7 @@ fn the_two_clocks_differ() {
     assert_eq!(now, local(1000));
 }
 
-/// Timers run on the monotonic clock: drift moves them, an offset does not.
+/// Drift affects timers, but an offset does not.
 #[test]
 fn timers_run_on_the_monotonic_clock() {
     for (offset, drift_ppm, fires) in [(0, 0, 110), (1 << 40, 0, 110), (0, 1_000_000, 60)] {
@@ -114,9 +111,8 @@ fn timers_run_on_the_monotonic_clock() {
     }
 }
 
-/// The clocks of a machine run on while its process is down.
 #[test]
-fn a_crash_stops_no_clock() {
+fn clocks_keep_running_while_a_host_is_down() {
     let mut world = World::new(1, |_, _, _| {});
     let hold = world.stop_at(10).inject(seedbed_sim::Fault::Crash(N1, None)).unwrap();
     world.stop_at(50).release(hold);
@@ -124,9 +120,8 @@ fn a_crash_stops_no_clock() {
     assert_eq!(world.log.take_boots(), [(ms(0), N1), (ms(50), N1)]);
 }
 
-/// A timer so long that it never fires is no error.
 #[test]
-fn a_timer_may_never_fire() {
+fn timer_of_maximum_duration_is_allowed() {
     let mut world = World::new(1, |_, ctx, event| {
         if event == Event::Boot {
             ctx.set_timer(1, Duration::MAX);

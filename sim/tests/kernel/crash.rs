@@ -8,12 +8,12 @@ use crate::puppet::{Event, N1, N2, World, at, ms, obey, word};
 
 fn crash(world: &mut World, millis: u64, model: CrashModel) -> seedbed_sim::HoldId {
     let hold = world.stop_at(millis).inject(Fault::Crash(N1, Some(model)));
-    hold.expect("a host to crash")
+    hold.expect("n1 is up")
 }
 
-/// A crash drops memory and gated outputs; what is durable survives.
+/// Durable data survives.
 #[test]
-fn memory_and_gated_outputs_are_gone() {
+fn crash_drops_memory_and_gated_outputs() {
     let mut world = World::new(2, |state, ctx, event| {
         if let Event::Asked { op, .. } = event {
             *state = op;
@@ -34,7 +34,8 @@ fn memory_and_gated_outputs_are_gone() {
     assert_eq!(world.sim.messages().in_flight_at_end, 0);
 }
 
-/// What the crash models leave of three writes and a long fourth, over many seeds.
+/// Writes one byte to each of three files, then crashes during or after the sync. Returns the
+/// combinations of file lengths that 300 seeds produce.
 fn survivors(model: CrashModel, synced: bool) -> BTreeSet<Vec<Option<u64>>> {
     let survivors = (0..300).map(|seed| {
         let mut world = World::tuned(
@@ -58,29 +59,29 @@ fn survivors(model: CrashModel, synced: bool) -> BTreeSet<Vec<Option<u64>>> {
     survivors.collect()
 }
 
-/// `strict` leaves none of the un-synced writes, `ordered` a prefix, `reorder` any subset; and a
-/// sync of several files is not atomic: a crash while it is in flight takes them apart.
+/// `strict` keeps no unsynced write, `ordered` keeps a prefix, and `reorder` keeps any subset. A
+/// sync of several files is not atomic: a crash during the sync can keep only some of them.
 #[test]
-fn each_model_leaves_its_own() {
+fn crash_model_decides_which_writes_survive() {
     let nothing = vec![None, None, None];
     let all = vec![Some(1), Some(1), Some(1)];
     assert_eq!(survivors(CrashModel::Strict, false), BTreeSet::from([nothing.clone()]));
     let ordered = survivors(CrashModel::Ordered, false);
     assert_eq!(ordered, survivors(CrashModel::Torn, false), "one byte cannot be torn");
-    assert_eq!(ordered.len(), 7, "a prefix of three names and three writes: {ordered:?}");
+    assert_eq!(ordered.len(), 7, "expected every prefix of 3 creations and 3 writes: {ordered:?}");
     assert!(ordered.contains(&nothing) && ordered.contains(&all));
     assert!(ordered.contains(&vec![Some(1), Some(0), None]));
     assert!(ordered.iter().all(|left| left[2].is_none() || left[0] == Some(1)));
     let reorder = survivors(CrashModel::Reorder, false);
     assert!(reorder.contains(&vec![None, None, Some(1)]), "{reorder:?}");
     for model in [CrashModel::Strict, CrashModel::Torn, CrashModel::Reorder] {
-        assert_eq!(survivors(model, true), BTreeSet::from([all.clone()]), "durable is durable");
+        assert_eq!(survivors(model, true), BTreeSet::from([all.clone()]), "synced data was lost");
     }
 }
 
-/// `torn`, the default, cuts the last write at a sector.
+/// `torn` is the default crash model.
 #[test]
-fn a_torn_write_ends_at_a_sector() {
+fn torn_write_ends_at_a_sector_boundary() {
     let lengths: BTreeSet<_> = (0..200)
         .map(|seed| {
             let mut world = World::tuned(
@@ -96,9 +97,8 @@ fn a_torn_write_ends_at_a_sector() {
     assert_eq!(lengths, BTreeSet::from([0, 512, 1024, 1200]));
 }
 
-/// Timers, disk operations and busy time die with their incarnation.
 #[test]
-fn nothing_of_the_old_life_reaches_the_new_one() {
+fn crash_discards_timers_syncs_and_busy_time() {
     let mut world = World::obeying(2, |ctx, _, order| match order {
         0 => {
             ctx.set_timer(1, ms(20));
@@ -110,7 +110,7 @@ fn nothing_of_the_old_life_reaches_the_new_one() {
             ctx.send(N2, word(2));
             ctx.busy(ms(1000));
         }
-        // Later than the timer of the same tag that the old life had set.
+        // This timer expires after the previous incarnation's timer with the same tag.
         _ => {
             ctx.send(N2, word(3));
             ctx.set_timer(1, ms(50));
@@ -124,10 +124,10 @@ fn nothing_of_the_old_life_reaches_the_new_one() {
     assert_eq!(world.sim.view().disk(N1).len("log"), None);
 }
 
-/// Datagrams in flight from an old incarnation still arrive; those on their way to it arrive at
-/// the new one, which may so get replies that were meant for its predecessor.
+/// Datagrams from a crashed host still arrive. A new incarnation can therefore receive replies to
+/// messages of the previous one.
 #[test]
-fn datagrams_outlive_their_hosts() {
+fn datagrams_in_flight_survive_a_crash() {
     let mut world = World::tuned(
         2,
         |config| {
@@ -145,9 +145,9 @@ fn datagrams_outlive_their_hosts() {
     assert_eq!(world.seen(99), ["15ms n2 has 1 of n1", "25ms n1 has 2 of n2"]);
 }
 
-/// What comes to a host that is down is counted and gone; so is what waited in its inbox.
+/// The inbox is dropped too. Both cases count as `host_down`.
 #[test]
-fn a_host_that_is_down_takes_nothing() {
+fn messages_to_a_crashed_host_are_dropped() {
     let mut world = World::obeying(2, |ctx, me, order| match me {
         N1 => ctx.busy(ms(50)),
         _ => ctx.send(N1, word(order)),
@@ -162,9 +162,9 @@ fn a_host_that_is_down_takes_nothing() {
     assert_eq!((messages.sent, messages.delivered, messages.host_down), (3, 1, 2));
 }
 
-/// A crash of a dead host has not taken effect, nor has a pause of one.
+/// Crashing or pausing a crashed host has no effect. Neither has a cut without links.
 #[test]
-fn a_dead_host_cannot_die() {
+fn fault_without_effect_returns_no_hold() {
     let mut world = World::obeying(1, |_, _, _| {});
     crash(&mut world, 5, CrashModel::Strict);
     let before = world.sim.digest();
@@ -174,7 +174,7 @@ fn a_dead_host_cannot_die() {
     assert_eq!(world.sim.digest(), before);
 }
 
-fn suicidal() -> World {
+fn self_crashing_world() -> World {
     World::obeying(2, |ctx, _, order| {
         ctx.send(N2, word(order));
         if order == 1 {
@@ -183,10 +183,10 @@ fn suicidal() -> World {
     })
 }
 
-/// `ctx.crash()` takes effect when the step ends, and a supervisor restarts the host.
+/// `ctx.crash()` takes effect when the step ends.
 #[test]
-fn a_supervisor_restarts_who_crashes() {
-    let mut world = suicidal();
+fn supervisor_restarts_a_host_that_crashes_itself() {
+    let mut world = self_crashing_world();
     world.order_at(5, N1, 1);
     world.stop_at(6);
     assert!(!world.sim.is_up(N1));
@@ -199,23 +199,23 @@ fn a_supervisor_restarts_who_crashes() {
     assert_eq!(restarted.1, Some(at(1005)));
 }
 
-/// A supervisor restarts the life that it saw end, and no later one.
+/// A scheduled restart applies only to the incarnation that crashed itself.
 #[test]
-fn a_supervisor_frees_nobody_from_a_fault() {
-    let mut world = suicidal();
+fn supervisor_does_not_end_a_later_crash_fault() {
+    let mut world = self_crashing_world();
     world.order_at(5, N1, 1);
     assert!(world.stop_at(100).restart(N1));
     crash(&mut world, 200, CrashModel::Strict);
     world.until(5000);
-    assert!(!world.sim.is_up(N1), "the crash still holds it");
+    assert!(!world.sim.is_up(N1), "the crash fault must still hold n1");
     assert!(world.sim.restart(N1));
     world.until(5001);
     assert!(world.sim.is_up(N1));
 }
 
-/// A host that crashes whenever it boots is restarted once a time.
+/// The heal restarts the host immediately and makes the scheduled restart obsolete.
 #[test]
-fn a_crash_loop_takes_its_time() {
+fn crash_loop_restarts_once_per_restart_delay() {
     let mut world = World::new(1, |_, ctx, event| {
         if event == Event::Boot {
             ctx.crash();
@@ -228,9 +228,8 @@ fn a_crash_loop_takes_its_time() {
     assert_eq!(boots, [0, 100, 1100, 2100]);
 }
 
-/// The kernel reports on its own when a crash has lost un-synced data.
 #[test]
-fn losing_data_is_a_milestone() {
+fn losing_unsynced_data_reaches_a_builtin_milestone() {
     for (writes, lost) in [(false, None), (true, Some(at(5)))] {
         let mut world = World::obeying(1, move |ctx, _, _| {
             if writes {

@@ -1,4 +1,4 @@
-//! The desk: a node's handlers called by hand.
+//! `NodeHarness`, which calls a node's handlers without a simulation.
 
 use std::time::Duration;
 
@@ -23,14 +23,14 @@ impl Service for Words {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Message)]
 struct Note(String);
 
-/// Does one of everything.
+/// A node that produces many kinds of effects.
 #[derive(Serialize)]
-struct Clerk {
+struct SampleNode {
     boots: u64,
     role: String,
 }
 
-impl Node for Clerk {
+impl Node for SampleNode {
     type Service = Words;
     type Message = Note;
     type Timer = u8;
@@ -38,7 +38,7 @@ impl Node for Clerk {
 
     fn boot(ctx: &mut Context<'_, Self>, first: &u64) -> Self {
         ctx.set_timer(3, Duration::from_millis(*first));
-        Clerk { boots: ctx.disk().len("boots").unwrap_or(0), role: ctx.role().to_owned() }
+        SampleNode { boots: ctx.disk().len("boots").unwrap_or(0), role: ctx.role().to_owned() }
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, Note(text): Note) {
@@ -64,15 +64,14 @@ impl Node for Clerk {
     }
 }
 
-/// Each call returns the effects in program order, and nothing of them happens.
 #[test]
-fn a_desk_returns_effects_in_program_order() {
-    let mut desk = NodeHarness::<Clerk>::new(ME, 3, 40, 0);
+fn harness_returns_effects_in_program_order() {
+    let mut harness = NodeHarness::<SampleNode>::new(ME, 3, 40, 0);
     let after = Duration::from_millis(40);
-    assert_eq!(desk.boot(), [Effect::SetTimer { timer: 3, after }]);
+    assert_eq!(harness.boot(), [Effect::SetTimer { timer: 3, after }]);
     let note = || Note("hello".to_owned());
     assert_eq!(
-        desk.message(OTHER, note()),
+        harness.message(OTHER, note()),
         [
             Effect::Note("got hello".to_owned()),
             Effect::Deliver("hello".to_owned()),
@@ -82,10 +81,10 @@ fn a_desk_returns_effects_in_program_order() {
         ]
     );
     let late = Duration::from_millis(3);
-    assert_eq!(desk.timer(3), [Effect::Reached("due"), Effect::Crash, Effect::Busy(late)]);
-    desk.advance(Duration::from_millis(7));
+    assert_eq!(harness.timer(3), [Effect::Reached("due"), Effect::Crash, Effect::Busy(late)]);
+    harness.advance(Duration::from_millis(7));
     assert_eq!(
-        desk.request(ID, "x".to_owned()),
+        harness.request(ID, "x".to_owned()),
         [
             Effect::Sync { waits: false },
             Effect::Accepted { id: ID, position: 5 },
@@ -93,40 +92,39 @@ fn a_desk_returns_effects_in_program_order() {
             Effect::Reply { id: ID, answer: Answer::Done(7) },
         ]
     );
-    assert_eq!(desk.node().boots, 0);
+    assert_eq!(harness.node().boots, 0);
 }
 
-/// The disk is a real one: what was synced survives a crash, the rest as the model says.
+/// Synced data survives a crash. The crash model decides about the rest.
 #[test]
-fn a_desk_has_a_disk() {
-    let mut desk = NodeHarness::<Clerk>::new(ME, 3, 40, 0);
-    desk.boot();
-    desk.request(ID, "abc".to_owned());
-    assert_eq!(desk.disk().durable().len("boots"), None);
-    desk.complete_syncs();
-    assert_eq!(desk.disk().durable().len("boots"), Some(3));
-    desk.request(ID, "de".to_owned());
-    assert_eq!(desk.crash(CrashModel::Strict).bytes, 2);
-    desk.disk_mut().append("boots", b"!").unwrap();
-    desk.boot();
-    assert_eq!(desk.node().boots, 4);
+fn harness_simulates_a_disk() {
+    let mut harness = NodeHarness::<SampleNode>::new(ME, 3, 40, 0);
+    harness.boot();
+    harness.request(ID, "abc".to_owned());
+    assert_eq!(harness.disk().durable().len("boots"), None);
+    harness.complete_syncs();
+    assert_eq!(harness.disk().durable().len("boots"), Some(3));
+    harness.request(ID, "de".to_owned());
+    assert_eq!(harness.crash(CrashModel::Strict).bytes, 2);
+    harness.disk_mut().append("boots", b"!").unwrap();
+    harness.boot();
+    assert_eq!(harness.node().boots, 4);
     assert_eq!(
-        desk.step(|clerk, ctx| ctx.deliver(clerk.boots.to_string())),
+        harness.step(|node, ctx| ctx.deliver(node.boots.to_string())),
         [Effect::Deliver("4".to_owned())]
     );
 }
 
-/// Roles and clocks can be set.
 #[test]
-fn a_desk_has_roles_and_clocks() {
+fn harness_supports_roles_and_clock_drift() {
     let roles = ["worker", "coordinator", "worker"];
-    let mut desk = NodeHarness::<Clerk>::with_roles(ME, &roles, 40, 0);
-    desk.boot();
-    assert_eq!(desk.node().role, "coordinator");
-    let now = desk.now();
-    desk.clocks_mut().set_rate(now, Drift::from_ppm(1_000_000), false);
-    desk.advance(Duration::from_millis(5));
-    desk.step(|_, ctx| {
+    let mut harness = NodeHarness::<SampleNode>::with_roles(ME, &roles, 40, 0);
+    harness.boot();
+    assert_eq!(harness.node().role, "coordinator");
+    let now = harness.now();
+    harness.clocks_mut().set_rate(now, Drift::from_ppm(1_000_000), false);
+    harness.advance(Duration::from_millis(5));
+    harness.step(|_, ctx| {
         assert_eq!(ctx.elapsed(), Duration::from_millis(10));
         assert_eq!(ctx.now(), LocalTime::from_nanos(10_000_000));
         assert_eq!(ctx.incarnation(), 1);
@@ -135,10 +133,9 @@ fn a_desk_has_roles_and_clocks() {
     });
 }
 
-/// Effects print as a person would say them, and differ where they differ.
 #[test]
-fn effects_are_readable() {
-    let effects: [EffectOf<Clerk>; 4] = [
+fn effects_implement_debug_and_equality() {
+    let effects: [EffectOf<SampleNode>; 4] = [
         Effect::Send { to: OTHER, message: Note("a".to_owned()) },
         Effect::Sync { waits: true },
         Effect::Sync { waits: false },
@@ -153,11 +150,10 @@ fn effects_are_readable() {
     }
 }
 
-/// A crash loop at the desk is a mistake of the test.
 #[test]
 #[should_panic(expected = "n2 is up: crash it first")]
-fn a_desk_boots_what_is_down() {
-    let mut desk = NodeHarness::<Clerk>::new(ME, 3, 40, 0);
-    desk.boot();
-    desk.boot();
+fn harness_panics_when_booting_a_running_node() {
+    let mut harness = NodeHarness::<SampleNode>::new(ME, 3, 40, 0);
+    harness.boot();
+    harness.boot();
 }

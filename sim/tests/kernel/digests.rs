@@ -1,16 +1,16 @@
-//! The digest of a run: the same for the same run, another for any other.
+//! Digests: identical runs have the same digest, and any difference changes it.
 
 use seedbed_sim::{
     Chance, ClientConfig, CrashModel, Distribution, Fault, MessageAction, MessageRule, Shaping,
     Stop, TraceEntry, Tracer,
 };
 
-use crate::asker::Asker;
+use crate::asker::RandomWorkload;
 use crate::puppet::{C1, Event, N1, N2, N3, World, at, ms, puppets, word};
 
-/// What a mixed run differs in.
+/// The inputs of [`mixed`].
 #[derive(Clone, Copy)]
-struct Twist {
+struct Variation {
     seed: u64,
     message: u64,
     timer_ns: u64,
@@ -20,7 +20,7 @@ struct Twist {
     traced: bool,
 }
 
-const PLAIN: Twist = Twist {
+const PLAIN: Variation = Variation {
     seed: 42,
     message: 5,
     timer_ns: 8_000_000,
@@ -30,9 +30,9 @@ const PLAIN: Twist = Twist {
     traced: false,
 };
 
-struct Deaf;
+struct DiscardingTracer;
 
-impl Tracer for Deaf {
+impl Tracer for DiscardingTracer {
     fn record(&mut self, entry: &TraceEntry<'_>) {
         assert!(!format!("{entry:?}").is_empty());
     }
@@ -40,19 +40,20 @@ impl Tracer for Deaf {
     fn event_over(&mut self, _: u64, _: u64) {}
 }
 
-/// Messages, timers, disks, syncs, crashes, cuts, clients and random numbers: events and digest.
-fn mixed(twist: Twist) -> (u64, u64) {
-    let (mut config, strings) = puppets(3, move |state, ctx, event| match event {
-        Event::Boot => ctx.set_timer(1, std::time::Duration::from_nanos(twist.timer_ns)),
+/// Runs a mix of messages, timers, syncs, faults, clients and random draws. Returns the event count
+/// and the digest.
+fn mixed(variation: Variation) -> (u64, u64) {
+    let (mut config, params) = puppets(3, move |state, ctx, event| match event {
+        Event::Boot => ctx.set_timer(1, std::time::Duration::from_nanos(variation.timer_ns)),
         Event::Timer(_) => {
             *state += 1;
             ctx.note(|| "a note".to_owned());
-            let value = if *state == 3 { twist.message } else { ctx.rng().below(100) };
+            let value = if *state == 3 { variation.message } else { ctx.rng().below(100) };
             ctx.broadcast(word(value));
             ctx.set_timer(1, ms(5));
         }
         Event::Word { from, value } => {
-            let byte = if value == 5 { twist.byte } else { value as u8 };
+            let byte = if value == 5 { variation.byte } else { value as u8 };
             ctx.disk().append("log", &[byte]).unwrap();
             ctx.sync();
             if value % 2 == 0 {
@@ -64,7 +65,7 @@ fn mixed(twist: Twist) -> (u64, u64) {
             ctx.reply(id, op);
         }
     });
-    config.seed = twist.seed;
+    config.seed = variation.seed;
     config.clients = 1;
     config.boot_spread = ms(10);
     config.network.everywhere.latency = crate::puppet::spread();
@@ -72,14 +73,14 @@ fn mixed(twist: Twist) -> (u64, u64) {
     config.network.everywhere.duplicate = Chance::from_ratio(1, 10);
     config.hosts[1].clock_drift_ppm = 200;
     config.hosts[2].clock_offset_ns = -5_000;
-    let mut world = World::of((config, strings));
-    if twist.traced {
-        world.sim.set_tracer(Box::new(Deaf));
+    let mut world = World::of((config, params));
+    if variation.traced {
+        world.sim.set_tracer(Box::new(DiscardingTracer));
     }
-    world.sim.add_client(Box::new(Asker), ClientConfig::default(), at(15));
+    world.sim.add_client(Box::new(RandomWorkload), ClientConfig::default(), at(15));
     let mut faults = [
-        (twist.cut_at, Fault::Cut(vec![(N1, N3), (C1, N2)].into())),
-        (twist.crash_at, Fault::Crash(N2, Some(CrashModel::Torn))),
+        (variation.cut_at, Fault::Cut(vec![(N1, N3), (C1, N2)].into())),
+        (variation.crash_at, Fault::Crash(N2, Some(CrashModel::Torn))),
         (80, Fault::Pause(N1)),
     ];
     faults.sort_by_key(|(millis, _)| *millis);
@@ -93,44 +94,40 @@ fn mixed(twist: Twist) -> (u64, u64) {
     world.print()
 }
 
-/// What the mixed run comes to, in debug and in release, on every machine. It changes with the
-/// stream layout, with the order of events, and with what goes into a digest: a change that was
-/// not meant to change one of these is a mistake.
+/// The result of `mixed(PLAIN)` in debug and release builds on every machine. Update it only after
+/// a deliberate change to the random streams, the event order or the inputs of the digest.
 const GOLDEN: (u64, u64) = (460, 0xab1b_3adc_45bd_3e32);
 
-/// The same binary, scenario and seed give the same digest everywhere.
 #[test]
-fn a_run_has_a_golden_digest() {
+fn digest_matches_the_golden_value() {
     assert_eq!(mixed(PLAIN), GOLDEN, "0x{:016x}", mixed(PLAIN).1);
 }
 
-/// The trace level changes nothing.
 #[test]
-fn a_traced_run_is_the_same() {
-    assert_eq!(mixed(Twist { traced: true, ..PLAIN }), mixed(PLAIN));
+fn tracing_does_not_change_the_digest() {
+    assert_eq!(mixed(Variation { traced: true, ..PLAIN }), mixed(PLAIN));
 }
 
 /// One flipped bit of a message, a timer, a disk byte or a fault's time changes the digest.
 #[test]
 fn one_bit_changes_the_digest() {
     let plain = mixed(PLAIN).1;
-    let twists = [
-        ("seed", Twist { seed: 43, ..PLAIN }),
-        ("message", Twist { message: PLAIN.message ^ 16, ..PLAIN }),
-        ("timer", Twist { timer_ns: PLAIN.timer_ns ^ 1, ..PLAIN }),
-        ("byte", Twist { byte: PLAIN.byte ^ 128, ..PLAIN }),
-        ("crash", Twist { crash_at: PLAIN.crash_at ^ 1, ..PLAIN }),
-        ("cut", Twist { cut_at: PLAIN.cut_at ^ 1, ..PLAIN }),
+    let variations = [
+        ("seed", Variation { seed: 43, ..PLAIN }),
+        ("message", Variation { message: PLAIN.message ^ 16, ..PLAIN }),
+        ("timer", Variation { timer_ns: PLAIN.timer_ns ^ 1, ..PLAIN }),
+        ("byte", Variation { byte: PLAIN.byte ^ 128, ..PLAIN }),
+        ("crash", Variation { crash_at: PLAIN.crash_at ^ 1, ..PLAIN }),
+        ("cut", Variation { cut_at: PLAIN.cut_at ^ 1, ..PLAIN }),
     ];
-    for (what, twist) in twists {
-        assert_ne!(mixed(twist).1, plain, "{what}");
+    for (what, variation) in variations {
+        assert_ne!(mixed(variation).1, plain, "{what}");
     }
 }
 
-/// That holds where the bit changes nothing else: a timer that never fires, a message that is
-/// lost, an unread byte, a fault without effect.
+/// Covers a cancelled timer, a dropped message, an unread byte and a cut of an unused link.
 #[test]
-fn a_bit_without_consequence_changes_the_digest() {
+fn bit_without_effect_changes_the_digest() {
     let quiet = |timer_ns: u64, value: u64, byte: u8, cut_at: u64| {
         let mut world = World::new(2, move |_, ctx, event| {
             if event == Event::Boot && ctx.me() == N1 {
@@ -157,12 +154,12 @@ fn a_bit_without_consequence_changes_the_digest() {
         quiet(1 << 20, 4, 7, 21),
     ];
     for (place, other) in others.iter().enumerate() {
-        assert_eq!(other.0, plain.0, "as many events");
+        assert_eq!(other.0, plain.0, "the event count must not change");
         assert_ne!(other.1, plain.1, "{place}");
     }
 }
 
-/// Every setting of a fault is in the digest, whether or not anything meets it.
+/// This holds even if the fault never affects a message.
 #[test]
 fn every_setting_of_a_fault_changes_the_digest() {
     let shape = |change: &dyn Fn(&mut Shaping)| {
@@ -225,9 +222,8 @@ fn every_setting_of_a_fault_changes_the_digest() {
     }
 }
 
-/// Two seeds differ, and a run can be taken apart into any number of calls.
 #[test]
-fn a_run_may_be_interrupted() {
+fn splitting_a_run_into_several_calls_keeps_the_digest() {
     let play = |pieces: u64| {
         let mut world = World::new(2, |_, ctx, event| match event {
             Event::Boot | Event::Timer(_) => {

@@ -1,4 +1,4 @@
-//! Faults: what they take, and what it means to let go.
+//! Injecting, releasing and healing faults.
 
 use seedbed_sim::{
     Chance, CrashModel, Distribution, Fault, HoldId, LinkFilter, MessageAction, MessageRule,
@@ -7,19 +7,18 @@ use seedbed_sim::{
 
 use crate::puppet::{N1, N2, N3, Word, World, obey, word};
 
-/// n1 sends an order's number to n2 on order, n2 to n1, n3 to n1.
-fn talkers() -> World {
+/// Three hosts that send each order as a message: n1 to n2, and the others to n1.
+fn senders() -> World {
     World::obeying(3, |ctx, me, order| ctx.send(if me == N1 { N2 } else { N1 }, word(order)))
 }
 
 fn inject(world: &mut World, millis: u64, fault: Fault) -> HoldId {
-    world.stop_at(millis).inject(fault).expect("a fault that takes effect")
+    world.stop_at(millis).inject(fault).expect("the fault takes effect")
 }
 
-/// A one-way cut: what is sent into it is gone, what comes back is not.
 #[test]
-fn a_cut_has_a_direction() {
-    let mut world = talkers();
+fn cut_drops_messages_in_one_direction() {
+    let mut world = senders();
     world.order_at(5, N1, 1);
     let hold = inject(&mut world, 5, Fault::Cut(vec![(N1, N2)].into()));
     assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N2, N1));
@@ -32,9 +31,9 @@ fn a_cut_has_a_direction() {
     assert_eq!((messages.sent, messages.cut, messages.delivered), (4, 1, 3));
 }
 
-/// Link state is looked up when a message leaves, not when the handler sends it.
+/// The state of the link when the handler calls `send` does not matter.
 #[test]
-fn a_gated_message_meets_the_link_as_it_leaves() {
+fn gated_message_uses_the_link_state_at_departure() {
     let mut world = World::obeying(2, |ctx, _, _| {
         ctx.disk().append("log", b"x").unwrap();
         ctx.sync();
@@ -46,9 +45,9 @@ fn a_gated_message_meets_the_link_as_it_leaves() {
     assert_eq!(world.sim.messages().cut, 1);
 }
 
-/// A clog holds a link's traffic, and then lets it go, in order, each with its own latency.
+/// On release, the messages leave in order, each with its own latency.
 #[test]
-fn a_clog_holds_and_lets_go() {
+fn clog_queues_messages_until_released() {
     let mut world = World::tuned(
         3,
         |config| {
@@ -73,10 +72,9 @@ fn a_clog_holds_and_lets_go() {
     assert_eq!((messages.in_flight_at_end, messages.delivered), (0, 4));
 }
 
-/// A link is free when no fault holds it.
 #[test]
-fn cuts_overlap() {
-    let mut world = talkers();
+fn link_recovers_when_its_last_cut_is_released() {
+    let mut world = senders();
     let first = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N2, N1)].into()));
     let second = inject(&mut world, 6, Fault::Cut(vec![(N1, N2)].into()));
     world.sim.release(first);
@@ -88,11 +86,11 @@ fn cuts_overlap() {
     assert_eq!(world.seen(20), ["11ms n2 has 1 of n1"]);
 }
 
-/// Heal ends every hold: cuts, clogs, shapings, chosen messages, pauses; and restarts crashed
-/// hosts. Releasing a hold afterwards does nothing.
+/// The heal ends cuts, clogs, shaping, message rules and pauses, and restarts crashed hosts.
+/// Releasing a hold afterwards has no effect.
 #[test]
 fn heal_ends_every_hold() {
-    let mut world = talkers();
+    let mut world = senders();
     let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
@@ -119,10 +117,9 @@ fn heal_ends_every_hold() {
     assert_eq!(world.sim.digest(), before);
 }
 
-/// The end of a hold frees its hosts and links, and nothing else.
 #[test]
-fn some_hosts_heal() {
-    let mut world = talkers();
+fn release_frees_only_the_targets_of_that_hold() {
+    let mut world = senders();
     let lossy = || Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
     let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
     let shape = inject(&mut world, 5, Fault::Shape(vec![(N3, N1)].into(), lossy()));
@@ -132,7 +129,7 @@ fn some_hosts_heal() {
     assert!(world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1), (N1, N3)].into())));
     assert!(
         !world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1), (N1, N3)].into())),
-        "it was free"
+        "the link is already free"
     );
     world.sim.release(shape);
     world.sim.release(pause);
@@ -142,7 +139,7 @@ fn some_hosts_heal() {
     assert!(!world.sim.is_up(N2));
     assert!(world.sim.restart(N2));
     world.order_at(20, N2, 2);
-    assert_eq!(world.seen(30), Vec::<String>::new(), "its link still loses everything");
+    assert_eq!(world.seen(30), Vec::<String>::new(), "n2's link must still lose every message");
     assert_eq!(world.sim.messages().lost, 1);
     world.sim.release(other);
     world.sim.release(cut);
@@ -150,10 +147,9 @@ fn some_hosts_heal() {
     assert_eq!(world.seen(50), ["41ms n1 has 3 of n2", "41ms n2 has 4 of n1"]);
 }
 
-/// Single links can be freed, of one sort of fault or another.
 #[test]
-fn some_links_heal() {
-    let mut world = talkers();
+fn single_links_of_a_cut_or_clog_can_be_freed() {
+    let mut world = senders();
     let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
     let clog = inject(&mut world, 5, Fault::Clog(vec![(N2, N1)].into()));
     world.order_at(6, N2, 1);
@@ -164,10 +160,10 @@ fn some_links_heal() {
     assert_eq!(world.seen(20), ["7ms n1 has 1 of n2"]);
 }
 
-/// A restart ends the hold of the crash: releasing it later changes nothing.
+/// Releasing that hold later does not affect a second crash.
 #[test]
-fn a_restart_ends_the_hold_of_a_crash() {
-    let mut world = talkers();
+fn restart_ends_the_hold_of_a_crash() {
+    let mut world = senders();
     let hold = inject(&mut world, 5, Fault::Crash(N1, Some(CrashModel::Strict)));
     assert!(world.sim.restart(N1));
     world.until(6);
@@ -178,7 +174,7 @@ fn a_restart_ends_the_hold_of_a_crash() {
     assert_eq!(world.sim.milestone_index(UNSYNCED_DATA_LOST), Some(1));
 }
 
-fn chosen(
+fn run_with_rule(
     from: &[NodeId],
     to: &[NodeId],
     kind: Option<u16>,
@@ -201,32 +197,32 @@ fn chosen(
     world.log.take().into_iter().filter(|line| !line.contains("n1 has")).collect()
 }
 
-/// One chosen message, by sender, receiver, kind and number, is lost, delayed or duplicated.
+/// A rule selects the nth message that matches its sender, receiver and kind.
 #[test]
-fn single_messages_are_chosen() {
+fn rule_loses_delays_or_duplicates_one_message() {
     let lose = MessageAction::Lose;
     let usual = ["11ms n2 has 0 of n1", "21ms n2 has 1 of n1"];
     for lost in [
-        chosen(&[N1], &[N2], None, 3, lose),
-        chosen(&[N1], &[], Some(0), 2, lose),
-        chosen(&[], &[N2, N3], None, 3, lose),
+        run_with_rule(&[N1], &[N2], None, 3, lose),
+        run_with_rule(&[N1], &[], Some(0), 2, lose),
+        run_with_rule(&[], &[N2, N3], None, 3, lose),
     ] {
         assert_eq!(lost, [usual[0], usual[1], "41ms n2 has 3 of n1"]);
     }
     let late = MessageAction::Delay(15_000_000);
     assert_eq!(
-        chosen(&[N1], &[N2], None, 3, late),
+        run_with_rule(&[N1], &[N2], None, 3, late),
         [usual[0], usual[1], "41ms n2 has 3 of n1", "46ms n2 has 2 of n1"]
     );
-    let twice = chosen(&[N1], &[N2], None, 3, MessageAction::Duplicate);
+    let twice = run_with_rule(&[N1], &[N2], None, 3, MessageAction::Duplicate);
     assert_eq!(twice.iter().filter(|line| line.ends_with("has 2 of n1")).count(), 2);
     assert_eq!(twice.len(), 5);
 }
 
-/// A clogged link holds second copies as well; they are counted, and come when it is let go.
+/// The duplicates count as in flight and arrive after the release.
 #[test]
-fn a_clog_holds_second_copies() {
-    let mut world = talkers();
+fn clog_queues_duplicates() {
+    let mut world = senders();
     let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
     inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), double));
     let hold = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)].into()));
@@ -241,10 +237,10 @@ fn a_clog_holds_second_copies() {
     assert_eq!(world.sim.messages().delivered, 2);
 }
 
-/// A fault that delays a link delays second copies too, and rules that choose one message add up.
+/// Two rules that select the same message both apply.
 #[test]
-fn second_copies_are_delayed_too() {
-    let mut world = talkers();
+fn delay_rule_also_delays_the_duplicate() {
+    let mut world = senders();
     let rule = |action| {
         Fault::Message(MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action })
     };
@@ -257,10 +253,9 @@ fn second_copies_are_delayed_too() {
     assert!(seen.contains(&"31ms n2 has 1 of n1".to_owned()), "{seen:?}");
 }
 
-/// A shaping changes links for as long as it is held.
 #[test]
-fn a_shaping_slows_a_link() {
-    let mut world = talkers();
+fn shaping_delays_messages_sent_while_it_is_active() {
+    let mut world = senders();
     let delay = Distribution::Constant(20_000_000);
     let slow = Shaping { delay, ..Shaping::default() };
     let hold = inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), slow));
@@ -271,10 +266,10 @@ fn a_shaping_slows_a_link() {
     assert_eq!(world.seen(40), expected);
 }
 
-/// Client mail is never duplicated, so a fault that could only do that has no effect.
+/// Client messages are never duplicated.
 #[test]
-fn duplicating_client_mail_is_no_fault() {
-    let mut world = talkers();
+fn duplication_on_client_links_has_no_effect() {
+    let mut world = senders();
     let client = NodeId::client(0);
     let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
     let both = Shaping { loss: Chance::ALWAYS, ..double.clone() };
@@ -287,13 +282,11 @@ fn duplicating_client_mail_is_no_fault() {
     assert!(sim.inject(Fault::Shape(vec![(client, N1)].into(), both)).is_some());
 }
 
-/// A healed core: its hosts are up and running and hear each other; what faults hold outside of it
-/// they keep, and no rule for one message is left.
+/// The hosts of the core run and can reach each other. All message rules end.
 #[test]
-fn a_core_is_healed_and_the_rest_stays_as_it_is() {
+fn heal_core_keeps_faults_outside_the_core() {
     let n4 = NodeId::host(3);
     let n5 = NodeId::host(4);
-    // Everybody tells everybody.
     let mut world = World::obeying(5, |ctx, _, order| ctx.broadcast(word(order)));
     let all = [N1, N2, N3, n4, n5];
     let every_link = || -> Vec<(NodeId, NodeId)> {
@@ -325,17 +318,17 @@ fn a_core_is_healed_and_the_rest_stays_as_it_is() {
     assert_eq!(world.seen(100), expected);
     assert!(!world.sim.is_up(n4) && world.sim.is_up(n5) && world.sim.is_paused(n5));
     assert!(world.sim.is_cut(N1, n4) && world.sim.is_cut(n5, N1) && !world.sim.is_cut(N1, N2));
-    // A later heal of all finds what is left.
+    // A full heal ends the remaining faults.
     world.sim.heal();
     world.order_at(120, n4, 4);
     assert_eq!(world.seen(130).iter().filter(|line| line.contains("has 4 of n4")).count(), 4);
 }
 
-/// Which hosts are the core is in the digest, though nothing was wrong.
+/// This holds even if no fault is active.
 #[test]
-fn the_core_is_in_the_digest() {
+fn choice_of_core_changes_the_digest() {
     let digest = |core: &[NodeId]| {
-        let mut world = talkers();
+        let mut world = senders();
         world.stop_at(20).heal_core(core);
         world.order_at(30, N1, 1).seen(40);
         world.sim.digest()

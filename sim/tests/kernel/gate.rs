@@ -1,13 +1,13 @@
-//! The sync gate: persist, then answer.
+//! The sync gate: outputs that follow a sync wait until the sync completes.
 
 use seedbed_sim::{Answer, Milestone};
 
 use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, word};
 
-/// Outputs appended after a sync wait until what was written before it is durable; those before
-/// the sync leave at once (a leader's parallel disk write).
+/// Outputs before the sync leave immediately. This lets a leader replicate an entry while it writes
+/// the entry to its own disk.
 #[test]
-fn only_what_follows_the_sync_waits() {
+fn only_outputs_after_the_sync_wait() {
     let mut world = World::obeying(2, |ctx, _, _| {
         ctx.disk().append("log", b"entry").unwrap();
         ctx.send(N2, word(1));
@@ -21,9 +21,9 @@ fn only_what_follows_the_sync_waits() {
     assert_eq!(world.sim.view().durable(N1).len("log"), Some(5));
 }
 
-/// With nothing dirty or in flight a sync costs nothing: not an event, not a bit of the digest.
+/// With no unsynced writes, a sync adds no event and does not change the digest.
 #[test]
-fn a_sync_of_nothing_is_as_good_as_none() {
+fn sync_of_a_clean_disk_has_no_effect() {
     let play = |syncs: bool| {
         let mut world = World::obeying(2, move |ctx, _, order| {
             if order == 0 {
@@ -46,13 +46,12 @@ fn a_sync_of_nothing_is_as_good_as_none() {
     let (clean_without, later_without, events_without) = play(false);
     assert_eq!(clean, clean_without);
     assert_eq!(clean.0, ["5ms n2 has 1 of n2", "7ms n2 has 1 of n1"]);
-    assert_eq!(later.last(), later_without.last(), "clean again");
+    assert_eq!(later.last(), later_without.last(), "the disk must be clean again");
     assert_eq!(events, events_without);
 }
 
-/// What earlier calls wrote is covered too.
 #[test]
-fn writes_of_earlier_calls_are_covered() {
+fn sync_covers_writes_of_earlier_steps() {
     let mut world = World::obeying(2, |ctx, _, order| match order {
         0 => ctx.disk().append("log", b"entry").unwrap(),
         _ => {
@@ -64,9 +63,9 @@ fn writes_of_earlier_calls_are_covered() {
     assert_eq!(world.seen(40), ["18ms n2 has 1 of n1"]);
 }
 
-/// A sync that is in flight and covers everything is joined, not repeated.
+/// No second sync starts if the one in flight covers all writes.
 #[test]
-fn a_sync_in_flight_is_joined() {
+fn sync_joins_a_sync_in_flight() {
     let mut world = World::obeying(3, |ctx, _, order| {
         if order == 0 {
             ctx.disk().append("log", b"entry").unwrap();
@@ -78,7 +77,7 @@ fn a_sync_in_flight_is_joined() {
     assert_eq!(world.seen(40), ["16ms n2 has 0 of n1", "16ms n3 has 1 of n1"]);
 }
 
-/// Several syncs of one call, or of several, let their outputs go one after the other.
+/// Syncs release their outputs in order, both within a step and across steps.
 #[test]
 fn syncs_complete_in_order() {
     let mut world = World::obeying(2, |ctx, _, order| {
@@ -100,9 +99,8 @@ fn syncs_complete_in_order() {
     );
 }
 
-/// The gate belongs to one call: the next one's outputs leave at once.
 #[test]
-fn a_gate_holds_one_call_only() {
+fn gate_does_not_delay_outputs_of_later_steps() {
     let mut world = World::obeying(2, |ctx, _, order| {
         if order == 0 {
             ctx.disk().append("log", b"entry").unwrap();
@@ -114,7 +112,7 @@ fn a_gate_holds_one_call_only() {
     assert_eq!(world.seen(40), ["7ms n2 has 1 of n1", "16ms n2 has 0 of n1"]);
 }
 
-/// Sends, broadcasts, replies and messages to oneself are gated.
+/// Sends, broadcasts, replies and messages to self are gated.
 #[test]
 fn every_output_is_gated() {
     let mut world = World::new(3, |_, ctx, event| {
@@ -144,9 +142,8 @@ fn every_output_is_gated() {
     assert_eq!(world.sim.submission(0).answer, Some(Answer::Done(9)));
 }
 
-/// Timers, notes, milestones, deliveries and disk writes are not gated.
 #[test]
-fn what_is_no_output_is_not_gated() {
+fn timers_milestones_and_writes_are_not_gated() {
     let mut world = World::obeying(1, |ctx, _, _| {
         ctx.disk().append("log", b"entry").unwrap();
         ctx.sync();
@@ -161,12 +158,11 @@ fn what_is_no_output_is_not_gated() {
     let reached = world.sim.milestones().find(|(name, ..)| *name == "there").unwrap();
     assert_eq!(reached.1, Some(at(5)));
     world.until(40);
-    assert_eq!(world.sim.view().durable(N1).len("log"), Some(5), "written after the sync");
+    assert_eq!(world.sim.view().durable(N1).len("log"), Some(5), "the later write is unsynced");
 }
 
-/// A sync covers names as well as data.
 #[test]
-fn a_sync_covers_names() {
+fn sync_covers_directory_entries() {
     let mut world = World::obeying(2, |ctx, _, _| {
         ctx.disk().append("new", b"entry").unwrap();
         ctx.disk().rename("new", "log").unwrap();
@@ -179,9 +175,8 @@ fn a_sync_covers_names() {
     assert_eq!((world.durable(N1).len("log"), world.durable(N1).len("new")), (Some(5), None));
 }
 
-/// The narrow forms wait for what they name, and only for that.
 #[test]
-fn narrow_syncs_cover_one_file_or_one_directory() {
+fn sync_file_and_sync_dir_cover_only_their_target() {
     let mut world = World::obeying(2, |ctx, _, order| match order {
         0 => {
             ctx.disk().append("a", b"1").unwrap();
@@ -198,16 +193,16 @@ fn narrow_syncs_cover_one_file_or_one_directory() {
     });
     world.order_at(5, N1, 0).order_at(6, N1, 1);
     assert_eq!(world.seen(29), ["17ms n2 has 1 of n1"]);
-    assert_eq!(world.sim.view().durable(N1).len("a"), None, "its name is not durable");
+    assert_eq!(world.sim.view().durable(N1).len("a"), None, "the directory is not synced yet");
     world.order_at(30, N1, 2);
     assert_eq!(world.seen(60), ["41ms n2 has 2 of n1"]);
     let world = world.sim.view();
     assert_eq!((world.durable(N1).len("a"), world.durable(N1).len("b")), (Some(1), Some(0)));
 }
 
-/// A narrow sync that joins an earlier one takes nothing away from the sync before it.
+/// `sync_file` joins an older sync, but the output must still wait for the step's full sync.
 #[test]
-fn a_narrow_sync_lowers_no_gate() {
+fn sync_file_does_not_open_the_gate_early() {
     let mut world = World::obeying(2, |ctx, _, order| match order {
         0 => {
             ctx.disk().append("a", b"1").unwrap();
@@ -224,9 +219,9 @@ fn a_narrow_sync_lowers_no_gate() {
     assert_eq!(world.seen(60), ["26ms n2 has 1 of n1"]);
 }
 
-/// A sync that completes while the step that joined it still lasts holds nothing.
+/// If the joined sync completes while the host is busy, the outputs leave when the step ends.
 #[test]
-fn a_sync_may_complete_before_the_step_that_joined_it() {
+fn joined_sync_can_complete_before_the_step_ends() {
     let mut world = World::obeying(2, |ctx, _, order| {
         if order == 0 {
             ctx.disk().append("log", b"entry").unwrap();
@@ -241,9 +236,9 @@ fn a_sync_may_complete_before_the_step_that_joined_it() {
     assert_eq!(world.seen(90), ["27ms n2 has 1 of n1"]);
 }
 
-/// A message takes its random word in the order of sends, also when it is gated.
+/// Messages draw their random words in send order, whether or not they are gated.
 #[test]
-fn a_gate_changes_no_latency() {
+fn gate_does_not_change_latencies() {
     let play = |gated: bool| {
         let mut world = World::tuned(
             2,

@@ -1,4 +1,4 @@
-//! What invariants are shown, when, and what becomes of what they find.
+//! Invariants: their observations, and how the kernel reports violations.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -16,7 +16,7 @@ fn all() -> Watch {
         .fold(Watch::HANDLED, Watch::and)
 }
 
-fn tell(seen: &Observation<'_, Puppet>, world: &View<'_, Puppet>) -> String {
+fn describe(seen: &Observation<'_, Puppet>, world: &View<'_, Puppet>) -> String {
     let what = match seen {
         Observation::Handled { host, node } => format!("{host} handled: {}", node.state),
         Observation::Left { from, to, message } => format!("{from} to {to}: {}", message.value),
@@ -37,10 +37,10 @@ fn tell(seen: &Observation<'_, Puppet>, world: &View<'_, Puppet>) -> String {
     format!("{}ms {what}", world.now().nanos() / 1_000_000)
 }
 
-/// Each kind of observation comes at its moment: outputs when they leave, after their gate; the
-/// others when the step is over.
+/// Invariants observe the node right after the handler, deliveries after the busy time, and outputs
+/// after the sync gate.
 #[test]
-fn observations_come_at_the_right_moment() {
+fn each_observation_is_reported_at_its_time() {
     let mut world = World::new(2, |state, ctx, event| {
         if let Event::Asked { id, op } = event {
             *state = op;
@@ -53,19 +53,19 @@ fn observations_come_at_the_right_moment() {
             ctx.busy(ms(2));
         }
     });
-    let told = Rc::new(RefCell::new(Vec::new()));
-    let out = told.clone();
+    let observed = Rc::new(RefCell::new(Vec::new()));
+    let out = observed.clone();
     let watcher = spy("watcher", all(), move |seen, world| {
-        out.borrow_mut().push(tell(seen, world));
+        out.borrow_mut().push(describe(seen, world));
         Ok(())
     });
     world.sim.set_invariants(vec![watcher]);
     world.until(1);
     let booted = ["0ms n1 booted: 0", "0ms n1 handled: 0", "0ms n2 booted: 0", "0ms n2 handled: 0"];
-    assert_eq!(told.take(), booted);
+    assert_eq!(observed.take(), booted);
     world.order_at(5, N1, 9).until(40);
     assert_eq!(
-        told.take(),
+        observed.take(),
         [
             "5ms n1 handled: 9",
             "7ms n1 delivered 3",
@@ -82,7 +82,7 @@ fn observations_come_at_the_right_moment() {
     world.sim.restart(N1);
     world.until(60);
     assert_eq!(
-        told.take(),
+        observed.take(),
         [
             "50ms n1 handled: 8",
             "52ms n1 delivered 3",
@@ -93,16 +93,16 @@ fn observations_come_at_the_right_moment() {
     );
 }
 
-/// A node that says what has changed is shown only then, each host for itself, and always the first
-/// time after a boot. One that says nothing is shown at every step.
+/// Stamps are compared per host, and the first step after a boot is always observed. A node without
+/// a stamp is observed after every step.
 #[test]
-fn steps_that_change_nothing_are_not_shown() {
+fn invariants_skip_steps_with_an_unchanged_stamp() {
     let mut world = World::new(2, |state, _, event| match event {
         Event::Asked { op, .. } => *state = op,
         _ => *state = STAMPED,
     });
-    let told = Rc::new(RefCell::new(Vec::new()));
-    let out = told.clone();
+    let observed = Rc::new(RefCell::new(Vec::new()));
+    let out = observed.clone();
     world.sim.set_invariants(vec![spy::<Puppet>("watcher", Watch::HANDLED, move |seen, world| {
         if let Observation::Handled { host, node } = seen {
             let millis = world.now().nanos() / 1_000_000;
@@ -111,26 +111,29 @@ fn steps_that_change_nothing_are_not_shown() {
         Ok(())
     })]);
     world.until(1);
-    assert_eq!(told.take(), ["0ms n1 0", "0ms n2 0"]);
+    assert_eq!(observed.take(), ["0ms n1 0", "0ms n2 0"]);
     for (millis, host, state) in
         [(5, N1, 1), (6, N1, 1), (7, N2, 1), (8, N1, 0), (9, N1, 0), (10, N2, 1)]
     {
         world.order_at(millis, host, STAMPED | state);
     }
     world.until(11);
-    assert_eq!(told.take(), ["5ms n1 1", "7ms n2 1", "8ms n1 0"]);
+    assert_eq!(observed.take(), ["5ms n1 1", "7ms n2 1", "8ms n1 0"]);
     world.stop_at(12).inject(Fault::Crash(N1, None)).unwrap();
     world.sim.restart(N1);
     world.until(13);
-    assert_eq!(told.take(), ["12ms n1 0"], "another node, though its stamp is the same");
+    assert_eq!(observed.take(), ["12ms n1 0"], "a boot must be observed despite an equal stamp");
     world.order_at(14, N1, 3).order_at(15, N1, 3).until(16);
-    assert_eq!(told.take(), ["14ms n1 3", "15ms n1 3"], "without a stamp");
+    assert_eq!(
+        observed.take(),
+        ["14ms n1 3", "15ms n1 3"],
+        "steps without a stamp must be observed"
+    );
 }
 
-/// For each host an invariant sees the node, the disk as it is read, as it is durable, what is at
-/// risk, and, with a cursor, only what is new.
+/// A cursor returns only the changes since its last use.
 #[test]
-fn the_view_shows_disks() {
+fn view_exposes_current_and_durable_disk_contents() {
     let mut world = World::obeying(2, |ctx, _, order| match order {
         0 => {
             ctx.disk().append("log", b"abcd").unwrap();
@@ -155,10 +158,10 @@ fn the_view_shows_disks() {
     assert_eq!(changed(&world).1, b"");
 }
 
-/// A run stops at its first violation, with everything that broke at that event, in declared
-/// order and not in the order in which it showed.
+/// The run stops after the first event that violates an invariant. It reports all violations of
+/// that event.
 #[test]
-fn what_breaks_at_one_event_is_reported_in_declared_order() {
+fn violations_of_one_event_are_reported_in_declaration_order() {
     let mut world = World::obeying(2, |ctx, _, order| {
         ctx.send(N2, word(order));
         ctx.set_timer(1, ms(1));
@@ -183,12 +186,11 @@ fn what_breaks_at_one_event_is_reported_in_declared_order() {
     assert_eq!(names, ["late", "early", "early-too"]);
     assert!(found.iter().all(|found| found.time == at(5) && found.event == world.sim.events()));
     assert_eq!(found[0].message, "left");
-    assert_eq!(world.log.take(), Vec::<String>::new(), "nothing more was handled");
+    assert_eq!(world.log.take(), Vec::<String>::new(), "the run must stop at the violation");
 }
 
-/// `keep_going` goes on, and reports each property once.
 #[test]
-fn keeping_going_reports_each_once() {
+fn keep_going_reports_each_property_once() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N2, word(order)));
     world.sim.set_invariants(vec![
         spy::<Puppet>("odd", Watch::LEFT, |seen, _| match seen {
@@ -205,41 +207,39 @@ fn keeping_going_reports_each_once() {
         world.sim.run(at(order));
         world.sim.submit(N1, order).unwrap();
         let stop = world.sim.run(at(order));
-        let news = order == 1 || order == 3;
-        assert_eq!(stop == Stop::Violation, news, "{order}: {stop:?}");
+        let is_new = order == 1 || order == 3;
+        assert_eq!(stop == Stop::Violation, is_new, "{order}: {stop:?}");
     }
     let names: Vec<_> = world.sim.violations().iter().map(|found| &*found.property).collect();
     assert_eq!(names, ["odd", "large"]);
 }
 
-/// A panic in a handler is a violation that names the host; nothing happens after it.
+/// The violation names the host, and the run cannot continue.
 #[test]
-fn a_panic_is_a_violation() {
+fn handler_panic_is_a_violation() {
     let mut world = World::obeying(3, |ctx, _, order| {
         ctx.send(N1, word(1));
-        assert!(order != 1, "order {order} cannot be");
+        assert!(order != 1, "order {order} is invalid");
     });
     world.order_at(5, N2, 0).order_at(6, N2, 1);
     assert_eq!(world.sim.run(at(50)), Stop::Violation);
     let found = &world.sim.violations()[0];
     assert_eq!(found.property, NODE_PANICKED);
-    assert_eq!(found.message, "a handler of n2 panicked: order 1 cannot be");
+    assert_eq!(found.message, "a handler of n2 panicked: order 1 is invalid");
     assert_eq!(found.time, at(6));
     assert_eq!(world.sim.run(at(50)), Stop::Idle);
     assert_eq!(world.sim.violations().len(), 1);
 }
 
-/// A panic while booting is one too.
 #[test]
-fn a_panic_at_boot_is_a_violation() {
-    let mut world = World::new(2, |_, ctx, _| assert!(ctx.me() != N2, "not I"));
+fn boot_panic_is_a_violation() {
+    let mut world = World::new(2, |_, ctx, _| assert!(ctx.me() != N2, "boot failed"));
     assert_eq!(world.sim.run(at(50)), Stop::Violation);
-    assert_eq!(world.sim.violations()[0].message, "a handler of n2 panicked: not I");
+    assert_eq!(world.sim.violations()[0].message, "a handler of n2 panicked: boot failed");
 }
 
-/// Checking costs the run nothing that the digest sees.
 #[test]
-fn watching_changes_nothing() {
+fn invariants_do_not_change_the_digest() {
     let play = |watched: bool| {
         let mut world = World::tuned(
             3,
@@ -258,10 +258,9 @@ fn watching_changes_nothing() {
     assert_eq!(play(true), play(false));
 }
 
-/// What arrives is shown before it is handled, messages to oneself included, and what is lost on
-/// the way never.
+/// Arrivals include messages to self, but not dropped messages.
 #[test]
-fn arrivals_are_shown_before_they_are_handled() {
+fn arrivals_are_observed_before_the_handler_runs() {
     let mut world = World::new(2, |state, ctx, event| match event {
         Event::Asked { op, .. } => {
             ctx.send(N2, word(op));
@@ -270,8 +269,8 @@ fn arrivals_are_shown_before_they_are_handled() {
         Event::Word { .. } => *state += 1,
         _ => {}
     });
-    let told = Rc::new(RefCell::new(Vec::new()));
-    let out = told.clone();
+    let observed = Rc::new(RefCell::new(Vec::new()));
+    let out = observed.clone();
     let watcher = spy::<Puppet>("watcher", Watch::ARRIVED, move |seen, world| {
         if let Observation::Arrived { from, to, message } = seen {
             let before = world.node(*to).unwrap().state;
@@ -283,15 +282,14 @@ fn arrivals_are_shown_before_they_are_handled() {
     world.order_at(5, N1, 7).until(50);
     world.stop_at(60).inject(Fault::Cut(vec![(N1, N2)].into())).unwrap();
     world.order_at(61, N1, 8).until(100);
-    let mut told = told.take();
-    told.sort_unstable();
-    assert_eq!(told, [(N1, N1, 8, 0), (N1, N1, 9, 1), (N1, N2, 7, 0)]);
+    let mut observed = observed.take();
+    observed.sort_unstable();
+    assert_eq!(observed, [(N1, N1, 8, 0), (N1, N1, 9, 1), (N1, N2, 7, 0)]);
 }
 
-/// A fault leaves its mark on the hosts that it had its hands on: a host with one bad link to it is
-/// none of them.
+/// A fault disturbs a host if it targets the host or at least half of its links.
 #[test]
-fn only_those_are_disturbed_that_a_fault_has_touched() {
+fn fault_marks_only_affected_hosts_as_disturbed() {
     let disturbed = |fault: Fault| {
         let mut world = World::new(4, |_, _, _| {});
         world.stop_at(5).inject(fault).unwrap();

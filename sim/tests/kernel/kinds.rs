@@ -1,4 +1,4 @@
-//! The kinds of messages, as `#[derive(Message)]` makes them.
+//! The message kinds and sizes that `#[derive(Message)]` generates.
 
 use seedbed_sim::{Message, codec};
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ impl<M: Message> Outer<M> {
 struct KeepAlive;
 
 #[test]
-fn kinds_are_named_after_variants_and_those_of_fields_come_last() {
+fn kinds_are_named_after_variants_and_nested_kinds_come_last() {
     let names = Outer::<Inner>::kinds();
     let raft = ["raft/append-entries", "raft/vote"];
     assert_eq!(names[..4], ["ping", "answer", raft[0], raft[1]]);
@@ -51,7 +51,7 @@ fn kinds_are_named_after_variants_and_those_of_fields_come_last() {
 }
 
 #[test]
-fn sizes_are_those_of_the_encoding_unless_a_function_is_named() {
+fn size_defaults_to_the_encoded_size() {
     assert_eq!(Inner::Vote(1).size(), 2);
     assert_eq!(Outer::<Inner>::Ping.size(), 101);
 }

@@ -1,4 +1,4 @@
-//! The kernel, one sentence of its contract a test.
+//! Tests of the kernel's semantics, one rule per test.
 
 mod asker;
 mod clients;

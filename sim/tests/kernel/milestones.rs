@@ -1,10 +1,10 @@
-//! Milestones: when they are first reached, and when again after heal.
+//! Milestones: when a run first reaches them, and when it reaches them again after the heal.
 
 use seedbed_sim::{Fault, HostValue, Milestone, SimTime, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, Puppet, World, at, ms};
 
-/// Orders set the state.
+/// Creates hosts that store each order as their state, and milestones on that state.
 fn states(count: u32) -> World {
     let mut world = World::new(count, |state, ctx, event| {
         if let Event::Asked { op, .. } = event {
@@ -32,10 +32,9 @@ fn times(world: &World, name: &str) -> Times {
     (found.1, found.2)
 }
 
-/// Anywhere: as soon as one host satisfies it. Everywhere: when all hosts that are up do. What is
-/// reached stays reached.
+/// `anywhere` needs one host, and `everywhere` needs all hosts that are up.
 #[test]
-fn milestones_are_reached_once() {
+fn milestones_keep_the_time_they_were_first_reached() {
     let mut world = states(3);
     world.order_at(5, N1, 5).order_at(6, N2, 5).order_at(7, N1, 0).order_at(8, N1, 5);
     world.until(9);
@@ -47,9 +46,8 @@ fn milestones_are_reached_once() {
     assert_eq!(times(&world, "seven"), (Some(at(11)), None));
 }
 
-/// A host that is down does not hold up what must hold everywhere.
 #[test]
-fn everywhere_means_on_all_that_are_up() {
+fn everywhere_ignores_crashed_hosts() {
     let mut world = states(3);
     world.order_at(5, N1, 5).order_at(5, N2, 5);
     world.stop_at(9).inject(Fault::Crash(N3, None)).unwrap();
@@ -57,9 +55,8 @@ fn everywhere_means_on_all_that_are_up() {
     assert_eq!(times(&world, "all"), (Some(at(9)), None));
 }
 
-/// Nor is the first host that boots everybody.
 #[test]
-fn nothing_holds_everywhere_before_all_have_booted() {
+fn everywhere_waits_until_all_hosts_have_booted() {
     let mut world = World::tuned(3, |config| config.boot_spread = ms(10), |_, _, _| {});
     let up = Milestone::everywhere("up", "all hosts are up", |_, _, _: &Puppet| true);
     world.sim.set_milestones(vec![up]);
@@ -70,10 +67,10 @@ fn nothing_holds_everywhere_before_all_have_booted() {
     assert_eq!(times(&world, "up").0, Some(SimTime::ZERO + last));
 }
 
-/// After heal, what holds at that moment is reached at once, the rest when it holds again; what
-/// never does stays absent.
+/// A milestone that holds at the heal is reached immediately. The others have no second time until
+/// they hold again.
 #[test]
-fn heal_asks_again() {
+fn milestones_are_evaluated_again_after_the_heal() {
     let mut world = states(3);
     world.order_at(5, N1, 5).order_at(5, N2, 5).order_at(5, N3, 5).order_at(6, N1, 7);
     world.stop_at(10).inject(Fault::Crash(N3, None)).unwrap();
@@ -83,27 +80,26 @@ fn heal_asks_again() {
     world.until(25);
     assert_eq!(times(&world, "some"), (Some(at(5)), Some(at(20))));
     assert_eq!(times(&world, "two"), (Some(at(5)), Some(at(20))));
-    assert_eq!(times(&world, "all"), (Some(at(5)), None), "n3 has forgotten it");
+    assert_eq!(times(&world, "all"), (Some(at(5)), None), "n3 lost its state in the crash");
     assert_eq!(times(&world, "seven"), (Some(at(6)), None));
     world.order_at(30, N3, 5).order_at(31, N2, 7).until(40);
     assert_eq!(times(&world, "all"), (Some(at(5)), Some(at(30))));
     assert_eq!(times(&world, "seven"), (Some(at(6)), Some(at(31))));
 }
 
-/// What is reported must have been declared.
 #[test]
-fn an_undeclared_milestone_is_an_error() {
+fn undeclared_milestone_is_a_violation() {
     let mut world = World::obeying(1, |ctx, _, _| ctx.reached("typo"));
     world.order_at(5, N1, 0);
     assert_eq!(world.sim.run(at(9)), Stop::Violation);
     assert!(world.sim.violations()[0].message.contains("unknown milestone `typo`"));
 }
 
-/// Host by host: each host's first time, of what is a matter of single hosts, and only if asked
-/// for. What the run reaches, and its digest, are the same.
+/// `keep_host_times` records when each host first satisfies an `everywhere` or `each_host`
+/// milestone. It changes neither the run's milestone times nor its digest.
 #[test]
-fn hosts_have_times_of_their_own() {
-    let story = |keep: bool| {
+fn host_times_are_recorded_on_request() {
+    let run = |keep: bool| {
         let mut world = World::new(3, |state, _, event| {
             if let Event::Asked { op, .. } = event {
                 *state = op;
@@ -121,7 +117,7 @@ fn hosts_have_times_of_their_own() {
         world.order_at(9, N2, 5).order_at(10, N1, 5).order_at(11, N3, 6).until(20);
         world
     };
-    let world = story(true);
+    let world = run(true);
     let by_host = world.sim.host_times();
     assert_eq!(
         by_host,
@@ -130,7 +126,7 @@ fn hosts_have_times_of_their_own() {
             ("own", vec![(N1, at(7)), (N2, at(6)), (N3, at(11))]),
         ]
     );
-    let plain = story(false);
+    let plain = run(false);
     assert!(plain.sim.host_times().is_empty());
     for name in ["some", "all", "own"] {
         assert_eq!(times(&world, name), times(&plain, name), "{name}");
@@ -140,10 +136,9 @@ fn hosts_have_times_of_their_own() {
     assert_eq!(world.sim.digest(), plain.sim.digest());
 }
 
-/// A time of a host outlives its crash, and heal does not take it away; a host that was down when
-/// the others got there still gets its own.
+/// A host that was down when the run reached the milestone still gets its own time later.
 #[test]
-fn times_of_hosts_outlive_crashes_and_heal() {
+fn host_times_are_kept_across_the_heal() {
     let mut world = states(3);
     world.sim.keep_host_times();
     world.order_at(5, N1, 5);
@@ -157,10 +152,10 @@ fn times_of_hosts_outlive_crashes_and_heal() {
     assert_eq!(hosts, [(N1, at(5)), (N2, at(12)), (N3, at(7))]);
 }
 
-/// Alike: when all that are up have the same, and that is as it must be. Who has nothing yet is
-/// like no other host.
+/// All hosts that are up must have the same value, and the predicate must accept it.
+/// `HostValue::Nothing` never matches another host.
 #[test]
-fn hosts_are_alike_when_all_have_the_same() {
+fn converged_requires_equal_values_on_all_running_hosts() {
     let mut world = World::new(3, |state, _, event| {
         if let Event::Asked { op, .. } = event {
             *state = op;
@@ -183,13 +178,13 @@ fn hosts_are_alike_when_all_have_the_same() {
     assert_eq!(times(&world, "alike"), (Some(at(11)), None));
     world.order_at(16, N1, 5).order_at(17, N2, 5).until(20);
     assert_eq!(times(&world, "five"), (None, None), "n3 has four");
-    // Who is down has nothing.
+    // Crashed hosts are ignored.
     world.stop_at(21).inject(Fault::Crash(N3, None)).unwrap();
     world.until(25);
     assert_eq!(times(&world, "five"), (Some(at(21)), None));
     world.stop_at(30).heal();
     world.until(35);
-    assert_eq!(times(&world, "alike"), (Some(at(11)), None), "n3 has forgotten it");
+    assert_eq!(times(&world, "alike"), (Some(at(11)), None), "n3 lost its state in the crash");
     // Hosts that do not participate are ignored, unless no host participates.
     world.order_at(40, N3, 99).until(45);
     assert_eq!(times(&world, "five"), (Some(at(21)), Some(at(40))));

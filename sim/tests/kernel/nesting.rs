@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::puppet::{N1, N2, at, ms};
 use crate::spy::spy;
 
-/// Numbers for the store and for its log: the same types, so that only the place tells them apart.
+/// The service of both `Store` and `Journal`, so that the kernel cannot tell them apart by type.
 struct Numbers;
 
 impl Service for Numbers {
@@ -24,14 +24,14 @@ impl Service for Numbers {
     type Item = u64;
 }
 
-type Story = Rc<RefCell<Vec<String>>>;
+type EventLog = Rc<RefCell<Vec<String>>>;
 
 /// The innermost protocol: a log of numbers on disk.
 #[derive(Serialize)]
 struct Journal {
     written: u64,
     #[serde(skip)]
-    story: Story,
+    log: EventLog,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -44,12 +44,12 @@ impl Node for Journal {
     type Service = Numbers;
     type Message = JournalMessage;
     type Timer = u8;
-    type Params = Story;
+    type Params = EventLog;
 
-    fn boot(ctx: &mut Context<'_, Self>, story: &Story) -> Self {
+    fn boot(ctx: &mut Context<'_, Self>, log: &EventLog) -> Self {
         let word = ctx.rng().next();
-        story.borrow_mut().push(format!("{} journal drew {word}", ctx.me()));
-        Journal { written: ctx.disk().len("log").unwrap_or(0), story: story.clone() }
+        log.borrow_mut().push(format!("{} journal drew {word}", ctx.me()));
+        Journal { written: ctx.disk().len("log").unwrap_or(0), log: log.clone() }
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: JournalMessage) {
@@ -63,7 +63,7 @@ impl Node for Journal {
     }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: u8) {
-        self.story.borrow_mut().push(format!("{} journal timer {timer}", ctx.me()));
+        self.log.borrow_mut().push(format!("{} journal timer {timer}", ctx.me()));
         ctx.reached("settled");
     }
 
@@ -85,18 +85,18 @@ impl Node for Journal {
     }
 
     fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
-        self.story.borrow_mut().push(format!("{} journal loses {peer}", ctx.me()));
+        self.log.borrow_mut().push(format!("{} journal loses {peer}", ctx.me()));
         ctx.send(peer, JournalMessage::Thanks);
         ctx.deliver(5);
     }
 }
 
-/// Hosts a protocol as a store does, and has numbers, a timer and a file of its own.
+/// Hosts another protocol, and has its own messages, timer and file.
 #[derive(Serialize)]
 struct Store<S: Node> {
     inner: Hosted<S>,
     #[serde(skip)]
-    story: Story,
+    log: EventLog,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -111,8 +111,8 @@ enum StoreTimer<T> {
     Own,
 }
 
-trait Numbered: Node<Service = Numbers, Params = Story> {}
-impl<N: Node<Service = Numbers, Params = Story>> Numbered for N {}
+trait Numbered: Node<Service = Numbers, Params = EventLog> {}
+impl<N: Node<Service = Numbers, Params = EventLog>> Numbered for N {}
 
 impl<S: Numbered> Hosts<S> for Store<S> {
     fn message(message: S::Message) -> StoreMessage<S::Message> {
@@ -137,11 +137,11 @@ impl<S: Numbered> Store<S> {
             let me = ctx.me();
             match item {
                 HostedOutput::Delivered(number) => {
-                    self.story.borrow_mut().push(format!("{me} got {number}"));
+                    self.log.borrow_mut().push(format!("{me} got {number}"));
                     ctx.deliver(number + 100);
                 }
                 HostedOutput::Replied(id, Answer::Done(ret)) => {
-                    self.story.borrow_mut().push(format!("{me} may answer {ret}"));
+                    self.log.borrow_mut().push(format!("{me} may answer {ret}"));
                     ctx.reply(id, ret + 100);
                 }
                 HostedOutput::Replied(id, answer) => ctx.answer(id, answer),
@@ -155,12 +155,12 @@ impl<S: Numbered> Node for Store<S> {
     type Service = Numbers;
     type Message = StoreMessage<S::Message>;
     type Timer = StoreTimer<S::Timer>;
-    type Params = Story;
+    type Params = EventLog;
 
-    fn boot(ctx: &mut Context<'_, Self>, story: &Story) -> Self {
-        let (inner, upward) = Hosted::boot(ctx, "in", story);
+    fn boot(ctx: &mut Context<'_, Self>, log: &EventLog) -> Self {
+        let (inner, upward) = Hosted::boot(ctx, "in", log);
         assert!(upward.is_empty());
-        Store { inner, story: story.clone() }
+        Store { inner, log: log.clone() }
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Self::Message) {
@@ -171,7 +171,7 @@ impl<S: Numbered> Node for Store<S> {
                 self.take(ctx, upward);
             }
             StoreMessage::Own(number) => {
-                self.story.borrow_mut().push(format!("{} own {number}", ctx.me()));
+                self.log.borrow_mut().push(format!("{} own {number}", ctx.me()));
             }
         }
     }
@@ -182,7 +182,7 @@ impl<S: Numbered> Node for Store<S> {
                 let ((), upward) = self.inner.run(ctx, |inner, ctx| inner.on_timer(ctx, timer));
                 self.take(ctx, upward);
             }
-            StoreTimer::Own => self.story.borrow_mut().push(format!("{} own timer", ctx.me())),
+            StoreTimer::Own => self.log.borrow_mut().push(format!("{} own timer", ctx.me())),
         }
     }
 
@@ -201,12 +201,12 @@ impl<S: Numbered> Node for Store<S> {
     }
 }
 
-fn world<N: Numbered>(hosts: u32) -> (Sim<N>, Story) {
+fn world<N: Numbered>(hosts: u32) -> (Sim<N>, EventLog) {
     world_of(hosts, Transport::Datagram)
 }
 
-fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Sim<N>, Story) {
-    let story = Story::default();
+fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Sim<N>, EventLog) {
+    let log = EventLog::default();
     let mut config = Config::new(3, hosts);
     config.boot_spread = ms(0);
     config.network.transport = transport;
@@ -215,7 +215,7 @@ fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Sim<N>, Story) {
     for host in &mut config.hosts {
         host.disk.sync = Distribution::Constant(10_000_000);
     }
-    (Sim::new(config, story.clone()), story)
+    (Sim::new(config, log.clone()), log)
 }
 
 fn declare<N: Hosts<Journal>>(sim: &mut Sim<N>, project: fn(&N) -> &Journal) {
@@ -237,33 +237,32 @@ fn submit<N: Node>(sim: &mut Sim<N>, millis: u64, op: Op<N>) -> u64 {
     sim.submit(N1, op).unwrap()
 }
 
-/// What the hosted protocol replies and delivers goes to its host, in order, and not out; its
-/// messages and timers come back to it; one gate serves the whole call.
+/// The outer node receives the inner replies and deliveries in order. Inner messages and timers
+/// return to the hosted protocol. Both protocols share the step's sync gate.
 #[test]
-fn a_hosted_protocol_speaks_through_its_host() {
-    let (mut sim, story) = world::<Store<Journal>>(2);
+fn hosted_outputs_pass_through_the_outer_node() {
+    let (mut sim, log) = world::<Store<Journal>>(2);
     declare(&mut sim, |store| &store.inner);
     let one = submit(&mut sim, 5, 7);
-    story.borrow_mut().clear();
+    log.borrow_mut().clear();
     sim.run(at(14));
     assert_eq!(
-        *story.borrow(),
+        *log.borrow(),
         ["n1 got 7", "n1 may answer 14", "n1 got 8", "n2 own 1", "n1 own timer"],
-        "the second message, and the inner broadcast, wait for the inner sync"
+        "the second message and the inner broadcast must wait for the inner sync"
     );
     assert_eq!(sim.submission(one).accepted, Some(101));
-    assert_eq!(sim.submission(one).answer, None, "and so does the outer answer");
-    story.borrow_mut().clear();
+    assert_eq!(sim.submission(one).answer, None, "the outer reply must wait for the inner sync");
+    log.borrow_mut().clear();
     sim.run(at(40));
     assert_eq!(sim.submission(one).answer, Some(Answer::Done(114)));
-    assert_eq!(*story.borrow(), ["n2 got 7", "n2 own 2", "n1 journal timer 1"]);
+    assert_eq!(*log.borrow(), ["n2 got 7", "n2 own 2", "n1 journal timer 1"]);
     assert_eq!(sim.kinds(), ["own", "in/copy", "in/thanks"]);
     assert_eq!(sim.messages().by_kind, [2, 1, 1]);
 }
 
-/// It has its own directory, and milestones that are lifted with one projection.
 #[test]
-fn a_hosted_protocol_has_its_own_directory_and_milestones() {
+fn hosted_protocol_has_its_own_directory_and_milestones() {
     let (mut sim, _) = world::<Store<Journal>>(2);
     declare(&mut sim, |store| &store.inner);
     submit(&mut sim, 5, 7);
@@ -284,10 +283,10 @@ fn a_hosted_protocol_has_its_own_directory_and_milestones() {
     assert_eq!(times, [("settled", Some(at(20))), ("written", Some(at(5))), ("all", None)]);
 }
 
-/// Its random stream is its own: neither the host's nor that of the same protocol elsewhere.
+/// The stream depends on the nesting path and the host.
 #[test]
-fn a_hosted_protocol_draws_from_its_own_stream() {
-    let (mut sim, story) = world::<Store<Store<Journal>>>(2);
+fn hosted_protocol_has_its_own_random_stream() {
+    let (mut sim, log) = world::<Store<Store<Journal>>>(2);
     sim.run(at(1));
     let drawn = |path: &str, host: u64| {
         let index = mix(hash_name(path), host) >> 8;
@@ -297,15 +296,14 @@ fn a_hosted_protocol_draws_from_its_own_stream() {
         format!("n1 journal drew {}", drawn("in/in/", 0)),
         format!("n2 journal drew {}", drawn("in/in/", 1)),
     ];
-    assert_eq!(*story.borrow(), expected);
-    let (mut sim, story) = world::<Store<Journal>>(1);
+    assert_eq!(*log.borrow(), expected);
+    let (mut sim, log) = world::<Store<Journal>>(1);
     sim.run(at(1));
-    assert_eq!(*story.borrow(), [format!("n1 journal drew {}", drawn("in/", 0))]);
+    assert_eq!(*log.borrow(), [format!("n1 journal drew {}", drawn("in/", 0))]);
 }
 
-/// Its busy time and its crash are its host's.
 #[test]
-fn a_hosted_protocol_takes_its_host_along() {
+fn hosted_busy_time_and_crash_apply_to_the_host() {
     let (mut sim, _) = world::<Store<Journal>>(2);
     declare(&mut sim, |store| &store.inner);
     let slow = submit(&mut sim, 5, 8);
@@ -318,27 +316,27 @@ fn a_hosted_protocol_takes_its_host_along() {
     assert!(!sim.is_up(N1) && sim.is_up(N2));
 }
 
-/// Its host tells it that a stream has broken, and what it says then goes out.
+/// The outer node forwards `on_disconnect`, and the hosted protocol can send from that handler.
 #[test]
-fn a_hosted_protocol_is_told_of_a_broken_stream() {
+fn hosted_protocol_receives_disconnects() {
     let streams = Transport::Stream(StreamConfig::default());
-    let (mut sim, story) = world_of::<Store<Journal>>(2, streams);
+    let (mut sim, log) = world_of::<Store<Journal>>(2, streams);
     declare(&mut sim, |store| &store.inner);
     submit(&mut sim, 5, 7);
     sim.wake_at(at(30), 0);
     assert_eq!(sim.run(at(30)), Stop::Wake(0));
-    story.borrow_mut().clear();
+    log.borrow_mut().clear();
     sim.inject(Fault::Crash(N2, None)).unwrap();
     sim.run(at(31));
-    assert_eq!(*story.borrow(), ["n1 journal loses n2", "n1 got 5"]);
+    assert_eq!(*log.borrow(), ["n1 journal loses n2", "n1 got 5"]);
     sim.restart(N2);
     sim.run(at(50));
-    assert_eq!(story.borrow().last().unwrap(), "n2 journal timer 1", "what it said arrived");
+    assert_eq!(log.borrow().last().unwrap(), "n2 journal timer 1", "n2 must receive `Thanks`");
 }
 
 type Seen = Rc<RefCell<Vec<String>>>;
 
-fn tell<N: Node>(seen: &Observation<'_, N>) -> String
+fn describe<N: Node>(seen: &Observation<'_, N>) -> String
 where
     Item<N>: std::fmt::Display,
     Ret<N>: std::fmt::Debug,
@@ -351,7 +349,7 @@ where
         | Observation::Durable { .. }
         | Observation::Booted { .. }
         | Observation::Crashed { .. } => "no output".to_owned(),
-        _ => "none of its business".to_owned(),
+        _ => "other observation".to_owned(),
     }
 }
 
@@ -361,15 +359,15 @@ where
 {
     let out = out.clone();
     spy("watcher", watch, move |seen, _| {
-        out.borrow_mut().push(tell(seen));
+        out.borrow_mut().push(describe(seen));
         Ok(())
     })
 }
 
-/// A lifted invariant sees what the hosted protocol delivers, replies and says, and nothing of
-/// its host or of what is hosted elsewhere, be it of the same type.
+/// It observes that protocol's deliveries, replies and messages. Other nesting levels stay hidden,
+/// even if they use the same types.
 #[test]
-fn a_lifted_invariant_sees_its_protocol_only() {
+fn lifted_invariant_observes_only_its_protocol() {
     let (mut sim, _) = world::<Store<Store<Journal>>>(2);
     let outputs = Watch::DELIVERED.and(Watch::REPLIED).and(Watch::LEFT);
     let [deep, middle, outer, replies] = [(); 4].map(|()| Seen::default());
@@ -415,9 +413,9 @@ fn a_lifted_invariant_sees_its_protocol_only() {
     assert!(!outer.iter().any(|line| line.ends_with("delivered 7") || line.ends_with("107")));
 }
 
-/// Lifted invariants share one look at the world, and break one by one, in declared order.
+/// Lifted invariants share one projected view, but each reports its own violation.
 #[test]
-fn lifted_invariants_break_one_by_one() {
+fn lifted_violations_are_reported_in_declaration_order() {
     let (mut sim, _) = world::<Store<Journal>>(2);
     let inner: fn(&Store<Journal>) -> &Journal = |store| &store.inner;
     declare(&mut sim, inner);
@@ -437,14 +435,14 @@ fn lifted_invariants_break_one_by_one() {
     submit(&mut sim, 5, 7);
     while sim.run(at(30)) == Stop::Violation {}
     let broken: Vec<&str> = sim.violations().iter().map(|it| &*it.property).collect();
-    // The second host delivers 7 as well, but nothing breaks twice.
+    // n2 also delivers 7, but each property is reported only once.
     assert_eq!(broken, ["no-eight", "no-seven"]);
 }
 
-/// A crash in the middle of a handler call falls into the hosted protocol as well: what it did and
-/// what its host did are in one program order.
+/// The effects of the outer and the hosted protocol form one sequence, and the crash can interrupt
+/// it in either part.
 #[test]
-fn a_crash_in_a_step_falls_into_a_hosted_protocol() {
+fn mid_step_crash_can_interrupt_a_hosted_protocol() {
     use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault};
     let (mut in_host, mut in_hosted) = (0, 0);
     for salt in 0..60 {
@@ -457,16 +455,16 @@ fn a_crash_in_a_step_falls_into_a_hosted_protocol() {
         submit(&mut sim, 10, 1);
         assert_eq!(sim.run(at(20)), Stop::TookEffect(hold));
         sim.run(at(20));
-        // The host's own message comes after its own write and before all that the inner one does;
-        // what the inner one sends waits for the disk, and dies with the host.
-        let heard = sim.delivered();
-        assert!(heard <= 1, "{heard}");
+        // The first outer message follows the outer write and precedes all inner effects. The other
+        // messages wait for the sync, so the crash drops them.
+        let delivered = sim.delivered();
+        assert!(delivered <= 1, "{delivered}");
         let view = sim.view();
         let disk = view.disk(N1);
         if disk.len("in/log").is_some() {
-            assert_eq!(heard, 1);
+            assert_eq!(delivered, 1);
             in_hosted += 1;
-        } else if heard == 0 {
+        } else if delivered == 0 {
             in_host += 1;
         }
     }

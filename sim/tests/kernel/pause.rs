@@ -1,16 +1,16 @@
-//! Pauses: the disk goes on and the process does not.
+//! Pauses: the process stops, but its disk and clocks keep running.
 
 use seedbed_sim::{CrashModel, Fault, HoldId};
 
 use crate::puppet::{Event, N1, N2, World, ms, obey, word};
 
 fn pause(world: &mut World, millis: u64) -> HoldId {
-    world.stop_at(millis).inject(Fault::Pause(N1)).expect("a host to pause")
+    world.stop_at(millis).inject(Fault::Pause(N1)).expect("n1 is up")
 }
 
-/// Gated outputs whose disk finishes during a pause leave on resume.
+/// The gated outputs leave when the host resumes.
 #[test]
-fn the_disk_goes_on() {
+fn sync_completes_during_a_pause() {
     let mut world = World::obeying(2, |ctx, _, _| {
         ctx.disk().append("log", b"x").unwrap();
         ctx.sync();
@@ -25,10 +25,8 @@ fn the_disk_goes_on() {
     assert_eq!(world.seen(90), ["51ms n2 has 1 of n1"]);
 }
 
-/// Due timers and arrived messages are handled on resume, in order of due time; the clocks have
-/// run on.
 #[test]
-fn what_came_due_is_handled_in_order() {
+fn resumed_host_handles_events_in_order_of_due_time() {
     let mut world = World::obeying(2, |ctx, me, order| match me {
         N1 => {
             ctx.set_timer(1, ms(20));
@@ -54,10 +52,9 @@ fn what_came_due_is_handled_in_order() {
     );
 }
 
-/// What is handled on resume may still change what waits behind it: a timer that is cancelled
-/// does not fire, and one that is set again fires at its new time.
+/// A cancelled timer does not fire, and a reset timer fires at its new time.
 #[test]
-fn the_first_of_the_inbox_may_cancel_the_rest() {
+fn handler_can_cancel_or_reset_a_timer_in_the_inbox() {
     let mut world = World::new(2, |_, ctx, event| match event {
         Event::Asked { .. } if ctx.me() == N1 => {
             (1..=4).for_each(|timer| ctx.set_timer(timer, ms(20)));
@@ -86,9 +83,8 @@ fn the_first_of_the_inbox_may_cancel_the_rest() {
     );
 }
 
-/// Arriving messages wait in a bounded inbox; what does not fit is dropped and counted.
 #[test]
-fn the_inbox_is_bounded() {
+fn full_inbox_drops_and_counts_messages() {
     let mut world = World::tuned(
         2,
         |config| config.inbox = 3,
@@ -110,9 +106,8 @@ fn the_inbox_is_bounded() {
     assert_eq!((messages.sent, messages.delivered, messages.queue_dropped), (5, 3, 2));
 }
 
-/// A message to oneself crosses no network and is never dropped on the way.
 #[test]
-fn a_full_inbox_takes_what_a_host_says_to_itself() {
+fn full_inbox_accepts_messages_to_self() {
     let mut world = World::tuned(
         2,
         |config| config.inbox = 2,
@@ -132,9 +127,9 @@ fn a_full_inbox_takes_what_a_host_says_to_itself() {
     assert_eq!(world.sim.messages().queue_dropped, 1);
 }
 
-/// A step whose time is up during a pause ends on resume.
+/// If the busy time expires during the pause, the step ends when the host resumes.
 #[test]
-fn a_paused_step_does_not_end() {
+fn busy_step_does_not_end_during_a_pause() {
     let mut world = World::obeying(2, |ctx, me, order| match me {
         N1 => {
             ctx.busy(ms(10));
@@ -151,12 +146,11 @@ fn a_paused_step_does_not_end() {
     world.order_at(100, N1, 0);
     let hold = pause(&mut world, 101);
     world.stop_at(105).release(hold);
-    assert_eq!(world.seen(200), ["111ms n2 has 1 of n1"], "a short pause changes nothing");
+    assert_eq!(world.seen(200), ["111ms n2 has 1 of n1"], "a short pause must not delay the step");
 }
 
-/// Each fault holds what it took: a host is free when no fault holds it.
 #[test]
-fn pauses_overlap() {
+fn host_resumes_when_its_last_pause_is_released() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N1, word(order)));
     let first = pause(&mut world, 5);
     let second = pause(&mut world, 6);
@@ -168,9 +162,9 @@ fn pauses_overlap() {
     assert_eq!(world.seen(40), ["30ms n1 has 1 of n2"]);
 }
 
-/// A pause ends with the process that it held: its hold does nothing to the next life.
+/// Releasing the old hold does not affect the next incarnation.
 #[test]
-fn a_crash_ends_a_pause() {
+fn crash_ends_a_pause() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N1, word(order)));
     let old = pause(&mut world, 5);
     world.sim.inject(Fault::Crash(N1, Some(CrashModel::Strict))).unwrap();
@@ -185,14 +179,13 @@ fn a_crash_ends_a_pause() {
     assert_eq!(world.seen(50), ["40ms n1 has 2 of n2"]);
 }
 
-/// A restart ends all holds on its host, pauses too.
 #[test]
-fn a_restart_ends_pauses() {
+fn restart_ends_all_pauses() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N1, word(order)));
     pause(&mut world, 5);
     world.sim.inject(Fault::Pause(N1)).unwrap();
     world.order_at(6, N2, 1);
     assert!(world.stop_at(9).restart(N1));
-    assert!(!world.sim.restart(N1), "it is up and free");
+    assert!(!world.sim.restart(N1), "n1 is already running");
     assert_eq!(world.seen(20), ["9ms n1 has 1 of n2"]);
 }

@@ -1,4 +1,6 @@
-//! A node that does what the test says: one closure for all its events, and a log of them.
+//! A scriptable test node (a puppet) that logs every event and passes it to one closure.
+//!
+//! Tests drive puppets with orders: numbers that they submit through `Sim::submit`.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -13,7 +15,7 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-/// What the puppets say to each other.
+/// The message that puppets exchange.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Word {
     pub kind: u8,
@@ -34,9 +36,9 @@ impl Message for Word {
     }
 }
 
-/// A service of numbers that no client may ask twice for.
+/// A service whose clients do not retry an operation with an unknown outcome.
 pub struct Once;
-/// The same, for clients that repeat an operation.
+/// A service whose clients retry with the same operation id.
 pub struct Again;
 
 impl Service for Once {
@@ -57,7 +59,7 @@ impl Service for Again {
 pub trait Numbers: Service<Op = u64, Ret = u64, Item = u64> {}
 impl<S: Service<Op = u64, Ret = u64, Item = u64>> Numbers for S {}
 
-/// What a puppet's handlers are called with.
+/// One handler call and its arguments.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Event {
     Boot,
@@ -68,19 +70,19 @@ pub enum Event {
 
 type Act<S> = dyn Fn(&mut u64, &mut Context<'_, Puppet<S>>, Event);
 
-/// The params of a puppet: what it does, and where it writes down that it was called.
-pub struct Strings<S: Numbers> {
+/// The handler closure and the log that all puppets share.
+pub struct PuppetParams<S: Numbers> {
     act: Box<Act<S>>,
     log: Log,
 }
 
-/// A state with this bit is its own stamp, so steps that leave it as it is are not shown.
+/// A state with this bit set is also the stamp, so invariants skip steps that leave it unchanged.
 pub const STAMPED: u64 = 1 << 63;
 
 /// The node. Its state is a number that the closure may change.
 pub struct Puppet<S: Numbers = Once> {
     pub state: u64,
-    strings: Rc<Strings<S>>,
+    params: Rc<PuppetParams<S>>,
     service: PhantomData<S>,
 }
 
@@ -92,9 +94,9 @@ impl<S: Numbers> Serialize for Puppet<S> {
 
 impl<S: Numbers> Puppet<S> {
     fn act(&mut self, ctx: &mut Context<'_, Self>, event: Event) {
-        let strings = self.strings.clone();
-        strings.log.add(ctx.elapsed(), ctx.me(), event);
-        (strings.act)(&mut self.state, ctx, event);
+        let params = self.params.clone();
+        params.log.add(ctx.elapsed(), ctx.me(), event);
+        (params.act)(&mut self.state, ctx, event);
     }
 }
 
@@ -102,10 +104,10 @@ impl<S: Numbers> Node for Puppet<S> {
     type Service = S;
     type Message = Word;
     type Timer = u8;
-    type Params = Rc<Strings<S>>;
+    type Params = Rc<PuppetParams<S>>;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self {
-        let mut puppet = Puppet { state: 0, strings: params.clone(), service: PhantomData };
+        let mut puppet = Puppet { state: 0, params: params.clone(), service: PhantomData };
         puppet.act(ctx, Event::Boot);
         puppet
     }
@@ -127,7 +129,7 @@ impl<S: Numbers> Node for Puppet<S> {
     }
 }
 
-/// What the puppets were called with, by the monotonic clocks of their hosts.
+/// The handler calls of all puppets, timed by each host's monotonic clock.
 #[derive(Clone, Default)]
 pub struct Log(Rc<RefCell<Vec<(Duration, NodeId, Event)>>>);
 
@@ -136,11 +138,11 @@ impl Log {
         self.0.borrow_mut().push((at, host, event));
     }
 
-    /// Everything since the last time, a line each, but for boots and orders.
+    /// Drains the log and returns one line per event, without boots and orders.
     pub fn take(&self) -> Vec<String> {
         let entries: Vec<_> = self.0.borrow_mut().drain(..).collect();
-        let told = entries.into_iter().filter_map(|(at, host, event)| {
-            let at = Stamp(at);
+        let lines = entries.into_iter().filter_map(|(at, host, event)| {
+            let at = ExactTime(at);
             match event {
                 Event::Boot => None,
                 Event::Asked { id, .. } if id.client.is_operator() => None,
@@ -149,10 +151,10 @@ impl Log {
                 Event::Asked { id, op } => Some(format!("{at} {host} asked {op} by {id}")),
             }
         });
-        told.collect()
+        lines.collect()
     }
 
-    /// When each host booted, since the last time.
+    /// Drains the log and returns only the boots.
     pub fn take_boots(&self) -> Vec<(Duration, NodeId)> {
         let entries = self.0.borrow_mut().drain(..).collect::<Vec<_>>();
         let boots = entries.into_iter().filter(|(_, _, event)| *event == Event::Boot);
@@ -160,10 +162,10 @@ impl Log {
     }
 }
 
-/// A time in the largest unit that shows all of it.
-struct Stamp(Duration);
+/// Displays a time in the largest exact unit: ms, us or ns.
+struct ExactTime(Duration);
 
-impl fmt::Display for Stamp {
+impl fmt::Display for ExactTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nanos = self.0.as_nanos();
         match (nanos % 1_000_000, nanos % 1_000) {
@@ -187,21 +189,21 @@ pub const fn at(count: u64) -> SimTime {
     SimTime::from_nanos(count * 1_000_000)
 }
 
-/// A latency that tells random words apart.
+/// A latency range so wide that different random words almost always give different latencies.
 pub fn spread() -> Distribution {
     Distribution::Uniform { min: 1_000_000, max: 50_000_000 }
 }
 
 /// A configuration, and the params of all hosts.
-pub type Setup<S> = (Config, Rc<Strings<S>>);
+pub type Setup<S> = (Config, Rc<PuppetParams<S>>);
 
-/// `count` puppets that do the same. Nothing is drawn: they boot together, every message takes
-/// 1 ms and every sync 10 ms.
+/// Sets up `count` identical puppets with fixed timing. They boot together, every message takes 1
+/// ms, and every sync takes 10 ms.
 pub fn puppets<S: Numbers>(
     count: u32,
     act: impl Fn(&mut u64, &mut Context<'_, Puppet<S>>, Event) + 'static,
 ) -> Setup<S> {
-    let strings = Strings { act: Box::new(act), log: Log::default() };
+    let params = PuppetParams { act: Box::new(act), log: Log::default() };
     let mut config = Config::new(7, count);
     config.boot_spread = Duration::ZERO;
     config.network.everywhere =
@@ -210,7 +212,7 @@ pub fn puppets<S: Numbers>(
         host.disk =
             DiskConfig { sync: Distribution::Constant(10_000_000), ..DiskConfig::default() };
     }
-    (config, Rc::new(strings))
+    (config, Rc::new(params))
 }
 
 /// A simulation of puppets with their log.
@@ -220,7 +222,7 @@ pub struct World<S: Numbers = Once> {
 }
 
 impl World {
-    /// The world of [`puppets`].
+    /// Creates a world with the settings of [`puppets`].
     pub fn new(
         count: u32,
         act: impl Fn(&mut u64, &mut Context<'_, Puppet>, Event) + 'static,
@@ -228,18 +230,18 @@ impl World {
         World::tuned(count, |_| {}, act)
     }
 
-    /// The same with other settings.
+    /// Like [`World::new`], but `tune` adjusts the configuration.
     pub fn tuned(
         count: u32,
         tune: impl FnOnce(&mut Config),
         act: impl Fn(&mut u64, &mut Context<'_, Puppet>, Event) + 'static,
     ) -> World {
-        let (mut config, strings) = puppets(count, act);
+        let (mut config, params) = puppets(count, act);
         tune(&mut config);
-        World::of((config, strings))
+        World::of((config, params))
     }
 
-    /// The same, where only orders make the puppets do something.
+    /// Like [`World::new`], but the puppets react only to orders.
     pub fn obeying(
         count: u32,
         act: impl Fn(&mut Context<'_, Puppet>, NodeId, u64) + 'static,
@@ -248,7 +250,7 @@ impl World {
     }
 }
 
-/// Does something on orders only; `act` is told the host and the order.
+/// Returns a handler that ignores everything but orders. `act` receives the host and the order.
 pub fn obey(
     act: impl Fn(&mut Context<'_, Puppet>, NodeId, u64) + 'static,
 ) -> impl Fn(&mut u64, &mut Context<'_, Puppet>, Event) + 'static {
@@ -261,16 +263,16 @@ pub fn obey(
 }
 
 impl<S: Numbers> World<S> {
-    pub fn of((config, strings): Setup<S>) -> World<S> {
-        let log = strings.log.clone();
-        World { sim: Sim::new(config, strings), log }
+    pub fn of((config, params): Setup<S>) -> World<S> {
+        let log = params.log.clone();
+        World { sim: Sim::new(config, params), log }
     }
 
-    /// Runs through `millis`, past which nothing may ask for attention before.
+    /// Runs up to and including `millis`. Panics on a wake-up, condition, violation or limit.
     pub fn until(&mut self, millis: u64) -> &mut Self {
-        match self.go_on(millis) {
+        match self.run_to_next_stop(millis) {
             Stop::Until => self,
-            // Time stands still where nothing is left to happen.
+            // An idle simulation does not advance its time without a wake-up.
             Stop::Idle => {
                 self.stop_at(millis);
                 self
@@ -285,8 +287,8 @@ impl<S: Numbers> World<S> {
         }
     }
 
-    /// Runs to the next stop but for faults that say that they have had an effect.
-    fn go_on(&mut self, millis: u64) -> Stop {
+    /// Runs to the next stop other than `Stop::TookEffect`.
+    fn run_to_next_stop(&mut self, millis: u64) -> Stop {
         loop {
             match self.sim.run(at(millis)) {
                 Stop::TookEffect(_) => {}
@@ -295,29 +297,29 @@ impl<S: Numbers> World<S> {
         }
     }
 
-    /// Orders a host to do something at `millis`.
+    /// Runs to `millis` and submits `order` to `host`.
     pub fn order_at(&mut self, millis: u64, host: NodeId, order: u64) -> &mut Self {
         self.sim.wake_at(at(millis), 0);
-        let stop = self.go_on(millis);
+        let stop = self.run_to_next_stop(millis);
         assert_eq!(stop, Stop::Wake(0), "{:?}", self.sim.violations());
         assert!(self.sim.submit(host, order).is_some(), "{host} is down");
         self
     }
 
-    /// Runs to `millis` and comes back there, for a fault.
+    /// Runs to a wake-up at `millis`, so that the test can inject a fault at that time.
     pub fn stop_at(&mut self, millis: u64) -> &mut Sim<Puppet<S>> {
         self.sim.wake_at(at(millis), 0);
-        assert_eq!(self.go_on(millis), Stop::Wake(0), "{:?}", self.sim.violations());
+        assert_eq!(self.run_to_next_stop(millis), Stop::Wake(0), "{:?}", self.sim.violations());
         &mut self.sim
     }
 
-    /// What was handled since the last time, through `millis`.
+    /// Runs up to and including `millis`, then drains the log.
     pub fn seen(&mut self, millis: u64) -> Vec<String> {
         self.until(millis);
         self.log.take()
     }
 
-    /// The events and the digest, for comparisons of whole runs.
+    /// Returns the run's fingerprint: its event count and digest.
     pub fn print(&self) -> (u64, u64) {
         (self.sim.events(), self.sim.digest())
     }

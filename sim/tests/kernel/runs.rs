@@ -8,12 +8,11 @@ use seedbed_sim::{
     TraceEvent, Tracer,
 };
 
-use crate::asker::Asker;
+use crate::asker::RandomWorkload;
 use crate::puppet::{Event, N1, N2, Puppet, Word, World, at, ms, obey, puppets, spread, word};
 
-/// A run comes back at the wake-ups that were asked for, in their order.
 #[test]
-fn wake_ups_come_in_order() {
+fn run_returns_at_each_wake_up_in_order() {
     let mut world = World::obeying(1, |_, _, _| {});
     world.sim.wake_at(at(7), 1);
     world.sim.wake_at(at(5), 2);
@@ -22,17 +21,16 @@ fn wake_ups_come_in_order() {
     assert_eq!(world.sim.run(at(6)), Stop::Until);
     assert_eq!(world.sim.now(), at(6));
     world.sim.wake_at(SimTime::ZERO, 4);
-    assert_eq!(world.sim.run(at(9)), Stop::Wake(4), "not in the past, but now");
+    assert_eq!(world.sim.run(at(9)), Stop::Wake(4), "a wake-up in the past must fire now");
     assert_eq!(world.sim.now(), at(6));
     assert_eq!(world.sim.run(at(9)), Stop::Wake(1));
     assert_eq!(world.sim.run(at(9)), Stop::Wake(3));
     assert_eq!(world.sim.run(at(9)), Stop::Idle);
 }
 
-/// A run comes back when a condition holds: messages of a kind sent, a milestone reached. One that
-/// holds already fires at once; one that was withdrawn never does.
+/// A condition that already holds fires immediately. An unwatched condition never fires.
 #[test]
-fn conditions_are_watched() {
+fn run_returns_when_a_condition_holds() {
     let mut world = World::obeying(2, |ctx, _, order| {
         ctx.send(N2, Word { kind: (order % 2) as u8, value: order });
         if order == 3 {
@@ -61,10 +59,9 @@ fn conditions_are_watched() {
     assert_eq!(world.sim.run(at(40)), Stop::Idle);
 }
 
-/// A run that does not end by itself is ended by a limit: on events, or on those of one instant.
 #[test]
-fn limits_end_a_run() {
-    let chatter = |pause: u64, limits: Limits| {
+fn event_limits_stop_an_endless_run() {
+    let run_forever = |pause: u64, limits: Limits| {
         let mut world = World::tuned(
             1,
             |config| config.limits = limits,
@@ -76,15 +73,15 @@ fn limits_end_a_run() {
         (world.sim.run(at(1000)), world.sim.events(), world.sim.now())
     };
     let limits = Limits { events: 50, events_per_instant: 20, ..Limits::default() };
-    assert_eq!(chatter(0, limits), (Stop::Limit(Limit::EventsPerInstant), 20, at(0)));
-    assert_eq!(chatter(1, limits), (Stop::Limit(Limit::Events), 50, at(49)));
+    assert_eq!(run_forever(0, limits), (Stop::Limit(Limit::EventsPerInstant), 20, at(0)));
+    assert_eq!(run_forever(1, limits), (Stop::Limit(Limit::Events), 50, at(49)));
     let defaults = Limits { events: 50_000_000, events_per_instant: 1_000_000, memory: 4 << 30 };
     assert_eq!(Limits::default(), defaults);
 }
 
-struct Diary(Rc<RefCell<Vec<String>>>);
+struct RecordingTracer(Rc<RefCell<Vec<String>>>);
 
-impl Tracer for Diary {
+impl Tracer for RecordingTracer {
     fn record(&mut self, entry: &TraceEntry<'_>) {
         let place = entry.host.map_or("all".to_owned(), |host| host.to_string());
         let what = match entry.what {
@@ -102,9 +99,9 @@ impl Tracer for Diary {
     }
 }
 
-/// A tracer is told everything, each thing under its event; a note is only formatted for it.
+/// Notes are formatted only if a tracer is set.
 #[test]
-fn a_trace_tells_the_story() {
+fn tracer_receives_the_entries_of_each_event() {
     let formatted = Rc::new(RefCell::new(0));
     let count = formatted.clone();
     let mut world = World::tuned(
@@ -121,12 +118,12 @@ fn a_trace_tells_the_story() {
     );
     world.order_at(1, N1, 4).until(3);
     assert_eq!(*formatted.borrow(), 0);
-    let diary = Rc::new(RefCell::new(Vec::new()));
-    world.sim.set_tracer(Box::new(Diary(diary.clone())));
+    let trace = Rc::new(RefCell::new(Vec::new()));
+    world.sim.set_tracer(Box::new(RecordingTracer(trace.clone())));
     world.order_at(5, N1, 6).until(9);
     world.sim.trace_fault("cut", "nothing");
     assert_eq!(*formatted.borrow(), 1);
-    let diary: Vec<_> = diary.take().into_iter().filter(|line| line.contains(' ')).collect();
+    let trace: Vec<_> = trace.take().into_iter().filter(|line| line.contains(' ')).collect();
     let expected = [
         "over",
         "handled client-request of o2 o2#2 6",
@@ -136,16 +133,15 @@ fn a_trace_tells_the_story() {
         "handled alpha of n1 Word { kind: 0, value: 6 }",
         "over",
     ];
-    let told = diary.iter().map(|line| line.split_once(' ').unwrap().1);
-    let told: Vec<_> =
-        told.map(|line| line.trim_start_matches("n1 ").trim_start_matches("n2 ")).collect();
-    assert_eq!(told[..7], expected);
-    assert!(told.iter().any(|line| line.contains("Fault { kind: \"cut\" } nothing")));
+    let entries = trace.iter().map(|line| line.split_once(' ').unwrap().1);
+    let entries: Vec<_> =
+        entries.map(|line| line.trim_start_matches("n1 ").trim_start_matches("n2 ")).collect();
+    assert_eq!(entries[..7], expected);
+    assert!(entries.iter().any(|line| line.contains("Fault { kind: \"cut\" } nothing")));
 }
 
-/// A simulation is `Debug` without its contents, and knows its members and kinds.
 #[test]
-fn a_simulation_introduces_itself() {
+fn sim_exposes_a_debug_summary_members_and_kinds() {
     let world = World::obeying(2, |_, _, _| {});
     assert_eq!(format!("{:?}", world.sim), "Sim { now: 0.000s, events: 0, .. }");
     assert_eq!(world.sim.members(), [N1, N2]);
@@ -154,9 +150,9 @@ fn a_simulation_introduces_itself() {
     assert_eq!((view.members(), view.role_of(N1)), (&[N1, N2][..], "node"));
 }
 
-/// What two hosts and a client do in the first 100 ms, and from 200 to 300 ms, when nothing is left
-/// on its way that was drawn before. Between them another seed may take over.
-fn drawing(other: Option<u64>) -> [Vec<String>; 2] {
+/// Returns the logs of 0 to 100 ms and 200 to 300 ms, with an optional reseed at 100 ms. The gap
+/// lets all messages from before the reseed arrive.
+fn run_with_reseed(other: Option<u64>) -> [Vec<String>; 2] {
     let mut setup = puppets(2, |_, ctx, event| match event {
         Event::Boot | Event::Timer(_) => {
             let (value, jumps) = (ctx.rng().below(1 << 40), ctx.buggify("jumps"));
@@ -170,7 +166,7 @@ fn drawing(other: Option<u64>) -> [Vec<String>; 2] {
     setup.0.network.everywhere.latency = spread();
     setup.0.buggify = Buggify { on: Chance::ALWAYS, fires: Chance::from_ratio(1, 2) };
     let mut world = World::of(setup);
-    world.sim.add_client(Box::new(Asker), ClientConfig::default(), at(0));
+    world.sim.add_client(Box::new(RandomWorkload), ClientConfig::default(), at(0));
     let sim = world.stop_at(100);
     if let Some(seed) = other {
         sim.reseed(seed);
@@ -180,26 +176,24 @@ fn drawing(other: Option<u64>) -> [Vec<String>; 2] {
     [before, world.seen(300)]
 }
 
-/// From the moment at which a run gets another seed, hosts, links and clients draw other things;
-/// nothing has changed before it.
 #[test]
-fn a_run_can_go_on_with_another_seed() {
-    let [before, after] = drawing(None);
-    let [same, other] = drawing(Some(1));
+fn reseed_changes_only_later_draws() {
+    let [before, after] = run_with_reseed(None);
+    let [same, other] = run_with_reseed(Some(1));
     assert_eq!(before, same);
     for drawn in ["of n1", "of n2", "asked", "timer"] {
         let of = |lines: &[String]| -> Vec<String> {
             lines.iter().filter(|line| line.contains(drawn)).cloned().collect()
         };
         assert!(!of(&after).is_empty(), "no host reports `{drawn}`");
-        assert_ne!(of(&after), of(&other), "`{drawn}` is drawn as before");
+        assert_ne!(of(&after), of(&other), "the reseed did not change `{drawn}`");
     }
-    assert_eq!(drawing(Some(1))[1], other);
-    assert_ne!(drawing(Some(2))[1], other);
+    assert_eq!(run_with_reseed(Some(1))[1], other);
+    assert_ne!(run_with_reseed(Some(2))[1], other);
 }
 
 #[test]
-fn a_fixed_limit_inside_a_handler_is_not_a_violation() {
+fn time_overflow_in_a_handler_is_a_limit_not_a_violation() {
     let mut world = World::tuned(
         1,
         |_| {},

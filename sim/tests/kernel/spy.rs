@@ -1,21 +1,21 @@
-//! An invariant that is a closure.
+//! An invariant defined by a closure.
 
 use seedbed_sim::{Check, Invariant, Node, Observation, View, Watch};
 
-type Look<N> = dyn FnMut(&Observation<'_, N>, &View<'_, N>) -> Check;
+type Observer<N> = dyn FnMut(&Observation<'_, N>, &View<'_, N>) -> Check;
 
 pub struct Spy<N: Node> {
     name: &'static str,
     watch: Watch,
-    look: Box<Look<N>>,
+    observer: Box<Observer<N>>,
 }
 
 pub fn spy<N: Node>(
     name: &'static str,
     watch: Watch,
-    look: impl FnMut(&Observation<'_, N>, &View<'_, N>) -> Check + 'static,
+    observer: impl FnMut(&Observation<'_, N>, &View<'_, N>) -> Check + 'static,
 ) -> Box<dyn Invariant<N>> {
-    Box::new(Spy { name, watch, look: Box::new(look) })
+    Box::new(Spy { name, watch, observer: Box::new(observer) })
 }
 
 impl<N: Node> Invariant<N> for Spy<N> {
@@ -24,7 +24,7 @@ impl<N: Node> Invariant<N> for Spy<N> {
     }
 
     fn about(&self) -> &'static str {
-        "what a test looks at"
+        "a check defined by a test"
     }
 
     fn watches(&self) -> Watch {
@@ -32,6 +32,6 @@ impl<N: Node> Invariant<N> for Spy<N> {
     }
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> Check {
-        (self.look)(seen, world)
+        (self.observer)(seen, world)
     }
 }

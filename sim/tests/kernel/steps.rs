@@ -1,12 +1,11 @@
-//! Steps: one handler call, one atomic instant.
+//! Steps: the order and timing of a handler's effects.
 
 use seedbed_sim::{Condition, Distribution, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, spread, word};
 
-/// A step's effects are applied when it returns, in program order.
 #[test]
-fn effects_leave_in_program_order() {
+fn effects_are_applied_in_program_order() {
     let mut world = World::obeying(3, |ctx, _, _| {
         ctx.send(N2, word(1));
         ctx.set_timer(1, ms(1));
@@ -26,9 +25,8 @@ fn effects_leave_in_program_order() {
     );
 }
 
-/// Disk writes reach the host's cache at once, and a later read sees them.
 #[test]
-fn a_read_sees_the_write_before_it() {
+fn read_sees_an_unsynced_write() {
     let mut world = World::new(1, |state, ctx, event| {
         if let Event::Asked { .. } = event {
             ctx.disk().append("log", b"ab").unwrap();
@@ -41,9 +39,9 @@ fn a_read_sees_the_write_before_it() {
     assert_eq!(world.sim.view().durable(N1).len("log"), None);
 }
 
-/// The outputs of a step that takes time leave at its end, and the host handles nothing before.
+/// Outputs leave when the busy time ends. The host handles no event until then.
 #[test]
-fn a_busy_host_answers_late_and_hears_late() {
+fn busy_time_delays_outputs_and_incoming_messages() {
     let mut world = World::new(2, |_, ctx, event| match event {
         Event::Asked { op: 0, .. } => {
             ctx.send(N2, word(1));
@@ -61,10 +59,9 @@ fn a_busy_host_answers_late_and_hears_late() {
     );
 }
 
-/// A message that is due at the very instant at which a step ends is handled after its outputs
-/// have left, also if it was sent before the step began.
+/// The step's outputs leave first, even if the arriving message was sent before the step began.
 #[test]
-fn the_end_of_a_step_comes_first_at_its_instant() {
+fn step_ends_before_a_simultaneous_arrival_is_handled() {
     let mut world = World::new(2, |_, ctx, event| match event {
         Event::Asked { op: 0, .. } => {
             ctx.busy(ms(1));
@@ -88,9 +85,8 @@ fn the_end_of_a_step_comes_first_at_its_instant() {
     assert_eq!(world.sim.messages().delivered, 3);
 }
 
-/// Each busy step holds back what came meanwhile, also when what came makes it busy again.
 #[test]
-fn busy_steps_follow_each_other() {
+fn each_busy_step_delays_the_rest_of_the_inbox() {
     let mut world = World::new(2, |_, ctx, event| match event {
         Event::Asked { .. } => (1..=3).for_each(|value| ctx.send(N2, word(value))),
         Event::Word { .. } => ctx.busy(ms(5)),
@@ -100,9 +96,8 @@ fn busy_steps_follow_each_other() {
     assert_eq!(world.seen(50), ["1ms n2 has 1 of n1", "6ms n2 has 2 of n1", "11ms n2 has 3 of n1"]);
 }
 
-/// Reads return at once and their device time counts as busy.
 #[test]
-fn reading_takes_time() {
+fn read_latency_counts_as_busy_time() {
     let mut world = World::tuned(
         2,
         |config| config.hosts[0].disk.read = Distribution::Constant(2_000_000),
@@ -119,9 +114,8 @@ fn reading_takes_time() {
     assert_eq!(world.seen(30), ["15ms n2 has 1 of n1"]);
 }
 
-/// Events are ordered by time, then by the order in which they were made.
 #[test]
-fn equal_times_keep_the_order_in_which_they_were_made() {
+fn simultaneous_events_run_in_creation_order() {
     let mut world = World::obeying(3, |ctx, me, _| {
         let others: Vec<_> = ctx.peers().collect();
         others.into_iter().rev().for_each(|peer| ctx.send(peer, word(me.index() as u64)));
@@ -140,9 +134,8 @@ fn equal_times_keep_the_order_in_which_they_were_made() {
     );
 }
 
-/// Idle time costs nothing.
 #[test]
-fn nothing_happens_while_nothing_is_due() {
+fn idle_time_produces_no_events() {
     let mut world = World::obeying(2, |ctx, _, _| ctx.set_timer(1, ms(3_600_000)));
     world.order_at(1, N1, 0).until(2);
     let before = world.sim.events();
@@ -152,10 +145,9 @@ fn nothing_happens_while_nothing_is_due() {
     assert_eq!(world.sim.run(at(u64::MAX / 1_000_000)), Stop::Idle);
 }
 
-/// A message to oneself never crosses the network: handled as soon as it leaves, in the digest, in
-/// no message count, with no word drawn.
+/// The message has no latency, is not counted and draws no random word. It does change the digest.
 #[test]
-fn a_message_to_oneself_is_none_of_the_networks_business() {
+fn message_to_self_bypasses_the_network() {
     let play = |own: Option<u64>| {
         let mut world = World::tuned(
             2,
@@ -176,15 +168,14 @@ fn a_message_to_oneself_is_none_of_the_networks_business() {
     let (seen, messages, digest) = play(Some(5));
     let (seen_without, messages_without, _) = play(None);
     assert_eq!(seen[0], "5ms n1 has 5 of n1");
-    assert_eq!(seen[1..], seen_without, "the word of the other send is the same");
+    assert_eq!(seen[1..], seen_without, "the other message must keep its latency");
     assert_eq!(messages, messages_without);
     assert_eq!((messages.sent, messages.delivered), (1, 1));
     assert_ne!(digest, play(Some(6)).2);
 }
 
-/// A message to a host that does not exist is an error where it is made.
 #[test]
-fn nobody_sends_to_who_is_not_there() {
+fn sending_to_a_client_or_unknown_host_is_a_violation() {
     for to in [crate::puppet::C1, seedbed_sim::NodeId::host(2)] {
         let mut world = World::obeying(2, move |ctx, _, _| ctx.send(to, word(1)));
         world.order_at(1, N1, 0);

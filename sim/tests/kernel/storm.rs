@@ -1,4 +1,4 @@
-//! Everything at once: whatever happens, the fates of messages add up, and a run repeats itself.
+//! Random mixes of faults: the message counters must add up, and every run must be deterministic.
 
 use proptest::prelude::*;
 use seedbed_sim::{
@@ -9,10 +9,10 @@ use seedbed_sim::{
 
 use crate::puppet::{Again, Event, Puppet, Word, World, at, ms, puppets};
 
-/// Asks any host for the next number.
-struct Asker(u64);
+/// Sends increasing numbers to the presumed leader.
+struct CountingWorkload(u64);
 
-impl Workload<Again> for Asker {
+impl Workload<Again> for CountingWorkload {
     fn next(
         &mut self,
         _: &ClientView<'_>,
@@ -24,8 +24,8 @@ impl Workload<Again> for Asker {
     }
 }
 
-/// Draws what to do next out of its own stream: talk, write, sync, be busy, crash.
-fn fidget(ctx: &mut seedbed_sim::Context<'_, Puppet<Again>>, asked: Option<OpId>) {
+/// Randomly sends, writes, syncs, spends time or crashes. Then answers or ignores `asked`.
+fn act_randomly(ctx: &mut seedbed_sim::Context<'_, Puppet<Again>>, asked: Option<OpId>) {
     for _ in 0..ctx.rng().below(3) {
         match ctx.rng().below(12) {
             0 => ctx.broadcast(Word { kind: 1, value: 1 }),
@@ -53,18 +53,18 @@ fn fidget(ctx: &mut seedbed_sim::Context<'_, Puppet<Again>>, asked: Option<OpId>
 }
 
 fn storm(seed: u64) -> World<Again> {
-    let (mut config, strings) = puppets::<Again>(4, |_, ctx, event| match event {
+    let (mut config, params) = puppets::<Again>(4, |_, ctx, event| match event {
         Event::Boot | Event::Timer(_) => {
             ctx.set_timer(1, ms(5));
-            fidget(ctx, None);
+            act_randomly(ctx, None);
         }
         Event::Word { value: 0, .. } => {}
         Event::Word { .. } => {
             if ctx.rng().below(3) == 0 {
-                fidget(ctx, None);
+                act_randomly(ctx, None);
             }
         }
-        Event::Asked { id, .. } => fidget(ctx, Some(id)),
+        Event::Asked { id, .. } => act_randomly(ctx, Some(id)),
     });
     config.seed = seed;
     config.clients = 2;
@@ -78,7 +78,7 @@ fn storm(seed: u64) -> World<Again> {
     link.reorder = Chance::from_ratio(1, 10);
     link.corrupt = Chance::from_ratio(1, 20);
     link.misdirect = Chance::from_ratio(1, 20);
-    let mut world = World::of((config, strings));
+    let mut world = World::of((config, params));
     for number in 0..2 {
         let client = ClientConfig {
             interval: (number == 0)
@@ -87,12 +87,12 @@ fn storm(seed: u64) -> World<Again> {
             attempt_timeout: ms(10),
             pause: ms(2),
         };
-        world.sim.add_client(Box::new(Asker(0)), client, at(20));
+        world.sim.add_client(Box::new(CountingWorkload(0)), client, at(20));
     }
     world
 }
 
-fn sum_of_fates(counts: &MessageCounts) -> u64 {
+fn sum_of_outcomes(counts: &MessageCounts) -> u64 {
     counts.delivered
         + counts.lost
         + counts.cut
@@ -104,7 +104,7 @@ fn sum_of_fates(counts: &MessageCounts) -> u64 {
 
 fn assert_adds_up(world: &World<Again>) {
     let counts = world.sim.messages();
-    assert_eq!(counts.sent + counts.duplicated, sum_of_fates(&counts), "{counts:?}");
+    assert_eq!(counts.sent + counts.duplicated, sum_of_outcomes(&counts), "{counts:?}");
     let kinds: u64 = counts.by_kind.iter().sum();
     assert_eq!(counts.sent, kinds + counts.client_requests + counts.client_replies);
 }
@@ -118,14 +118,14 @@ enum Action {
     Message(u32, u8, u64),
     Crash(u32, u8),
     Pause(u32),
-    /// Ends one of the holds so far.
+    /// Releases the hold with this index, if it exists.
     Release(usize),
     Restart(u32),
     Heal,
 }
 
 fn action() -> impl Strategy<Value = Action> {
-    // Hosts and clients: the last two stand for clients.
+    // Endpoints 0 to 3 are hosts; 4 and 5 are clients.
     let end = || 0..6_u32;
     let host = || 0..4_u32;
     prop_oneof![
@@ -143,18 +143,18 @@ fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
-fn end_of(number: u32) -> NodeId {
+fn endpoint(number: u32) -> NodeId {
     if number < 4 { NodeId::host(number) } else { NodeId::client(number - 4) }
 }
 
 fn fault_of(action: &Action) -> Option<Fault> {
     let model = [CrashModel::Strict, CrashModel::Ordered, CrashModel::Torn, CrashModel::Reorder];
     Some(match *action {
-        Action::Cut(from, to) => Fault::Cut(vec![(end_of(from), end_of(to))].into()),
+        Action::Cut(from, to) => Fault::Cut(vec![(endpoint(from), endpoint(to))].into()),
         Action::CutKinds(from, to) => {
-            Fault::CutKinds(vec![(end_of(from), end_of(to))].into(), vec![0, CLIENT_REPLY_KIND])
+            Fault::CutKinds(vec![(endpoint(from), endpoint(to))].into(), vec![0, CLIENT_REPLY_KIND])
         }
-        Action::Clog(from, to) => Fault::Clog(vec![(end_of(from), end_of(to))].into()),
+        Action::Clog(from, to) => Fault::Clog(vec![(endpoint(from), endpoint(to))].into()),
         Action::Shape(from, to) => {
             let shaping = Shaping {
                 salt: u64::from(from) << 32 | u64::from(to),
@@ -166,13 +166,13 @@ fn fault_of(action: &Action) -> Option<Fault> {
                 misdirect: Chance::from_ratio(1, 5),
                 ..Shaping::default()
             };
-            Fault::Shape(vec![(end_of(from), end_of(to))].into(), shaping)
+            Fault::Shape(vec![(endpoint(from), endpoint(to))].into(), shaping)
         }
         Action::Message(from, what, nth) => {
             let actions =
                 [MessageAction::Lose, MessageAction::Duplicate, MessageAction::Delay(9_000_000)];
             let action = actions[usize::from(what)];
-            let from = vec![end_of(from)];
+            let from = vec![endpoint(from)];
             Fault::Message(MessageRule { from, to: Vec::new(), kind: None, nth, action })
         }
         Action::Crash(host, which) => {
@@ -185,7 +185,7 @@ fn fault_of(action: &Action) -> Option<Fault> {
     })
 }
 
-/// Plays a storm, and checks the sum of fates after each of its actions.
+/// Runs a storm and checks the message counters after each action.
 fn play(seed: u64, actions: &[(u64, Action)]) -> World<Again> {
     let mut world = storm(seed);
     let mut holds = Vec::new();
@@ -210,7 +210,7 @@ fn play(seed: u64, actions: &[(u64, Action)]) -> World<Again> {
             | Action::Message(..)
             | Action::Crash(..)
             | Action::Pause(_) => {
-                let fault = fault_of(action).expect("a fault");
+                let fault = fault_of(action).expect("the action is a fault");
                 holds.extend(world.sim.inject(fault));
             }
         }
@@ -230,10 +230,9 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// A message counts as sent when it leaves; sent and duplicated are the sum of the fates, at
-    /// every moment of every storm. And the same storm comes to the same end.
+    /// After every action, `sent + duplicated` equals the sum of the outcome counters.
     #[test]
-    fn fates_add_up(
+    fn message_counters_add_up_and_storms_are_deterministic(
         seed in any::<u64>(),
         actions in prop::collection::vec((1..60_u64, action()), 1..40),
     ) {
@@ -241,14 +240,14 @@ proptest! {
         let again = play(seed, &actions);
         prop_assert_eq!(world.print(), again.print());
         prop_assert_eq!(world.sim.history(), again.sim.history());
-        prop_assert!(world.sim.clients_finished(), "nothing holds the final operations up");
+        prop_assert!(world.sim.clients_finished(), "the final operations must complete");
         prop_assert!(world.sim.members().iter().all(|host| !world.sim.is_paused(*host)));
     }
 }
 
-/// The storm is one: each fate is met.
+/// Shows that the property test above is not vacuous.
 #[test]
-fn a_storm_has_everything() {
+fn storms_produce_every_message_outcome() {
     let mut sum = MessageCounts::default();
     for seed in 0..20 {
         let actions = [

@@ -1,4 +1,4 @@
-//! Random streams: who draws what from where, and what leaves it as it was.
+//! Random streams: changing one setting, fault or host must not change unrelated draws.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -8,7 +8,7 @@ use seedbed_sim::{Chance, Fault, LinkConfig, Shaping};
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, spread, word};
 
-/// One message and when it arrived, in nanoseconds after it was sent.
+/// A message's value and its latency in nanoseconds.
 type Arrival = (u64, u64);
 
 /// Sends 200 messages from n1 to n2, and returns their arrivals in order of sending.
@@ -50,18 +50,16 @@ fn half() -> Chance {
     Chance::from_ratio(1, 2)
 }
 
-/// Each send takes exactly one word from its sender's stream, in the order of sends.
 #[test]
-fn a_latency_is_the_sample_of_one_word() {
+fn each_send_draws_one_word_from_the_sender_stream() {
     let mut words = Streams::new(7).open(Purpose::Network, 0);
     let expected: Vec<_> = (0..200).map(|value| (value, spread().sample(words.next()))).collect();
     assert_eq!(plain(), expected);
 }
 
-/// A broadcast takes one word for each peer, in their order; a message to oneself and one that
-/// waits for a sync take their place in that order too (the first: none).
+/// A broadcast draws one word per peer, in peer order. A message to self draws none.
 #[test]
-fn gated_and_broadcast_words_are_drawn_in_the_order_of_sends() {
+fn gated_sends_and_broadcasts_draw_in_send_order() {
     let seen = Rc::new(RefCell::new(Vec::new()));
     let out = seen.clone();
     let mut world = World::tuned(
@@ -92,9 +90,8 @@ fn gated_and_broadcast_words_are_drawn_in_the_order_of_sends() {
     assert_eq!(seen, expected);
 }
 
-/// Turning `loss` on leaves the latencies of what still arrives as they were.
 #[test]
-fn loss_takes_messages_and_nothing_else() {
+fn loss_does_not_change_the_latency_of_other_messages() {
     let lossy = arrivals(|link| link.loss = half(), None);
     assert!((60..140).contains(&lossy.len()), "{}", lossy.len());
     assert!(lossy.iter().all(|arrival| plain().contains(arrival)));
@@ -103,9 +100,8 @@ fn loss_takes_messages_and_nothing_else() {
     assert!(storm.iter().all(|arrival| plain().contains(arrival)));
 }
 
-/// `duplicate` adds second copies.
 #[test]
-fn duplicates_are_added() {
+fn duplication_adds_copies_and_keeps_the_originals() {
     for doubled in [
         arrivals(|link| link.duplicate = half(), None),
         arrivals(|_| {}, Some(Shaping { duplicate: half(), ..Shaping::default() })),
@@ -114,13 +110,12 @@ fn duplicates_are_added() {
         assert!((60..140).contains(&copies), "{copies}");
         assert!(plain().iter().all(|arrival| doubled.contains(arrival)));
         let same = doubled.windows(2).filter(|pair| pair[0] == pair[1]).count();
-        assert!(same < 3, "a copy has a latency of its own");
+        assert!(same < 3, "a duplicate must have its own latency");
     }
 }
 
-/// `reorder` holds some back, and leaves the others as they were.
 #[test]
-fn reordering_holds_back() {
+fn reordering_delays_only_some_messages() {
     for mixed in [
         arrivals(|link| link.reorder = half(), None),
         arrivals(|_| {}, Some(Shaping { reorder: half(), ..Shaping::default() })),
@@ -132,9 +127,8 @@ fn reordering_holds_back() {
     }
 }
 
-/// `jitter` and a fault's delay come on top.
 #[test]
-fn delays_come_on_top() {
+fn jitter_and_fault_delay_add_to_the_latency() {
     let jittery = arrivals(|link| link.jitter = ms(3), None);
     let added = plain().into_iter().zip(jittery).map(|(before, after)| after.1 - before.1);
     let added: Vec<_> = added.collect();
@@ -146,9 +140,9 @@ fn delays_come_on_top() {
     assert_eq!(delayed, expected);
 }
 
-/// Taking one fault out, or placing it later, leaves what the others do to a message as it was.
+/// Removing a fault or changing the injection order does not change the other faults' effects.
 #[test]
-fn faults_do_not_shift_each_other() {
+fn faults_draw_independently() {
     let delay = seedbed_sim::Distribution::Uniform { min: 0, max: 9_000_000 };
     let slow = || Shaping { salt: 1, delay: delay.clone(), ..Shaping::default() };
     let mixing = || Shaping { salt: 2, reorder: half(), ..Shaping::default() };
@@ -165,12 +159,11 @@ fn faults_do_not_shift_each_other() {
     let expected: Vec<_> =
         losses(4).into_iter().filter(|arrival| losses(5).contains(arrival)).collect();
     assert_eq!(both, expected);
-    assert!((20..80).contains(&both.len()), "{}: each strikes messages of its own", both.len());
+    assert!((20..80).contains(&both.len()), "the losses must be independent: {}", both.len());
 }
 
-/// All settings together leave what one alone does as it is: each has its own lane.
 #[test]
-fn settings_do_not_shift_each_other() {
+fn link_settings_draw_independently() {
     let lossy = arrivals(|link| link.loss = half(), None);
     let all = arrivals(
         |link| {
@@ -186,13 +179,12 @@ fn settings_do_not_shift_each_other() {
         values.dedup();
         values
     };
-    assert_eq!(values(&all), values(&lossy), "the same messages are lost");
+    assert_eq!(values(&all), values(&lossy), "the same messages must be lost");
 }
 
-/// Adding a host leaves the streams of the others as they were, and what one draws itself leaves
-/// the others' and the network's.
+/// Neither an extra host nor an extra draw by one host changes the other streams.
 #[test]
-fn streams_are_separate() {
+fn host_and_network_streams_are_independent() {
     let play = |hosts: u32, draws: bool| {
         let drawn = Rc::new(RefCell::new(Vec::new()));
         let out = drawn.clone();
@@ -233,9 +225,8 @@ fn streams_are_separate() {
     assert_eq!(small.2.len(), 10);
 }
 
-/// A host's stream goes on over a restart: a new life draws new numbers.
 #[test]
-fn a_new_life_draws_on() {
+fn host_stream_continues_after_a_restart() {
     let drawn = Rc::new(RefCell::new(Vec::new()));
     let out = drawn.clone();
     let mut world = World::new(1, move |_, ctx, _| out.borrow_mut().push(ctx.rng().next()));

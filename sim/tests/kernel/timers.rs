@@ -1,4 +1,4 @@
-//! Timers: tags that are set, set again and cancelled, against a naive model of the same.
+//! Setting, resetting and cancelling timers, including a comparison with a naive model.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,9 @@ use seedbed_sim::{Fault, HoldId};
 
 use crate::puppet::{Event, N1, World, ms};
 
-/// Setting a timer again replaces it; cancelling one that is not set does nothing; one that has
-/// fired is no longer set.
+/// Setting a timer again replaces it. Cancelling an unset or expired timer has no effect.
 #[test]
-fn a_timer_is_its_tag() {
+fn timer_is_identified_by_its_tag() {
     let mut world = World::new(1, |_, ctx, event| match event {
         Event::Asked { op: 0, .. } => {
             ctx.cancel_timer(1);
@@ -29,10 +28,8 @@ fn a_timer_is_its_tag() {
     assert_eq!(world.seen(90), ["60ms n1 timer 2", "62ms n1 timer 1"]);
 }
 
-/// Among timers of the same instant the one set first fires first, and one that was set again
-/// counts by its last setting.
 #[test]
-fn the_last_setting_decides_the_order() {
+fn simultaneous_timers_fire_in_the_order_they_were_last_set() {
     let mut world = World::new(1, |_, ctx, event| {
         if let Event::Asked { .. } = event {
             [1, 2, 3, 1].into_iter().for_each(|timer| ctx.set_timer(timer, ms(10)));
@@ -46,11 +43,11 @@ fn the_last_setting_decides_the_order() {
 enum Order {
     Set(u8, u64),
     Cancel(u8),
-    /// Does nothing for so long.
+    /// Keeps the host busy for this number of milliseconds.
     Busy(u64),
 }
 
-/// What a timer does when it fires: it sets another, or cancels one.
+/// The order that the host executes when `timer` fires.
 fn on_timer(timer: u8) -> Option<Order> {
     match timer {
         0 => Some(Order::Set(1, 0)),
@@ -62,8 +59,8 @@ fn on_timer(timer: u8) -> Option<Order> {
 
 const TAGS: u8 = 6;
 
-/// Orders come at 1 after a multiple of this, pauses at 3, resumes at 7; and a step may end any
-/// number of 8 later. So no two of them ever meet, and timers meet whatever they may.
+/// Modulo `UNIT`, orders arrive at 1, pauses start at 3 and pauses end at 7. Each busy step adds 8.
+/// These kinds of events therefore never coincide, but timers can coincide with other events.
 const UNIT: u64 = 1024;
 
 fn encode(order: Order) -> u64 {
@@ -82,33 +79,33 @@ fn decode(word: u64) -> Order {
     }
 }
 
-/// The naive model: a list of what is to come by (time, number), and an inbox.
+/// The naive model: an event queue ordered by (time, sequence number), and an inbox.
 #[derive(Default)]
-struct Naive {
-    coming: BTreeMap<(u64, u64), What>,
-    /// The number of the setting that counts for each tag.
+struct NaiveModel {
+    queue: BTreeMap<(u64, u64), ModelEvent>,
+    /// The sequence number of the latest setting of each active timer.
     set: BTreeMap<u8, u64>,
-    inbox: Vec<What>,
+    inbox: Vec<ModelEvent>,
     numbers: u64,
     fired: Vec<String>,
     now: u64,
     paused: bool,
     busy_until: u64,
-    /// What comes from outside. Each is known only when the one before it has come.
+    /// The test's inputs. Each is scheduled only when the previous one is due.
     plan: std::collections::VecDeque<(u64, Planned)>,
 }
 
 #[derive(Clone, Copy)]
-enum What {
+enum ModelEvent {
     Timer(u8, u64),
     Order(Order),
-    /// The next of the plan.
+    /// The next entry of `plan` is due.
     Planned,
-    /// The host may be able to go on.
+    /// A pause or busy step has ended, so the host may drain its inbox.
     Ready,
 }
 
-/// What comes from outside.
+/// An input from the test.
 #[derive(Clone, Copy)]
 enum Planned {
     Order(Order),
@@ -116,19 +113,19 @@ enum Planned {
     Resume,
 }
 
-impl Naive {
-    fn add(&mut self, time: u64, what: What) -> u64 {
+impl NaiveModel {
+    fn add(&mut self, time: u64, event: ModelEvent) -> u64 {
         self.numbers += 1;
-        self.coming.insert((time, self.numbers), what);
+        self.queue.insert((time, self.numbers), event);
         self.numbers
     }
 
-    fn obey(&mut self, order: Order) {
+    fn execute(&mut self, order: Order) {
         match order {
             Order::Set(timer, after) => {
                 let time = self.now + after;
                 let number = self.numbers + 1;
-                self.add(time, What::Timer(timer, number));
+                self.add(time, ModelEvent::Timer(timer, number));
                 self.set.insert(timer, number);
             }
             Order::Cancel(timer) => {
@@ -136,22 +133,22 @@ impl Naive {
             }
             Order::Busy(time) => {
                 self.busy_until = self.now + time;
-                self.add(self.busy_until, What::Ready);
+                self.add(self.busy_until, ModelEvent::Ready);
             }
         }
     }
 
-    fn handle(&mut self, what: What) {
-        match what {
-            What::Timer(timer, number) if self.set.get(&timer) == Some(&number) => {
+    fn handle(&mut self, event: ModelEvent) {
+        match event {
+            ModelEvent::Timer(timer, number) if self.set.get(&timer) == Some(&number) => {
                 self.set.remove(&timer);
                 self.fired.push(format!("{}ms n1 timer {timer}", self.now));
                 if let Some(order) = on_timer(timer) {
-                    self.obey(order);
+                    self.execute(order);
                 }
             }
-            What::Order(order) => self.obey(order),
-            What::Timer(..) | What::Planned | What::Ready => {}
+            ModelEvent::Order(order) => self.execute(order),
+            ModelEvent::Timer(..) | ModelEvent::Planned | ModelEvent::Ready => {}
         }
     }
 
@@ -159,34 +156,34 @@ impl Naive {
         while !self.paused && self.busy_until <= self.now && !self.inbox.is_empty() {
             let first = self.inbox.remove(0);
             self.handle(first);
-            // What this step made due at once queues behind the rest.
-            while let Some((&key, &what)) = self.coming.iter().next() {
-                if key.0 > self.now || !matches!(what, What::Timer(..)) {
+            // Timers that are due now go to the back of the inbox.
+            while let Some((&key, &event)) = self.queue.iter().next() {
+                if key.0 > self.now || !matches!(event, ModelEvent::Timer(..)) {
                     break;
                 }
-                self.coming.remove(&key);
-                self.inbox.push(what);
+                self.queue.remove(&key);
+                self.inbox.push(event);
             }
         }
     }
 
     fn plan_next(&mut self) {
         if let Some(&(time, _)) = self.plan.front() {
-            self.add(time, What::Planned);
+            self.add(time, ModelEvent::Planned);
         }
     }
 
-    /// An order arrives as an event of its own; a fault takes effect at once.
+    /// An order becomes a separate event. A fault takes effect immediately.
     fn planned(&mut self) {
-        let (time, what) = self.plan.pop_front().expect("a plan");
-        match what {
+        let (time, event) = self.plan.pop_front().expect("the plan has another entry");
+        match event {
             Planned::Order(order) => {
-                self.add(time, What::Order(order));
+                self.add(time, ModelEvent::Order(order));
             }
             Planned::Pause => self.paused = true,
             Planned::Resume => {
                 self.paused = false;
-                self.add(time, What::Ready);
+                self.add(time, ModelEvent::Ready);
             }
         }
         self.plan_next();
@@ -194,21 +191,21 @@ impl Naive {
 
     fn run(mut self, through: u64) -> Vec<String> {
         self.plan_next();
-        while let Some((&(time, number), &what)) = self.coming.iter().next() {
+        while let Some((&(time, number), &event)) = self.queue.iter().next() {
             if time > through {
                 break;
             }
-            self.coming.remove(&(time, number));
+            self.queue.remove(&(time, number));
             self.now = time;
-            match what {
-                What::Planned => self.planned(),
-                What::Ready => self.drain(),
-                What::Timer(..) | What::Order(_) => {
+            match event {
+                ModelEvent::Planned => self.planned(),
+                ModelEvent::Ready => self.drain(),
+                ModelEvent::Timer(..) | ModelEvent::Order(_) => {
                     let ready = !self.paused && self.busy_until <= self.now;
                     if ready && self.inbox.is_empty() {
-                        self.handle(what);
+                        self.handle(event);
                     } else {
-                        self.inbox.push(what);
+                        self.inbox.push(event);
                     }
                 }
             }
@@ -231,8 +228,8 @@ proptest! {
         failure_persistence: None,
         ..ProptestConfig::default()
     })]
-    /// Whatever is set, set again and cancelled, by orders, by timers and across pauses and busy
-    /// steps: the same timers fire as in the naive model, at the same times, in the same order.
+    /// Orders and timer handlers set, reset and cancel timers across pauses and busy steps. The
+    /// kernel and the model must fire the same timers at the same times and in the same order.
     #[test]
     fn timers_fire_as_in_the_naive_model(
         orders in prop::collection::vec((0..6_u64, order()), 1..60),
@@ -251,7 +248,7 @@ proptest! {
                 None => {}
             }
         });
-        let mut naive = Naive::default();
+        let mut naive = NaiveModel::default();
         let mut plan = BTreeMap::new();
         let mut time = 0;
         for (wait, order) in orders {
@@ -272,15 +269,15 @@ proptest! {
         stops.sort_by_key(|(at, _)| *at);
         let end = stops.last().map_or(0, |(at, _)| *at) + 600 * UNIT;
         let mut hold: Option<HoldId> = None;
-        for (at, what) in stops {
-            naive.plan.push_back((at, what));
-            match what {
+        for (at, event) in stops {
+            naive.plan.push_back((at, event));
+            match event {
                 Planned::Order(order) => {
                     world.order_at(at, N1, encode(order));
                 }
                 Planned::Pause => hold = world.stop_at(at).inject(Fault::Pause(N1)),
                 Planned::Resume => {
-                    let hold = hold.take().expect("a pause before");
+                    let hold = hold.take().expect("a pause precedes each resume");
                     world.stop_at(at).release(hold);
                 }
             }

@@ -372,6 +372,7 @@ impl Epidemic {
         let mut facts = Vec::new();
         for place in 0..self.hot.len() {
             let fact = self.fact(ctx, self.hot[place].value);
+            // This also skips a rumor whose death certificate has expired: its value is unknown.
             if !self.is_new(ctx, fact) {
                 facts.push(fact);
                 self.hot[place].told |= is_blind;

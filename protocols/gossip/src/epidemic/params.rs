@@ -56,11 +56,11 @@ options! {
     /// How rumors are passed on (section 1.4).
     #[derive(Copy)]
     pub struct Rumors {
-        /// The direction in which rumors are sent.
+        /// The direction in which rumors are sent: `push`, `pull` or `push-pull`.
         pub exchange: Exchange = Exchange::Push,
         /// Whether a contact counts toward `k` only if the peer already knew the rumor.
         pub feedback: bool = true,
-        /// The rule that decides when a host stops spreading a rumor.
+        /// The rule that decides when a host stops spreading a rumor: `counter` or `coin`.
         pub lost_by: StopRule = StopRule::Counter,
         /// A host stops after `k` contacts (`counter`), or with probability 1/k after each
         /// (`coin`).
@@ -116,7 +116,7 @@ options! {
         /// How often a host starts a comparison.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_secs(1),
-        /// The direction in which the state is sent.
+        /// The direction in which the state is sent: `push`, `pull` or `push-pull`.
         pub exchange: Exchange = Exchange::PushPull,
         /// Whether hosts compare checksums first. If the checksums differ, both hosts send their
         /// full state, regardless of `exchange`.

@@ -11,11 +11,12 @@ use seedbed_services::units::Nanos;
 options! {
     /// The overlay, and how values spread over it.
     pub struct Params {
-        /// The topology that determines each host's neighbours.
+        /// The topology that determines each host's neighbours: `total` (a full mesh), `line`,
+        /// `grid`, `{"tree": CHILDREN}` or `{"hyparview": OPTIONS}`.
         #[range("1..1000000", usual = "2..100", in = "tree")]
         #[nested(HyParView::schema, in = "hyparview")]
         pub overlay: Overlay = Overlay::Hyparview(HyParView::default()),
-        /// How a host forwards a new value.
+        /// How a host forwards a new value: `plumtree` (along the tree) or `flood`.
         pub spread: Spread = Spread::Plumtree,
         /// How long a host batches values before forwarding them. Batching saves messages but adds
         /// latency. Off by default.

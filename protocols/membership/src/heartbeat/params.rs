@@ -12,7 +12,8 @@ options! {
         /// How often a member increments its counter and gossips to a random peer.
         #[range("1ns..1h", usual = "50ms..10s")]
         pub period: Nanos = Nanos::from_secs(1),
-        /// The rule for declaring a silent member dead.
+        /// The rule for declaring a silent member dead: a fixed timeout (`after`), or a phi-accrual
+        /// threshold (`phi`).
         #[range("1ns..1000h", usual = "1s..5min", in = "after")]
         #[range("1..16", usual = "3..16", in = "phi")]
         pub detector: Detector = Detector::Phi(Phi(8)),

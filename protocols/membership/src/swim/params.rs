@@ -33,15 +33,16 @@ options! {
         /// Whether periods start at boot, as the paper's analysis assumes. Otherwise they start at
         /// a random offset.
         pub synchronous: bool = false,
-        /// How long a suspect has to refute the suspicion (section 4.2). With `null`, one failed
-        /// probe declares a member dead.
+        /// How long a suspect has to refute the suspicion (section 4.2), in periods: a multiple of
+        /// the logarithm (`ln` or `log10`) of the group size. With `null`, one failed probe
+        /// declares a member dead.
         #[range("1..100", usual = "1..10", in = "ln")]
         #[range("1..100", usual = "1..10", in = "log10")]
         pub suspicion: Option<SuspicionTimeout> = Some(SuspicionTimeout::Ln(THREE)),
         /// The maximum number of updates per message (section 4.1).
         #[range("0..1000000", usual = "1..100")]
         pub piggyback: u32 = 6,
-        /// A member sends each update this factor times log n times (lambda in the paper). With 1,
+        /// A member sends each update `retransmit * log n` times (lambda in the paper). With 1,
         /// some updates do not reach every member.
         #[range("1..1000", usual = "1..10")]
         pub retransmit: NonZeroU32 = THREE,
@@ -114,8 +115,8 @@ options! {
     /// The parts of Lifeguard (Dadgar et al. 2017). Each can be enabled separately.
     #[derive(Copy)]
     pub struct Lifeguard {
-        /// Local health aware probe: a member whose probes fail probes less often and waits longer
-        /// for acks.
+        /// Local health aware probe: after failed probes, a member probes less often and waits
+        /// longer for acks.
         pub probe: bool = false,
         /// Local health aware suspicion: a suspicion with few confirmations lasts longer by up to
         /// this factor (beta, 6 in the paper).

@@ -13,13 +13,14 @@ options! {
         /// The options of the underlying Raft, including its planted bugs.
         #[nested(raft::Params::schema)]
         pub raft: raft::Params = raft::Params::default(),
-        /// How servers keep reads linearizable.
+        /// How servers keep reads linearizable: `barrier` (catch up with the leader's commit index)
+        /// or `log` (the leader appends reads to its log).
         pub reads: ReadPath = ReadPath::Barrier,
         /// How long the reply to a client's last operation is kept for retries, measured by the
         /// timestamps in the log.
         #[range("0s..1000h", usual = "1s..24h")]
         pub session_timeout: Nanos = Nanos::from_secs(60),
-        /// Plants a published bug.
+        /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
 }

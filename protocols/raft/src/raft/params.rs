@@ -23,8 +23,8 @@ options! {
         #[serde(deserialize_with = "ordered_range")]
         pub election_timeout: [Nanos; 2] = [Nanos::from_millis(150), Nanos::from_millis(300)],
         /// The interval between a leader's heartbeats. Heartbeats also trigger retransmission and
-        /// carry the commit index, so followers lag by up to this time. A third of the shortest
-        /// election timeout tolerates single lost messages. Much shorter intervals only add
+        /// carry the commit index, so followers lag by up to this time. Use a third of the shortest
+        /// election timeout to tolerate one lost heartbeat. Much shorter intervals only add
         /// traffic.
         #[range("1ns..1000h", usual = "1ms..10s")]
         pub heartbeat: Nanos = Nanos::from_millis(50),
@@ -56,13 +56,15 @@ options! {
         /// (end of section 6). Without this option, a leader that can send but not receive remains
         /// leader, and removed hosts disrupt the cluster.
         pub check_quorum: bool = true,
-        /// How a leader confirms its leadership before it answers a read.
+        /// How a leader confirms its leadership before it answers a read: `index` (a round of
+        /// heartbeats) or `lease` (no messages, but needs bounded clock drift).
         pub reads: Reads = Reads::Index,
         /// The maximum clock drift that leases assume, in parts per million. Leases are shortened
         /// accordingly. A larger actual drift can cause stale reads.
         #[range("0..100000", usual = "0..20000")]
         pub clock_drift_ppm: u32 = 500,
-        /// The algorithm for membership changes.
+        /// The algorithm for membership changes: `joint` (joint consensus) or `single` (one voter
+        /// at a time).
         pub membership: Membership = Membership::Joint,
         /// A host takes a snapshot after this number of applied entries (section 7). The log keeps
         /// the entries since the previous snapshot, so slightly lagging followers need no snapshot.
@@ -78,7 +80,7 @@ options! {
         /// round trip.
         #[range("1B..1GiB", usual = "16B..16MiB")]
         pub snapshot_chunk: Size = Size(16 << 10),
-        /// Plants a published bug.
+        /// A published bug to plant.
         pub bug: Option<Bug> = None,
         /// Whether another protocol embeds Raft and supplies the snapshots. That protocol sets this
         /// field.

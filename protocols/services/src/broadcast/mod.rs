@@ -62,6 +62,10 @@ impl Service for Broadcast {
     type Ret = BroadcastRet;
     /// A newly delivered value.
     type Item = u64;
+
+    fn describe_op(op: &BroadcastOp) -> String {
+        op.to_string()
+    }
 }
 
 impl Tested for Broadcast {

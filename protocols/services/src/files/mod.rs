@@ -187,6 +187,10 @@ impl Service for Files {
     type Ret = FileRet;
     /// No deliveries: an enclosing protocol only receives replies.
     type Item = ();
+
+    fn describe_op(op: &FileOp) -> String {
+        op.to_string()
+    }
 }
 
 impl Tested for Files {

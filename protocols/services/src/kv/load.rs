@@ -31,7 +31,8 @@ options! {
         /// The number of keys: `k1`, `k2`, and so on.
         #[range("1..1000000", usual = "1..10000")]
         pub keys: u32 = 3,
-        /// How often each key is chosen.
+        /// The key distribution: `uniform`, `zipf`, `hot` (80% of operations use the first key) or
+        /// `own` (one key per client).
         pub popular: Popularity = Popularity::Uniform,
         /// The relative frequency of each kind of operation.
         #[nested(Mix::schema)]

@@ -46,7 +46,7 @@ options! {
         /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         pub clients: u32 = 4,
-        /// The primitive that implements the lock.
+        /// The primitive that implements the lock: `compare-and-set` or `versions`.
         pub by: LockPrimitive = LockPrimitive::default(),
         /// How long a client holds the lock, and also how long it waits between attempts.
         #[range("0s..1000h", usual = "0s..10s")]

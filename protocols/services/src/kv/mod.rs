@@ -146,6 +146,10 @@ impl Service for Kv {
     type Ret = KvRet;
     type Item = Applied;
     const RETRY: Retry = Retry::SameOperation;
+
+    fn describe_op(op: &KvOp) -> String {
+        op.to_string()
+    }
 }
 
 impl Tested for Kv {

@@ -158,6 +158,10 @@ impl Service for Membership {
     type Op = MembershipOp;
     type Ret = MembershipRet;
     type Item = MemberUpdate;
+
+    fn describe_op(op: &MembershipOp) -> String {
+        op.to_string()
+    }
 }
 
 impl Tested for Membership {

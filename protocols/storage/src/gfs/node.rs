@@ -141,10 +141,11 @@ impl Node for Gfs {
 }
 
 impl Gfs {
+    /// Returns `None` on a shadow, because its namespace may be stale.
     pub(super) fn master(&self) -> Option<&Master> {
         match &self.role {
-            Role::Master(it) => Some(it),
-            Role::Chunkserver(_) | Role::Client => None,
+            Role::Master(it) if !it.is_shadow => Some(it),
+            Role::Master(_) | Role::Chunkserver(_) | Role::Client => None,
         }
     }
 

@@ -433,3 +433,13 @@ fn the_late_answer_to_a_repeated_read_counts() {
     let is_answer = |effect: &EffectOf<Gfs>| matches!(effect, Effect::Reply { .. });
     assert!(effects.iter().any(is_answer), "{effects:?}");
 }
+
+#[test]
+fn a_shadow_is_not_the_master() {
+    let roles = ["master", "shadow"];
+    for host in [MASTER, A] {
+        let mut desk = NodeHarness::<Gfs>::with_roles(host, &roles, Params::default(), 0);
+        desk.boot();
+        assert_eq!(desk.node().master().is_some(), host == MASTER);
+    }
+}

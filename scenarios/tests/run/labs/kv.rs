@@ -1,16 +1,15 @@
-//! MIT's labs of key/value servers.
+//! MIT's key/value labs.
 
 use super::{Lab, Part, scenario_of, violated};
 
 pub const LAB: Lab = Lab {
     title: "MIT's key/value labs",
     page: "../docs/reference/kv-labs.md",
-    about: "Each test of the key/value labs of MIT 6.5840 is a scenario here: \
-            the single server that carries out every request once (lab 2 of 2024), the one with \
-            versions and the lock that is built on it (lab 2 of 2025), the replicated state \
-            machine (lab 4A of 2025), and the service on Raft (lab 3 until 2023, 4 since). This \
-            page says where each of their assertions is checked. On Raft all invariants of Raft \
-            are checked as well, after every event.",
+    about: "Each test of the key/value labs of MIT 6.5840 has a scenario. The labs are the single \
+            server with exactly-once requests (lab 2 of 2024), the versioned server and its lock \
+            (lab 2 of 2025), the replicated state machine (lab 4A of 2025), and the service on \
+            Raft (lab 3 until 2023, then lab 4). This page shows where each assertion is checked. \
+            Scenarios that use Raft also check all Raft invariants after every event.",
     commands: &[
         "seedbed sweep scenarios/library/labs/kvsrv --seeds 1",
         "seedbed sweep scenarios/library/labs/kvsrv1 --seeds 1",
@@ -23,46 +22,46 @@ pub const LAB: Lab = Lab {
 
 const TESTER: &[(&str, &str)] = &[
     (
-        "Clients append to keys and get them, and each get returns what its client expects",
-        "`linearizable`: every value is another, so that a get tells which appends came before it",
+        "Clients append to keys and read them, and each get returns the expected value",
+        "`linearizable`: values are unique, so a get shows which appends preceded it",
     ),
     (
-        "Porcupine judges the history for a second, and takes a history that is too hard for fine",
-        "`linearizable`: a history that is too hard is unknown, and no success",
+        "Porcupine checks the history for one second, and a timeout counts as a pass",
+        "`linearizable`: if the checker exhausts its budget, the verdict is unknown",
     ),
     (
-        "With versions: a key's last version is the number of puts that succeeded, and of those of \
-         which nobody knows at most all",
-        "`linearizable`, with a read of every key at every server in the end",
+        "With versions: a key's final version counts every successful put, and may also count puts \
+         with an unknown outcome",
+        "`linearizable`, with a final read of every key at every server",
     ),
     (
-        "`ErrMaybe`: a put that is refused when it is asked again may have taken place the first \
-         time",
-        "nobody knows how the operation ended, and its client goes on as another process",
+        "`ErrMaybe`: if a retried put is rejected, the first attempt may have succeeded",
+        "the outcome is recorded as unknown, and the client continues as a new process",
     ),
     (
-        "An append returns the value before it (2024)",
-        "not checked: an append returns nothing here, and gets show what it did",
+        "An append returns the previous value (2024)",
+        "not checked: an append returns no value, and later gets verify its effect",
     ),
     (
-        "The heap of the server, after a collection of garbage",
-        "`expect_memory`: the size of the server's encoded state, without what an allocator adds",
+        "The server's heap size after garbage collection is bounded",
+        "`expect_memory`: the size of the server's encoded state, without allocator overhead",
     ),
-    ("100,000 clients (20,000 since 2026)", "20,000, each of them a program beside the script"),
+    ("100,000 clients (20,000 since 2026)", "20,000 concurrent script programs"),
     (
-        "The partitioner puts each server on a random side for 1000 to 1199 ms, again and again",
-        "`partition` with `halves`, at the same pace",
+        "The partitioner assigns each server to a random side every 1000 to 1199 ms",
+        "`partition` with `halves`, at the same intervals",
     ),
     (
-        "`maxraftstate`: what Raft persists is bounded, and without it nothing is cut",
+        "`maxraftstate` bounds Raft's persistent state; without it, the log is not compacted",
         "`expect_disk`; without a limit in `params` there are no snapshots",
     ),
     (
-        "A replicated state machine is shut down: what waits for it returns within 11 s",
-        "not checked: a host that is down answers nobody; that it works when it is back is checked",
+        "After a replicated state machine shuts down, pending calls return within 11 s",
+        "not checked: a host that is down sends no replies; the scenarios check that it works \
+         after a restart",
     ),
     (
-        "A test takes 120 s at most",
+        "A test takes at most 120 s",
         "not checked: time is virtual, and real time depends on the machine; a sweep with one \
          seed shows both on a terminal",
     ),
@@ -162,10 +161,10 @@ const PARTS: &[Part] = &[
     },
 ];
 
-/// Each part can fail: a scenario, what is broken, and the property that is violated within a few
-/// seeds.
+/// Proves that the scenarios can fail. Each case is a folder, a scenario, a setting that breaks it,
+/// and the violated property.
 const BROKEN: &[(&str, &str, &str, &str)] = &[
-    // Without sessions a repeated append counts twice.
+    // Without sessions, a retried append is applied twice.
     ("kvsrv", "unreliable", "params.sessions=false", "linearizable"),
     ("rsm", "snapshot", "params.raft.snapshot_size=1MB", "expect-disk"),
     ("rsm", "leader-partition", "params.bug=answers-on-append", "answer-truth"),
@@ -175,7 +174,7 @@ const BROKEN: &[(&str, &str, &str, &str)] = &[
 ];
 
 #[test]
-fn the_labs_fail_where_a_server_is_broken() {
+fn the_labs_detect_a_broken_server() {
     for (folder, file, setting, property) in BROKEN {
         let violated = violated(&scenario_of(folder, file), &[(*setting).to_owned()]);
         assert_eq!(violated.as_deref(), Some(*property), "{file} with {setting}");

@@ -1,16 +1,15 @@
-//! MIT's labs of MapReduce.
+//! MIT's MapReduce lab.
 
 use super::{Lab, Part, scenario_of, violated};
 
 pub const LAB: Lab = Lab {
     title: "MIT's MapReduce lab",
     page: "../docs/reference/mapreduce-labs.md",
-    about: "Each test of the first lab of MIT 6.5840 is a scenario here: those of its script and \
-            of the tests in Go that took its place, and the older ones of a master that is called \
-            by its workers. This page says where each of their assertions is checked. What tasks \
-            do there by sleeping, crashing and writing marker files the jobs of the same names do \
-            here, and the coordinator's memory of its tasks is not asked: what is counted is what \
-            workers did.",
+    about: "Each test of lab 1 of MIT 6.5840 has a scenario. This covers the shell script, the Go \
+            tests that replaced it, and the tests used until 2018. This page shows where each \
+            assertion is checked. MIT's test jobs sleep, crash and write marker files; seedbed \
+            simulates them with jobs of the same names. The measures count what the workers did \
+            and do not rely on the coordinator's state.",
     commands: &["seedbed sweep scenarios/library/labs/mr --seeds 1"],
     tester: TESTER,
     parts: PARTS,
@@ -18,27 +17,27 @@ pub const LAB: Lab = Lab {
 
 const TESTER: &[(&str, &str)] = &[
     (
-        "The output, sorted, is what one process gets that runs the job's functions in sequence",
-        "`outputs-whole` and `outputs-complete`: file by file, whenever a client hears that its \
-         job is over and whenever a host crashes",
+        "The sorted output equals the output of a sequential run",
+        "`outputs-whole` and `outputs-complete` check each file whenever a client learns that its \
+         job has finished and whenever a host crashes",
     ),
-    ("Readers never see a file that is half written", "`outputs-whole`, as above"),
+    ("Readers never see a partially written file", "`outputs-whole`, as above"),
     (
-        "The coordinator ends when the job is done, and not before",
-        "`jobs-over`: the client is told so, and `outputs-complete` holds at that moment",
+        "The coordinator exits only when the job is done",
+        "`jobs-over`: the client is notified, and `outputs-complete` holds at that moment",
     ),
     (
-        "Eight books of 3.3 MB in all",
+        "The input is eight books, 3.3 MB in total",
         "eight files of random words; the scenario mapreduce/wc has real books",
     ),
     (
-        "A test takes 45 s at most, 120 s when workers crash",
-        "`job_time_ns` where workers crash; the others end because their clients must, in virtual \
-         time",
+        "A test takes at most 45 s, or 120 s when workers crash",
+        "`job_time_ns` when workers crash; otherwise the clients must finish within a bound in \
+         virtual time",
     ),
     (
-        "Workers ask for tasks over sockets of one machine",
-        "messages between hosts, 0.1 to 1 ms on the way",
+        "Workers request tasks over local sockets",
+        "messages between hosts, with a latency of 0.1 to 1 ms",
     ),
 ];
 
@@ -70,13 +69,13 @@ const PARTS: &[Part] = &[
     },
 ];
 
-/// Each kind of assertion can fail: a scenario, what is broken (settings with spaces between them),
-/// and the property that is violated within a few seeds.
+/// Proves that the assertions can fail. Each case is a scenario, space-separated settings that
+/// break it, and the violated property.
 const BROKEN: &[(&str, &str, &str)] = &[
     ("map-parallelism", "nodes.worker=1", "workers_used"),
     ("parallel-check", "nodes.worker=1", "maps_at_once"),
     ("reduce-parallelism", "nodes.worker=1", "reduces_at_once"),
-    // Backup tasks that come too early are what MIT counts jobs for.
+    // MIT's job count test detects backup tasks that start too early.
     ("job-count", "params.backup_after=1s", "map_runs"),
     ("crash", "nodes.worker=1", "job_time_ns"),
     ("crash", "params.bug=lost-maps-forgotten", "clients-finished"),
@@ -84,7 +83,7 @@ const BROKEN: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn the_labs_fail_where_a_coordinator_is_broken() {
+fn the_labs_detect_a_broken_job() {
     for (file, setting, property) in BROKEN {
         let settings: Vec<String> = setting.split(' ').map(str::to_owned).collect();
         let violated = violated(&scenario_of("mr", file), &settings);

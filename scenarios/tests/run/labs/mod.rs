@@ -1,5 +1,5 @@
-//! MIT's labs: the pages that say where each of their assertions is checked, and proofs that the
-//! scenarios can fail.
+//! MIT's labs. These tests generate the pages that map each assertion to a check, and prove that
+//! the scenarios can fail.
 
 mod kv;
 mod mapreduce;
@@ -16,31 +16,31 @@ use serde_json::Value;
 
 use crate::golden::assert_golden;
 
-/// A lab, and the page about it.
+/// A lab and the content of its reference page.
 struct Lab {
     title: &'static str,
-    /// Where the page is.
+    /// The path of the generated page.
     page: &'static str,
     about: &'static str,
-    /// What prints MIT's tables.
+    /// The commands that run the lab.
     commands: &'static [&'static str],
-    /// What MIT's tester does in every test, and what does it here. Names of properties and steps
-    /// stand in backticks: a test looks whether they exist.
+    /// Each behaviour of MIT's tester and its equivalent in seedbed. A test verifies that the
+    /// backticked names in the second column exist.
     tester: &'static [(&'static str, &'static str)],
     parts: &'static [Part],
 }
 
-/// Tests that belong together.
+/// A section of a lab.
 struct Part {
     title: &'static str,
-    /// The folder of their scenarios, under `labs`.
+    /// The scenario folder under `labs`.
     folder: &'static str,
-    /// MIT's tests in its order, each with its scenario.
+    /// Test names and scenario files, in MIT's order.
     tests: &'static [(&'static str, &'static str)],
 }
 
-/// The steps that demand something: each of them stands for an assertion of MIT's.
-const DEMANDS: &[&str] = &[
+/// The steps that always correspond to an assertion in MIT's tests.
+const ASSERTING_STEPS: &[&str] = &[
     "agree",
     "answered",
     "committed",
@@ -54,24 +54,24 @@ const DEMANDS: &[&str] = &[
     "expect_memory",
 ];
 
-/// What history checkers and bounds stand for.
+/// The assertion that each checker or bound corresponds to.
 const CHECKS: &[(&str, &str)] = &[
     (
         "linearizable",
-        "every change is there once and in its client's order, and the history is linearizable",
+        "every write takes effect once, in its client's order, and the history is linearizable",
     ),
-    ("mutual-exclusion", "one client at a time has the lock"),
-    ("operations_ok", "so many operations are done in this time"),
-    ("operations_info", "a client is told `maybe` at least once"),
-    ("jobs-over", "the job is done, and its client is told"),
-    ("job_time_ns", "the job takes that long"),
-    ("map_runs", "map tasks are begun so many times"),
-    ("maps_at_once", "so many map tasks run at the same time"),
-    ("reduces_at_once", "so many keys are reduced at the same time"),
-    ("workers_used", "so many workers have something to do"),
+    ("mutual-exclusion", "at most one client holds the lock at a time"),
+    ("operations_ok", "enough operations complete in time"),
+    ("operations_info", "a client receives `maybe` at least once"),
+    ("jobs-over", "the job finishes and its client is notified"),
+    ("job_time_ns", "the job's duration is within the bounds"),
+    ("map_runs", "the number of map task executions is within the bounds"),
+    ("maps_at_once", "the number of concurrent map tasks is within the bounds"),
+    ("reduces_at_once", "the number of concurrently reduced keys is within the bounds"),
+    ("workers_used", "the expected number of workers run tasks"),
 ];
 
-/// The fields of a step that are its bounds.
+/// The step fields that the page lists as bounds.
 const BOUNDS: &[&str] = &[
     "accepted",
     "on",
@@ -88,7 +88,7 @@ const BOUNDS: &[&str] = &[
     "kinds",
 ];
 
-/// How a comment begins that says what MIT asserts there.
+/// The prefix of a step comment that describes one of MIT's assertions.
 const ASSERTS: &str = "Asserts: ";
 
 fn library(folder: &str) -> PathBuf {
@@ -100,12 +100,11 @@ fn read(path: &Path) -> Value {
     serde_json::from_str(&text).expect("a scenario is JSON")
 }
 
-/// Where the scenario of a test is.
 fn scenario_of(folder: &str, file: &str) -> PathBuf {
     library("library").join(format!("labs/{folder}/{file}.json"))
 }
 
-/// An assertion of MIT's, and the step that checks it.
+/// One of MIT's assertions and the step that checks it.
 struct Assertion {
     claim: String,
     /// `script[2].agree`
@@ -114,7 +113,7 @@ struct Assertion {
     bounds: String,
 }
 
-/// Every assertion that the comments of steps name. A step that demands something says what for.
+/// Collects the assertions from step comments. Panics if an asserting step has no such comment.
 fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
     for (index, step) in steps.as_array().into_iter().flatten().enumerate() {
         let comment = step["$comment"].as_str().unwrap_or_default();
@@ -122,11 +121,11 @@ fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
         let (verb, options) = fields.iter().find(|(key, _)| *key != "$comment").expect("a verb");
         let place = format!("{path}[{index}].{verb}");
         let claim = comment.strip_prefix(ASSERTS);
-        let demands = DEMANDS.contains(&verb.as_str())
+        let asserts = ASSERTING_STEPS.contains(&verb.as_str())
             || ["expect", "ret", "not_before"].iter().any(|key| options.get(*key).is_some());
         // A request may be made for its reply or only for its effect.
-        let is_free = verb == "ask" && !demands;
-        assert!(claim.is_some() == demands || is_free, "{place}: does it stand for an assertion?");
+        let is_free = verb == "ask" && !asserts;
+        assert!(claim.is_some() == asserts || is_free, "{place}: missing or unexpected `Asserts:`");
         if let Some(claim) = claim {
             let bounds = bounds(&stripped(step));
             found.push(Assertion { claim: claim.to_owned(), step: place.clone(), bounds });
@@ -137,22 +136,22 @@ fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
     }
 }
 
-/// The bounds of a step as it is read, with those that the file leaves out.
+/// Formats the bounds of a step, including default values.
 fn bounds(step: &Value) -> String {
     let step: Step = serde_json::from_value(step.clone()).expect("a step");
     let whole = serde_json::json!(step);
     let options = &whole[step.key()];
     let options = options.get("expect").unwrap_or(options);
     let given = BOUNDS.iter().filter_map(|key| Some((key, options.get(*key)?)));
-    let told = given.map(|(key, value)| format!("{} {}", key.replace('_', " "), plain(value)));
-    told.collect::<Vec<String>>().join(", ")
+    let texts = given.map(|(key, value)| format!("{} {}", key.replace('_', " "), plain(value)));
+    texts.collect::<Vec<String>>().join(", ")
 }
 
 fn plain(value: &Value) -> String {
     value.to_string().replace('"', "").replace(',', ", ")
 }
 
-/// The same without comments.
+/// Copies `value` without its `$comment` fields.
 fn stripped(value: &Value) -> Value {
     match value {
         Value::Array(items) => items.iter().map(stripped).collect(),
@@ -164,7 +163,7 @@ fn stripped(value: &Value) -> Value {
     }
 }
 
-/// A field of a scenario, or else of the one that it extends, and the name of the file that has it.
+/// Looks up a scenario field, following `extends`. Returns its value and the defining file's name.
 fn field(path: &Path, key: &str) -> Option<(Value, String)> {
     let scenario = read(path);
     if let Some(value) = scenario.get(key) {
@@ -176,8 +175,8 @@ fn field(path: &Path, key: &str) -> Option<(Value, String)> {
 
 fn write_test(page: &mut String, test: &str, path: &Path) {
     let scenario = read(path);
-    let inside = path.strip_prefix(library("")).expect("it is one of ours");
-    let about = scenario["about"].as_str().expect("a scenario says what it is about");
+    let inside = path.strip_prefix(library("")).expect("a path inside the crate");
+    let about = scenario["about"].as_str().expect("an `about` field");
     let about = about.split_once(": ").map_or(about, |(_, about)| about);
     let _ = writeln!(page, "### {test}\n");
     let link = format!("[{0}](../../scenarios/{0})", inside.display());
@@ -188,7 +187,7 @@ fn write_test(page: &mut String, test: &str, path: &Path) {
     let mut found = Vec::new();
     if let Some((steps, from)) = field(path, "script") {
         if from != path.file_name().expect("a file").to_string_lossy() {
-            let _ = writeln!(page, "The script is that of `{from}`.\n");
+            let _ = writeln!(page, "The script comes from `{from}`.\n");
         }
         assertions(&steps, "script", &mut found);
     }
@@ -202,15 +201,15 @@ fn write_test(page: &mut String, test: &str, path: &Path) {
     page.push('\n');
 }
 
-/// What one of the `checks` stands for.
+/// The assertion that an entry of `checks` corresponds to.
 fn checked(check: &Value) -> Assertion {
     let fields = check.as_object().into_iter().flatten().next();
     let (name, bound) = match (check.as_str(), fields) {
         (Some(name), _) => (name, String::new()),
         (None, Some((name, bound))) => (name.as_str(), plain(bound).replace(['{', '}'], "")),
-        (None, None) => panic!("{check} is no check"),
+        (None, None) => panic!("invalid check: {check}"),
     };
-    let claim = CHECKS.iter().find(|(known, _)| *known == name).expect("a check that is explained");
+    let claim = CHECKS.iter().find(|(known, _)| *known == name).expect("an entry in `CHECKS`");
     Assertion { claim: claim.1.to_owned(), step: name.to_owned(), bounds: bound.replace('_', " ") }
 }
 
@@ -224,9 +223,9 @@ fn page(lab: &Lab) -> String {
     lab.commands.iter().for_each(|command| page.push_str(&format!("$ {command}\n")));
     page.push_str(
         "```\n\n\
-         prints what MIT's tests print when they pass: time, servers, messages, bytes and \
+         The output has the same figures as MIT's tests: time, servers, messages, bytes and \
          commands.\n\n\
-         ## What MIT's tester does in every test\n\n| there | here |\n|---|---|\n",
+         ## The test harness\n\n| MIT | seedbed |\n|---|---|\n",
     );
     for (there, here) in lab.tester {
         let _ = writeln!(page, "| {there} | {here} |");
@@ -242,10 +241,10 @@ fn page(lab: &Lab) -> String {
     page
 }
 
-/// What is violated first within a few seeds of a scenario with these settings.
+/// The property that the first failing seed violates. Tries 20 seeds.
 fn violated(path: &Path, settings: &[String]) -> Option<String> {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
-    let loaded = load(path, settings, &registry.catalog()).expect("a fine scenario");
+    let loaded = load(path, settings, &registry.catalog()).expect("a valid scenario");
     let plans = registry.plans(&loaded.scenario).expect("plans");
     let run = |seed| plans[0].run(seed, &RunOptions::default()).record;
     (0..20).map(run).find(|record| record.verdict == Verdict::Fail)?.property
@@ -254,13 +253,12 @@ fn violated(path: &Path, settings: &[String]) -> Option<String> {
 const LABS: [&Lab; 3] = [&mapreduce::LAB, &raft::LAB, &kv::LAB];
 
 #[test]
-fn the_pages_of_labs_are_current() {
+fn lab_pages_are_up_to_date() {
     LABS.iter().for_each(|lab| assert_golden(lab.page, &page(lab)));
 }
 
-/// Every file is a test of MIT's.
 #[test]
-fn every_scenario_of_the_labs_is_on_a_page() {
+fn every_lab_scenario_is_on_a_page() {
     for part in LABS.iter().flat_map(|lab| lab.parts) {
         let alike = LABS.iter().flat_map(|lab| lab.parts).filter(|it| it.folder == part.folder);
         let tests = alike.flat_map(|part| part.tests);
@@ -274,9 +272,8 @@ fn every_scenario_of_the_labs_is_on_a_page() {
     }
 }
 
-/// What the pages say of the tester exists.
 #[test]
-fn the_pages_of_labs_name_what_there_is() {
+fn lab_pages_use_only_known_names() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let catalog = registry.catalog();
     let invariants = catalog.protocols.values().flat_map(|protocol| &protocol.invariants);
@@ -288,6 +285,6 @@ fn the_pages_of_labs_name_what_there_is() {
     known.extend(CHECKS.iter().map(|(name, _)| *name));
     for (_, here) in LABS.iter().flat_map(|lab| lab.tester) {
         let named = here.split('`').skip(1).step_by(2);
-        named.for_each(|name| assert!(known.contains(name), "there is no `{name}`"));
+        named.for_each(|name| assert!(known.contains(name), "unknown name `{name}`"));
     }
 }

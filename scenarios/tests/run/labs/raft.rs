@@ -8,10 +8,10 @@ use super::{Lab, Part, scenario_of, violated};
 pub const LAB: Lab = Lab {
     title: "MIT's Raft labs",
     page: "../docs/reference/raft-labs.md",
-    about: "Each test of the Raft lab of MIT 6.5840, Distributed Systems (lab 3, tests 3A to 3D of \
-            2025, earlier lab 2), is a scenario here: with as many servers, the same network, \
-            faults, load and bounds, in virtual time. This page says where each of its assertions \
-            is checked. All invariants of Raft are checked as well, after every event.",
+    about: "Each test of the Raft lab of MIT 6.5840, Distributed Systems, has a scenario (tests 3A \
+            to 3D of 2025, formerly lab 2). It uses the same number of servers, network, faults, \
+            load and bounds, in virtual time. This page shows where each assertion is checked. The \
+            scenarios also check all Raft invariants after every event.",
     commands: &["seedbed sweep scenarios/library/labs/raft --seeds 1"],
     tester: TESTER,
     parts: PARTS,
@@ -72,65 +72,65 @@ const PARTS: &[Part] = &[
     },
 ];
 
-/// What MIT's tester does in every test, and what does it here. Names of properties and steps stand
-/// in backticks: a test looks whether they exist.
 const TESTER: &[(&str, &str)] = &[
     (
-        "`checkOneLeader`: within ten rounds of half a second there is a leader among the \
-         connected servers, and never two in one term",
-        "the step `expect_leader`; `election-safety` at every moment",
+        "`checkOneLeader`: the connected servers have a leader within ten rounds of 500 ms, and no \
+         term has two leaders",
+        "the step `expect_leader`; `election-safety` after every event",
     ),
-    ("`checkNoLeader`: no connected server believes to lead", "the step `expect_no_leader`"),
-    ("`checkTerms`: connected servers are in one term", "the step `expect_one_term`"),
+    ("`checkNoLeader`: no connected server claims to be leader", "the step `expect_no_leader`"),
+    ("`checkTerms`: connected servers agree on the term", "the step `expect_one_term`"),
     (
-        "`one`: for 10 s it asks each connected server in turn until one takes the command, and \
-         gives that one 2 s until enough servers have applied it",
-        "the step `agree`, with the same times",
+        "`one`: tries the connected servers in turn for 10 s until one accepts the command, then \
+         waits up to 2 s for enough servers to apply it",
+        "the step `agree`, with the same timeouts",
     ),
-    ("`wait`: enough servers apply what is at an index, within some 30 s", "the step `committed`"),
-    ("`nCommitted`: how many servers have applied what is at an index", "the step `not_committed`"),
+    ("`wait`: enough servers apply a given index within about 30 s", "the step `committed`"),
+    ("`nCommitted`: counts the servers that applied a given index", "the step `not_committed`"),
     (
-        "`checkLogs`: no two servers ever apply different commands at an index",
-        "`state-machine-safety`, with every command that is applied",
-    ),
-    (
-        "`checkLogs`: each server applies one index after the other",
-        "`applied-in-order`, with every command that is applied",
+        "`checkLogs`: no two servers apply different commands at the same index",
+        "`state-machine-safety`, for every applied command",
     ),
     (
-        "`disconnect`, `connect`: a server is cut off from all others, and its process goes on",
+        "`checkLogs`: each server applies commands in index order, without gaps",
+        "`applied-in-order`, for every applied command",
+    ),
+    (
+        "`disconnect`, `connect`: a server is isolated from all others but keeps running",
         "the faults `partition` with `isolate`, and `heal`",
     ),
     (
-        "`crash1`, `start1`: a server loses its memory and keeps what it persisted",
-        "the faults `crash` and `restart`; the disk also forgets, or tears, what was never synced",
+        "`crash1`, `start1`: a server loses its memory and keeps its persistent state",
+        "the faults `crash` and `restart`; a crash can also lose or tear unsynced writes",
     ),
     (
-        "The unreliable network: calls take up to 26 ms, and one of ten is lost, as is one of ten \
-         replies",
+        "Unreliable network: calls take up to 26 ms, and 10% of requests and 10% of replies are \
+         lost",
         "the faults `delay` and `loss`",
     ),
     (
-        "Long reordering: two of three replies take 200 to 2199 ms longer, most of them little",
-        "the fault `reorder`, with nine points of that distribution",
+        "Long reordering: two thirds of replies are delayed by 200 to 2199 ms, skewed towards \
+         short delays",
+        "the fault `reorder`, with a nine-point approximation of that distribution",
     ),
     (
         "The handout: at most ten heartbeats a second, and a new leader within five seconds",
-        "the scenarios' `params`: a heartbeat each 100 ms, an election after 300 to 600 ms",
+        "the scenarios' `params`: a heartbeat every 100 ms and an election timeout of 300 to 600 \
+         ms",
     ),
     (
-        "A call to a server that is cut off returns after up to 7 s",
-        "not checked: here hosts send messages, and wait for nobody",
+        "A call to a disconnected server returns after up to 7 s",
+        "not checked: hosts send messages asynchronously and do not block on replies",
     ),
     (
-        "A test takes 120 s at most",
+        "A test takes at most 120 s",
         "not checked: time is virtual, and real time depends on the machine; a sweep with one \
          seed shows both on a terminal",
     ),
 ];
 
-/// Each part can fail: a scenario, what is broken, whether the invariants of Raft look on (else
-/// what MIT asserts stands alone), and the property that is violated within a few seeds.
+/// Proves that each part can fail. Each case is a scenario, a setting that breaks it, whether
+/// invariants are checked in addition to MIT's assertions, and the violated property.
 const BROKEN: &[(&str, &str, bool, &str)] = &[
     ("initial-election", "params.heartbeat=700ms", true, "expect-one-term"),
     ("re-election", "params.election_timeout=[\"6s\",\"7s\"]", true, "expect-leader"),
@@ -144,14 +144,14 @@ const BROKEN: &[(&str, &str, bool, &str)] = &[
 ];
 
 #[test]
-fn the_labs_fail_where_raft_is_broken() {
+fn the_labs_detect_a_broken_raft() {
     let catalog = Registry::from_iter(seedbed_protocols::standard()).catalog();
     let invariants = catalog.protocols["raft"].invariants.iter().chain(&catalog.invariants);
     let names: Vec<&str> = invariants.map(|entry| entry.name.as_str()).collect();
-    let alone = format!("checks={}", json!([{ "without": names }]));
-    for (file, setting, invariants_look_on, property) in BROKEN {
+    let no_invariants = format!("checks={}", json!([{ "without": names }]));
+    for (file, setting, check_invariants, property) in BROKEN {
         let mut settings = vec![(*setting).to_owned()];
-        settings.extend((!invariants_look_on).then(|| alone.clone()));
+        settings.extend((!check_invariants).then(|| no_invariants.clone()));
         let violated = violated(&scenario_of("raft", file), &settings);
         assert_eq!(violated.as_deref(), Some(*property), "{file} with {setting}");
     }

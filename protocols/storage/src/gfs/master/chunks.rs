@@ -30,8 +30,6 @@ pub(in crate::gfs) struct ChunkState {
     /// The chunk from which a new chunk is copied after a snapshot.
     #[serde(skip)]
     pub(super) origin: Option<ChunkId>,
-    /// Replicas that were rejected because a crash may have truncated them.
-    torn: Vec<NodeId>,
 }
 
 /// A client that has asked for a lease.
@@ -90,8 +88,8 @@ impl Master {
             let has_work = !matches!(holding.work, Activity::Nothing | Activity::Leased { .. });
             return self.is_shadow || has_work || known.version == 0;
         }
+        // A crash may have truncated a torn replica, so keep it only if no other is known.
         if torn && !holding.holders.is_empty() {
-            holding.torn.push(host);
             return false;
         }
         // During a version change, the `Prepared` replies determine the holders.

@@ -28,7 +28,7 @@ use seedbed_services::files::{FileOp, FileRet, Listed};
 pub(super) struct Master {
     #[serde(skip)]
     params: Params,
-    is_shadow: bool,
+    pub(super) is_shadow: bool,
     #[serde(skip)]
     pub(super) names: Namespace,
     log: Log,
