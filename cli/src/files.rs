@@ -38,7 +38,9 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
         _ if kind == Some(wanted) => return Ok(()),
         Some(FileKind::Scenario) => "this is a scenario: use `run`, `sweep` or `check`",
         Some(FileKind::Study) => "this is a study: use `sweep`",
-        Some(FileKind::Failure) => "this is a failure file: use `replay`, `explain` or `shrink`",
+        Some(FileKind::Failure) => {
+            "this is a failure file: use `replay`, `explain`, `report` or `shrink`"
+        }
         Some(FileKind::Results) => {
             "these are results: use `report` or `compare`; failure files are in `failures/`"
         }
@@ -111,4 +113,12 @@ fn walk(folder: &Path, visited: &mut BTreeSet<PathBuf>) -> io::Result<Vec<PathBu
         }
     }
     Ok(found)
+}
+
+/// Writes a file, and creates its folder if necessary.
+pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
+    let folder = path.parent().unwrap_or(Path::new(""));
+    fs::create_dir_all(folder)
+        .and_then(|()| fs::write(path, bytes))
+        .map_err(CommandError::disk(path))
 }

@@ -10,6 +10,7 @@ mod error;
 mod exit_codes;
 mod files;
 mod laboratory;
+mod pages;
 mod panics;
 mod progress;
 mod regressions;

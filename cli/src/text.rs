@@ -5,12 +5,15 @@ use std::path::Path;
 
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
+pub use seedbed_scenarios::text::seconds;
 use serde_json::Value;
 
 use crate::Console;
 
-/// Describes a failing run: the message, the active faults, the signature, and the command that
-/// replays it. `frequency` is the number of runs with the same signature, and the total.
+/// Describes a failing run: the message, the active faults, its page, the signature, and the
+/// command that replays it.
+///
+/// `frequency` is the number of runs with the same signature, and the total.
 pub fn failure_block(
     console: &Console,
     report: &FailureReport,
@@ -33,7 +36,15 @@ pub fn failure_block(
     text = text + "\n" + &indented(&failure.message, 5);
     let faults = report.faults_active.join("; ");
     let faults = if faults.is_empty() { "none" } else { &faults };
-    let _ = write!(text, "     faults active: {faults}\n  signature  {}", failure.signature);
+    let _ = writeln!(text, "     faults active: {faults}");
+    let page = path.with_extension("html");
+    if page.exists() {
+        push_field(&mut text, "page", &shell_path(&page));
+    } else if report.events > crate::pages::EVENTS_MAX {
+        let (program, path, page) = (&console.program, shell_path(path), shell_path(&page));
+        push_field(&mut text, "page", &format!("{program} report {path} --html {page}"));
+    }
+    let _ = write!(text, "  signature  {}", failure.signature);
     if let Some((seeds, of)) = frequency {
         let _ = write!(text, "  ({seeds} of {of} seeds fail this way; shortest: seed {seed})");
     }
@@ -76,14 +87,6 @@ pub fn push_field(text: &mut String, name: &str, content: &str) {
     }
 }
 
-/// Virtual time: `3.412s`.
-pub fn seconds(time_ns: u64) -> String {
-    let text = format!("{}.{:09}", time_ns / 1_000_000_000, time_ns % 1_000_000_000);
-    // Less than a millisecond is shown to the nanosecond.
-    let kept = if (1..1_000_000).contains(&time_ns) { text.len() } else { text.len() - 6 };
-    format!("{}s", &text[..kept])
-}
-
 /// Quotes a path for a POSIX shell, if necessary.
 pub fn shell_path(path: &Path) -> String {
     shell_word(&path.display().to_string())
@@ -102,14 +105,6 @@ pub fn shell_word(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn short_times_are_shown_to_the_nanosecond() {
-        assert_eq!(seconds(3_412_345_678), "3.412s");
-        assert_eq!(seconds(0), "0.000s");
-        assert_eq!(seconds(999), "0.000000999s");
-        assert_eq!(seconds(60_000_000_000), "60.000s");
-    }
 
     #[test]
     fn words_survive_a_shell() {

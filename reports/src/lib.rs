@@ -7,6 +7,7 @@
 //! figure/    the data model of a plot, and its CSV form
 //! draw/      renders a figure on a canvas
 //! canvas/    SVG and PNG output
+//! failure/   the page and the picture of one failure
 //! compare/   tests whether two results differ significantly
 //! ```
 
@@ -14,6 +15,7 @@ pub mod canvas;
 mod columns;
 pub mod compare;
 pub mod draw;
+pub mod failure;
 pub mod figure;
 mod files;
 pub mod plots;

@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use seedbed_sim::rng::mix;
 use serde::Serialize;
 
-use crate::explain::past_of;
+use crate::explain::Explanation;
 use crate::format::{Nanos, Reseed, Scenario};
-use crate::run::{RunOptions, RunOutput, TraceLine, Verdict};
+use crate::run::{RunOptions, RunOutput, Verdict};
 use crate::sweep::{Runner, Unit};
 use crate::threads::parallel_for;
 
@@ -52,26 +52,24 @@ pub struct Jump {
     pub at_ns: u64,
     /// The numbers of failing continuations just before and just after this instant.
     pub failed: (u32, u32),
-    /// The trace lines of this instant that the failure depends on.
-    pub lines: Vec<TraceLine>,
+    /// The events of this instant that the failure depends on, in words.
+    pub events: Vec<String>,
 }
 
-/// Finds the point of no return of a fully traced run. Returns `None` if the run has no violation.
+/// Finds the point of no return of an explained failure.
 /// Calls `watch` for each sampled time, at most [`MOMENTS_MAX`] times.
 #[must_use]
 pub fn causality(
     runs: &dyn Runner,
     unit: &Unit,
-    output: &RunOutput,
+    explanation: &Explanation,
     options: CausalityOptions,
     watch: &mut dyn FnMut(),
 ) -> Option<Causality> {
-    let violated = output.violation.as_ref()?;
-    let lines = &output.recording.as_ref()?.lines;
-    let past = past_of(lines, violated.event);
-    let lines: Vec<&TraceLine> = lines.iter().filter(|line| past.contains(&line.event)).collect();
-    let mut times: Vec<u64> = lines.iter().map(|line| line.time_ns).collect();
-    times.extend([0, violated.time_ns + 1]);
+    let Explanation { output, graph, story, .. } = explanation;
+    let past = || (0..graph.events.len()).filter(|event| story.past[*event]);
+    let mut times: Vec<u64> = past().map(|event| graph.events[event].time_ns).collect();
+    times.extend([0, story.time_ns + 1]);
     times.sort_unstable();
     times.dedup();
     let mut known: BTreeMap<usize, u32> = BTreeMap::new();
@@ -95,7 +93,10 @@ pub fn causality(
     let jump = jumps.then(|| Jump {
         at_ns,
         failed: rise,
-        lines: lines.into_iter().filter(|line| line.time_ns == at_ns).cloned().collect(),
+        events: past()
+            .filter(|it| graph.events[*it].time_ns == at_ns)
+            .map(|it| graph.sentence(it))
+            .collect(),
     });
     let failed: BTreeMap<u64, u32> =
         known.iter().map(|(place, count)| (times[*place], *count)).collect();

@@ -104,7 +104,7 @@ pub struct FailureReport {
 }
 
 impl FailureReport {
-    /// Describes a failing run that was made with a full trace.
+    /// Describes a failing run whose digests were recorded.
     #[must_use]
     pub fn of(unit: &Unit, seed: u64, output: &RunOutput, build: &Build) -> FailureReport {
         let record = &output.record;

@@ -14,7 +14,7 @@ pub mod shrink;
 pub mod study;
 pub mod sweep;
 pub mod text;
-mod threads;
+pub mod threads;
 
 pub use registry::{Registry, RunPlan};
 pub use seedbed_format as format;

@@ -28,6 +28,28 @@ pub fn pluralize(count: u64, noun: &str) -> String {
     format!("{noun}{}", if count == 1 { "" } else { "s" })
 }
 
+/// Virtual time: `3.412s`.
+#[must_use]
+pub fn seconds(time_ns: u64) -> String {
+    let text = format!("{}.{:09}", time_ns / 1_000_000_000, time_ns % 1_000_000_000);
+    // Less than a millisecond is shown to the nanosecond.
+    let kept = if (1..1_000_000).contains(&time_ns) { text.len() } else { text.len() - 6 };
+    format!("{}s", &text[..kept])
+}
+
+/// Replaces the middle of a text by ` ... ` if it has more than `room` characters. The end stays,
+/// because logs and appended values change there.
+#[must_use]
+pub fn abridge(text: &str, room: usize) -> String {
+    let count = text.chars().count();
+    if count <= room {
+        return text.to_owned();
+    }
+    let tail = room / 3;
+    let head = text.chars().take(room.saturating_sub(tail + 5));
+    head.chain(" ... ".chars()).chain(text.chars().skip(count - tail)).collect()
+}
+
 /// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
 pub(crate) fn shorten_durations(text: &str) -> String {
     // Every trace line passes through here, and few contain a decimal number.
@@ -50,6 +72,14 @@ pub(crate) fn shorten_durations(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn short_times_are_shown_to_the_nanosecond() {
+        assert_eq!(seconds(3_412_345_678), "3.412s");
+        assert_eq!(seconds(0), "0.000s");
+        assert_eq!(seconds(999), "0.000000999s");
+        assert_eq!(seconds(60_000_000_000), "60.000s");
+    }
 
     #[test]
     fn only_durations_are_shortened() {

@@ -10,7 +10,7 @@ pub(crate) const STACK_BYTES: usize = 8 << 20;
 ///
 /// # Panics
 /// Panics if a thread cannot be spawned or a worker panics.
-pub(crate) fn parallel_for(threads: usize, count: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+pub fn parallel_for(threads: usize, count: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     let next = AtomicUsize::new(0);
     let work_on = || {
         let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));

@@ -26,6 +26,8 @@ pub(crate) trait Nodes {
     fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core);
     fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core);
 
+    /// The node of a running host, for traces.
+    fn node(&self, host: NodeId) -> Option<&dyn Any>;
     /// Drops the node of `host` and its timers.
     fn remove(&mut self, host: NodeId);
 

@@ -242,6 +242,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         self.step(host, core, |node, ctx| node.on_disconnect(ctx, peer));
     }
 
+    fn node(&self, host: NodeId) -> Option<&dyn Any> {
+        Some(self.hosts.node(host)?)
+    }
+
     fn remove(&mut self, host: NodeId) {
         let host = &mut self.hosts[host.index()];
         host.node = None;
@@ -299,7 +303,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
             }
             Event::Delivered { host, item } => {
                 let item = item.downcast_ref::<Item<N>>().expect("an item of the protocol");
-                if core.tracer.is_some() {
+                if core.shared.tracing {
                     let text = format_truncated(format_args!("{item:?}"));
                     core.trace(Some(host), TraceEvent::Delivered, &text);
                 }

@@ -3,16 +3,40 @@
 //! `serde_json::to_value` refuses maps whose keys are tuples or structs, and nodes have many of
 //! those. Here such a key becomes its JSON text.
 
+use seedbed_sim::{NodeId, OpId};
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Map, Value};
 
+use crate::units::Nanos;
+
 /// A value as JSON. A part that fails to serialize becomes the text of its error.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
-    value.serialize(Encoder::default()).unwrap_or_else(|error| error.to_string().into())
+    encode_with(value, None)
+}
+
+/// A value as JSON for people: hosts are `n1`, operations `c1#7` and durations `2.852s`.
+///
+/// A longer list or map than `items_max` keeps only that many of its last items. It becomes an
+/// object with these items by index or key, and a `length`.
+pub fn encode_readable<T: Serialize + ?Sized>(value: &T, items_max: usize) -> Value {
+    encode_with(value, Some(items_max))
+}
+
+fn encode_with<T: Serialize + ?Sized>(value: &T, items_max: Option<usize>) -> Value {
+    let encoder = Encoder { items_max, ..Encoder::default() };
+    value.serialize(encoder).unwrap_or_else(|error| error.to_string().into())
 }
 
 #[derive(Default)]
 struct Encoder {
+    /// Set if the output is for people.
+    items_max: Option<usize>,
+    /// The name of the struct.
+    name: Name,
+    /// The number of omitted items.
+    omitted: usize,
+    /// The number of elements, keys and values that are still to be skipped.
+    to_skip: usize,
     /// The variant of an enum that the value belongs to.
     variant: Option<Name>,
     /// The elements of a list, or the key whose value comes next.
@@ -24,6 +48,49 @@ type Name = &'static str;
 type EncodeResult<T = Value> = Result<T, Error>;
 
 impl Encoder {
+    /// Starts a list, with one part per item, or a map, with two.
+    #[inline(never)]
+    fn collection(self, length: Option<usize>, parts: usize) -> Encoder {
+        let omitted = length.zip(self.items_max).map_or(0, |(all, max)| all.saturating_sub(max));
+        Encoder { omitted, to_skip: omitted * parts, ..self }
+    }
+
+    #[inline(never)]
+    fn finish(mut self, is_list: bool) -> Value {
+        if self.omitted > 0 {
+            let indices = (self.omitted..).map(|index| index.to_string());
+            self.fields.extend(indices.zip(self.items));
+            self.fields.insert("length".to_owned(), (self.omitted + self.fields.len()).into());
+            return self.fields.into();
+        }
+        match self.items_max.and_then(|_| self.struct_text()) {
+            Some(text) => text.into(),
+            None if is_list => tagged(self.variant, self.items.into()),
+            None => tagged(self.variant, self.fields.into()),
+        }
+    }
+
+    fn struct_text(&self) -> Option<String> {
+        let number = |name: &str| self.fields.get(name)?.as_u64();
+        match self.name {
+            "Duration" => {
+                let whole = number("secs")?.saturating_mul(1_000_000_000);
+                Some(Nanos(whole.saturating_add(number("nanos")?)).approximate())
+            }
+            "OpId" => {
+                let id = OpId { client: NodeId::host(0), number: number("number")? }.to_string();
+                Some(format!("{}#{}", self.fields.get("client")?.as_str()?, id.split_once('#')?.1))
+            }
+            _ => None,
+        }
+    }
+
+    #[inline(never)]
+    fn newtype(self, name: Name, value: Value) -> EncodeResult {
+        let host = value.as_u64().filter(|_| name == "NodeId" && self.items_max.is_some());
+        Ok(host.map_or(value, |number| NodeId::from_number(number as u32).to_string().into()))
+    }
+
     #[inline(never)]
     fn insert(&mut self, key: Option<Name>, value: Value) -> EncodeResult<()> {
         let key = match key.map(Value::from).or_else(|| self.items.pop()).unwrap_or_default() {
@@ -49,11 +116,11 @@ fn tagged(variant: Option<Name>, value: Value) -> Value {
 }
 
 macro_rules! methods {
-    ($output:ty: $($method:ident($($name:tt: $type:ty),*) => $value:expr,)+) => {
-        $(fn $method(self $(, $name: $type)*) -> EncodeResult<$output> { Ok($value) })+
+    ($this:ident -> $output:ty: $($method:ident($($name:tt: $type:ty),*) => $value:expr,)+) => {
+        $(fn $method($this $(, $name: $type)*) -> EncodeResult<$output> { Ok($value) })+
     };
     ($($method:ident($type:ty))+) => {
-        methods! { Value: $($method(value: $type) => value.into(),)+ }
+        methods! { self -> Value: $($method(value: $type) => value.into(),)+ }
     };
 }
 
@@ -75,7 +142,7 @@ impl Serializer for Encoder {
         serialize_bool(bool) serialize_str(&str) serialize_bytes(&[u8])
     }
 
-    methods! { Value:
+    methods! { self -> Value:
         serialize_i128(value: i128) => value.to_string().into(),
         serialize_u128(value: u128) => value.to_string().into(),
         serialize_char(value: char) => value.to_string().into(),
@@ -85,24 +152,29 @@ impl Serializer for Encoder {
         serialize_unit_variant(_: Name, _: u32, variant: Name) => variant.into(),
     }
 
-    methods! { Self:
-        serialize_seq(_: Option<usize>) => Self::default(),
-        serialize_tuple(_: usize) => Self::default(),
-        serialize_tuple_struct(_: Name, _: usize) => Self::default(),
-        serialize_map(_: Option<usize>) => Self::default(),
-        serialize_struct(_: Name, _: usize) => Self::default(),
+    methods! { self -> Self:
+        serialize_seq(length: Option<usize>) => self.collection(length, 1),
+        serialize_tuple(_: usize) => self,
+        serialize_tuple_struct(_: Name, _: usize) => self,
+        serialize_map(length: Option<usize>) => self.collection(length, 2),
+        serialize_struct(name: Name, _: usize) => Self { name, ..self },
         serialize_tuple_variant(_: Name, _: u32, name: Name, _: usize) =>
-            Self { variant: Some(name), ..Self::default() },
+            Self { variant: Some(name), ..self },
         serialize_struct_variant(_: Name, _: u32, name: Name, _: usize) =>
-            Self { variant: Some(name), ..Self::default() },
+            Self { variant: Some(name), ..self },
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
         value.serialize(self)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> EncodeResult {
-        value.serialize(self)
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(
+        self,
+        name: Name,
+        value: &T,
+    ) -> EncodeResult {
+        let value = encode_with(value, self.items_max);
+        self.newtype(name, value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -112,7 +184,7 @@ impl Serializer for Encoder {
         variant: Name,
         value: &T,
     ) -> EncodeResult {
-        Ok(tagged(Some(variant), encode(value)))
+        Ok(tagged(Some(variant), encode_with(value, self.items_max)))
     }
 }
 
@@ -130,11 +202,15 @@ macro_rules! compounds {
             where
                 T: Serialize + ?Sized,
             {
-                self.$add($($at,)? encode(value))
+                if self.to_skip > 0 {
+                    self.to_skip -= 1;
+                    return Ok(());
+                }
+                self.$add($($at,)? encode_with(value, self.items_max))
             })+
 
             fn end(self) -> EncodeResult {
-                Ok(tagged(self.variant, self.$parts.into()))
+                Ok(self.finish(stringify!($parts) == "items"))
             }
         }
     )+};
@@ -156,7 +232,18 @@ mod tests {
 
     use serde_json::json;
 
-    use super::encode;
+    use super::*;
+
+    #[test]
+    fn readable_values_have_names_and_short_collections() {
+        let (host, id) = (NodeId::host(2), OpId { client: NodeId::client(0), number: 7 });
+        let map = BTreeMap::from([(1, 'a'), (2, 'b'), (3, 'c')]);
+        let value = (host, id, std::time::Duration::from_millis(1500), vec![5, 6, 7], map);
+        let list = json!({ "1": 6, "2": 7, "length": 3 });
+        let map = json!({ "2": "b", "3": "c", "length": 3 });
+        assert_eq!(encode_readable(&value, 2), json!(["n3", "c1#7", "1.5s", list, map]));
+        assert_eq!(encode(&value), json!(value));
+    }
 
     #[test]
     fn it_agrees_with_serde_json_and_takes_any_key() {

@@ -11,12 +11,12 @@ mod tolerance;
 pub mod units;
 
 pub use decode::{DecodeError, DecodeErrorKind, decode};
-pub use encode::encode;
+pub use encode::{encode, encode_readable};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, Availability, Bug, CLIENTS_FINISHED, CleanupOps,
-    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError, Setup,
-    TargetedOp, Verdict, Vocabulary,
+    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError, Rank,
+    Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use tolerance::{FaultClass, Tolerance};

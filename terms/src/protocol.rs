@@ -4,6 +4,7 @@
 //! sweeps and reports are therefore compiled once for all protocols.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use seedbed_sim::{
     AnyWorkload, ClientConfig, Config, Kernel, NodeId, Record, Retry, Rng, Subject, Target, Value,
 };
+use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Tolerance};
@@ -49,6 +51,42 @@ pub trait AnyProtocol: Sync {
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>>;
     /// Builds a simulation at time zero.
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun>;
+    /// The status of one of its nodes.
+    fn status(&self, node: &dyn Any) -> Status;
+    /// The state of one of its nodes; see [`encode_readable`](crate::encode_readable).
+    fn state(&self, node: &dyn Any, items_max: usize) -> Json;
+}
+
+/// The current role of a node. Diagrams show it in the host's band.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Status {
+    /// A word or two, such as `candidate`. If it is empty, diagrams show the role in the scenario.
+    pub name: Cow<'static, str>,
+    /// The node's term (also called view or ballot), if the protocol has one. The script steps
+    /// `expect_leader`, `expect_one_term` and `in_one_term` use it too.
+    pub epoch: Option<u64>,
+    /// Selects the look of the band.
+    pub rank: Rank,
+}
+
+/// The importance of a [`Status`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Rank {
+    /// The node only responds, like a follower.
+    #[default]
+    Idle,
+    /// The node works towards a result, like a candidate or a busy worker.
+    Trying,
+    /// The node decides for others, like a leader or a coordinator.
+    Leading,
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)?;
+        self.epoch.map_or(Ok(()), |epoch| write!(f, " in term {epoch}"))
+    }
 }
 
 /// The names that a protocol adds to scenario files.
@@ -152,15 +190,13 @@ pub trait AnyRun {
     fn keep_host_times(&mut self);
     /// The hosts that a protocol selector matches now, best match first.
     fn select(&self, selector: &str) -> Vec<NodeId>;
-    /// The state of the node on `host` as JSON. `None` while the host is down.
-    fn node(&self, host: NodeId) -> Option<Json>;
+
     /// The size of the encoded node; 0 while it is down.
     fn memory(&self, host: NodeId) -> u64;
     /// The counters that distinguish rare node states from common ones. Empty while the host is
     /// down.
     fn standing(&self, host: NodeId) -> Vec<u64>;
-    /// The term of the node. `None` if it is down or its protocol has no terms.
-    fn term(&self, host: NodeId) -> Option<u64>;
+
     /// Sets the params of `host` from its next boot on. `text` represents them in the digest.
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str);
     /// The byte ranges on `host` in which the contract allows bit rot. `None` means anywhere.

@@ -78,7 +78,7 @@ pub enum Command {
     Merge(merge::MergeArgs),
     /// Compares two results, and shows which differences are statistically significant.
     Compare(compare::CompareArgs),
-    /// Plots results as SVG, PNG and CSV files.
+    /// Makes the page or picture of a failure, and the page or plots of a sweep.
     Report(report::ReportArgs),
     /// Checks operation histories from any system for linearizability, serializability and more.
     Judge(Box<judge::JudgeArgs>),
@@ -106,7 +106,7 @@ impl Command {
             Command::Sweep(arguments) => arguments.execute(laboratory, console),
             Command::Merge(arguments) => arguments.execute(console),
             Command::Compare(arguments) => arguments.execute(console),
-            Command::Report(arguments) => arguments.execute(console),
+            Command::Report(arguments) => arguments.execute(laboratory, console),
             Command::Judge(arguments) => arguments.execute(console),
             Command::Schema(arguments) => Ok(arguments.execute(console)),
             Command::Digests => determinism::serve(laboratory),

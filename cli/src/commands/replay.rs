@@ -15,6 +15,7 @@ use seedbed_scenarios::sweep::{Unit, trace_failure, write_failure};
 use serde_json::json;
 
 use crate::files::expect_kind;
+use crate::pages::write_pages;
 use crate::text::failure_block;
 use crate::{CommandError, Console, Exit, Laboratory};
 
@@ -113,6 +114,7 @@ impl ReplayArgs {
             let (_, report) = trace_failure(laboratory, unit, found.seed, &laboratory.build()?);
             let path = write_failure(Path::new("failures"), &unit.file_stem, &report.failure)
                 .map_err(|error| CommandError::new(Exit::Internal, error))?;
+            write_pages(laboratory, console, &[(&path, &report)], 1);
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             return Ok(Exit::Violated);

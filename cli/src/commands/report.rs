@@ -1,29 +1,39 @@
-//! `report`: plots results.
+//! `report`: draws a failure or the results of sweeps.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{ArgGroup, Args};
+use seedbed_reports::failure::{page, picture};
 use seedbed_reports::{PlotFiles, plot, plots, results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
 use serde_json::{Value, json};
 
-use crate::files::expect_kind;
-use crate::{CommandError, Console, Exit};
+use super::replay::read_failure;
+use crate::files::{expect_kind, write_file};
+use crate::pages::explain_runs;
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The arguments of `report`.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("output").required(true).multiple(true)))]
 pub struct ReportArgs {
-    /// Output folders of `sweep --out`, or results.jsonl or summary.json files. Several results
-    /// share the same plots.
+    /// One failure file, or results: output folders of `sweep --out`, results.jsonl or summary.json
+    /// files. Several results share the same plots.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
+    /// Writes the page of the failure or of the results: one file that needs no network.
+    #[arg(long, value_name = "FILE", group = "output")]
+    html: Option<PathBuf>,
+    /// Writes the decisive stretch of the failure as a picture.
+    #[arg(long, value_name = "FILE", group = "output", conflicts_with = "plots")]
+    svg: Option<PathBuf>,
     /// Writes each plot to this folder as SVG and PNG, and its values as CSV.
-    #[arg(long, value_name = "DIR", required = true)]
-    plots: PathBuf,
+    #[arg(long, value_name = "DIR", group = "output")]
+    plots: Option<PathBuf>,
     /// Plots only the scenario with this name. Can be repeated.
     #[arg(long, value_name = "NAME")]
     scenario: Vec<String>,
@@ -33,8 +43,53 @@ pub struct ReportArgs {
 }
 
 impl ReportArgs {
-    pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
-        let folder = &self.plots;
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
+        let is_failure = |path: &PathBuf| FileKind::of_file(path) == Some(FileKind::Failure);
+        if self.svg.is_none() && !self.paths.iter().any(is_failure) {
+            return self.report_results(console);
+        }
+        let problem = match &self.paths[..] {
+            _ if self.plots.is_some() || !self.scenario.is_empty() => {
+                "--plots and --scenario need the results of a sweep; for a failure use --html or --svg"
+            }
+            [path] if path.is_dir() => {
+                "--svg needs a failure file; for results use --html or --plots"
+            }
+            [path] => return self.report_failure(laboratory, console, path),
+            _ => "a page or picture shows one failure: give exactly one failure file",
+        };
+        Err(CommandError::new(Exit::CommandLine, problem))
+    }
+
+    fn report_failure(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+        path: &Path,
+    ) -> Result<Exit, CommandError> {
+        let mut failure = read_failure(path, "run it, then report the resulting failure file")?;
+        failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
+        let runs = explain_runs(laboratory, &console.program, path, &failure)?;
+        if runs.last().is_some_and(|run| run.explanation.output.record.digest != failure.digest) {
+            console.print_stderr("warning: this build makes a different run, which fails too\n");
+        }
+        if let Some(file) = &self.html {
+            write_file(file, page(&runs).as_bytes())?;
+        }
+        if let Some(file) = &self.svg {
+            write_file(file, picture(&runs[0].explanation).as_bytes())?;
+        }
+        let files = self.html.iter().chain(&self.svg).map(|file| format!("{}\n", file.display()));
+        console.print_result(|| json!({ "html": self.html, "svg": self.svg }), || files.collect());
+        Ok(Exit::Success)
+    }
+
+    fn report_results(&self, console: &Console) -> Result<Exit, CommandError> {
+        let Some(folder) = &self.plots else { return Ok(Exit::Internal) };
         let is_filled = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
         if is_filled && !self.overwrite {
             let message = format!(

@@ -1,6 +1,5 @@
 //! `run`: one run of a scenario.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -14,6 +13,8 @@ use seedbed_scenarios::text::format_measure;
 use seedbed_sim::VecMap;
 use serde_json::json;
 
+use crate::files::write_file;
+use crate::pages::write_pages;
 use crate::text::{failure_block, glossary_hint, indented, push_field, seconds};
 use crate::{CommandError, Console, Exit, Laboratory};
 
@@ -100,6 +101,7 @@ impl RunArgs {
         let bin_ns = self.bin.map(|bin| bin.0);
         let options = RunOptions {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
+            states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
             keep_going: self.keep_going,
             until_ns: self.until.map(|until| until.0),
             history: history.is_some(),
@@ -166,6 +168,7 @@ impl RunArgs {
         }
         let path = write_failure(failures, &unit.file_stem, &report.failure)
             .map_err(|error| CommandError::new(Exit::Internal, error))?;
+        write_pages(laboratory, console, &[(&path, &report)], 1);
         let text = failure_block(console, &report, &unit.scenario.name, None, &path);
         Ok((again.record.digest, Some(text)))
     }
@@ -185,13 +188,6 @@ fn with_protocol(path: &Path, protocol: &str) -> PathBuf {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let ending = path.extension().map(|ending| format!(".{}", ending.to_string_lossy()));
     path.with_file_name(format!("{stem}-{protocol}{}", ending.unwrap_or_default()))
-}
-
-fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
-    let folder = path.parent().unwrap_or(Path::new(""));
-    fs::create_dir_all(folder)
-        .and_then(|()| fs::write(path, bytes))
-        .map_err(CommandError::disk(path))
 }
 
 /// The headline for a run that has no failure file.

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::canonical;
-use seedbed_scenarios::format::{Nanos, read_regular};
+use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::shrink::{Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use serde_json::{Value, json};
 
+use crate::pages::{ShrunkRun, write_page};
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
@@ -50,20 +51,19 @@ impl ShrinkArgs {
         let options = ShrinkOptions { seconds, runs: u64::MAX, jobs };
         // Every step is written, so that a killed process can continue.
         let progress = output.with_extension("progress");
-        // A saved step must not gain access to files that the failure cannot read.
-        let from = read_step(&progress, &failure.digest).filter(|(step, _)| {
-            step.get("extends").is_none() && allow_inputs(step) == allow_inputs(&failure.scenario)
-        });
+        let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
+        let save = |path: &Path, case: &Case| {
+            let (of, file) = (failure.digest.clone(), output.display().to_string());
+            let run = ShrunkRun { of, scenario: case.scenario.clone(), seed: case.seed, file };
+            write(path, &format!("{}\n", canonical::line(&json!(run))))
+        };
         if from.is_some() {
             console.print_stderr(&format!("resuming from {}\n", output.display()));
         }
         let mut written = Ok(());
         let mut fewest = usize::MAX;
         let mut keep = |case: &Case| {
-            let step =
-                json!({ "of": failure.digest, "scenario": case.scenario, "seed": case.seed });
-            written = write(&output, &text_of(&case.scenario))
-                .and_then(|()| write(&progress, &format!("{}\n", canonical::line(&step))));
+            written = write(&output, &text_of(&case.scenario)).and_then(|()| save(&progress, case));
             let Extent { events, hosts, faults, lines, .. } = case.extent();
             if lines < fewest {
                 fewest = lines;
@@ -83,6 +83,16 @@ impl ShrinkArgs {
             // The file exists only if there was a step.
             let _ = fs::remove_file(&progress);
         }
+        let page = path.with_extension("html");
+        let drawn = save(&ShrunkRun::beside(path), &shrunk.after).and_then(|()| {
+            if page.exists() {
+                write_page(laboratory, &console.program, path, &failure)?;
+                console.print_stderr(&format!("{} now shows the shrunk run\n", page.display()));
+            }
+            Ok(())
+        });
+        // The folder of the failure may be read-only. The result is in `output` anyway.
+        let _ = drawn.map_err(|error| error.report(console));
         let to_json = || {
             json!({
                 "scenario": shrunk.after.scenario, "seed": shrunk.after.seed,
@@ -93,13 +103,6 @@ impl ShrinkArgs {
         console.print_result(to_json, || describe(&shrunk, &output, console));
         Ok(Exit::Success)
     }
-}
-
-/// The last step of an earlier process that shrank this failure.
-fn read_step(path: &Path, digest: &str) -> Option<(Value, u64)> {
-    let mut step: Value = serde_json::from_slice(&read_regular(path).ok()?).ok()?;
-    let seed = step["seed"].as_u64()?;
-    (step["of"] == digest).then(|| (step["scenario"].take(), seed))
 }
 
 /// Writes a file atomically.

@@ -23,6 +23,7 @@ use serde_json::{Value, json};
 use crate::console::entropy;
 use crate::files::{Files, find_files};
 use crate::laboratory::{read_settings, require_unique_name};
+use crate::pages::write_pages;
 use crate::progress::Reporter;
 use crate::signals::{self, STOP};
 use crate::{CommandError, Console, Exit, Format, Laboratory, canary, ci, regressions};
@@ -171,6 +172,7 @@ impl SweepArgs {
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
             exit = exit.or(determinism::check(laboratory, &plan, &mut outcome, options.jobs)?);
         }
+        write_failure_pages(laboratory, console, &plan, &outcome, options.jobs);
         console.print(&match console.format {
             Format::Json => outcome.summary.to_text(),
             Format::Human => sweep_text::describe(console, &plan, &outcome),
@@ -319,6 +321,20 @@ impl SweepArgs {
             patience: Duration::from_nanos(self.stuck_after.0.saturating_mul(runs)),
         }
     }
+}
+
+/// Writes a page for each group of failures.
+fn write_failure_pages(
+    laboratory: &Laboratory,
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    jobs: usize,
+) {
+    let groups = outcome.summary.signatures.iter();
+    let shown = groups.filter_map(|it| sweep_text::representative(plan, outcome, &it.signature));
+    let shown: Vec<_> = shown.map(|written| (written.path.as_path(), &written.report)).collect();
+    write_pages(laboratory, console, &shown, jobs);
 }
 
 /// The seeds that failed in a results file.

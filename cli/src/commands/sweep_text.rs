@@ -31,19 +31,28 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
     exits.fold(none, Exit::or)
 }
 
+fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
+    !plan.units[written.job.unit].standard.expects_violation()
+        || written.report.failure.property == RUN_PANICKED
+}
+
+/// The failure that represents a signature: the shortest unexpected one, or else the shortest.
+pub fn representative<'a>(
+    plan: &SweepPlan,
+    outcome: &'a SweepOutcome,
+    signature: &str,
+) -> Option<&'a WrittenFailure> {
+    let mut same = outcome.written.iter().filter(|it| it.report.failure.signature == signature);
+    same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
+}
+
 /// The result of a sweep: failures by signature, a line for each scenario, the counts.
 pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let is_unexpected = |written: &&WrittenFailure| {
-        !plan.units[written.job.unit].standard.expects_violation()
-            || written.report.failure.property == RUN_PANICKED
-    };
     let mut text = String::new();
     let mut shown = 0;
     for signature in &outcome.summary.signatures {
-        // The shortest run of a signature comes first.
-        let same =
-            |written: &&WrittenFailure| written.report.failure.signature == signature.signature;
-        let Some(written) = outcome.written.iter().filter(same).find(is_unexpected) else {
+        let written = representative(plan, outcome, &signature.signature);
+        let Some(written) = written.filter(|written| is_unexpected(plan, written)) else {
             continue;
         };
         shown += 1;

@@ -21,7 +21,7 @@ use super::store::Store;
 use seedbed_services::options::options;
 use seedbed_services::protocol::{Protocol, Schema, Selector};
 use seedbed_services::units::Nanos;
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_services::{FaultClass, Rank, Status, Tolerance};
 use seedbed_services::{Kv, KvOp, KvRet};
 
 /// A replica: the primary, a backup, or a host that is waiting for a snapshot.
@@ -329,6 +329,16 @@ impl Protocol for PrimaryBackup {
             },
         );
         vec![taken_over, two]
+    }
+
+    fn status(&self) -> Status {
+        // `heard` has an entry for every host but this one.
+        let (name, rank) = match self.store {
+            None => ("recovering", Rank::Trying),
+            Some(_) if self.heard.contains_key(&self.reign.primary.0) => ("backup", Rank::Idle),
+            Some(_) => ("primary", Rank::Leading),
+        };
+        Status { name: name.into(), epoch: Some(self.reign.number), rank }
     }
 
     fn selectors() -> Vec<Selector<Self>> {

@@ -16,7 +16,8 @@ use seedbed_sim::{
 use seedbed_terms::{
     AnyParams, AnyProtocol, AnyRun, AnyService, Availability, Bug, ClientHistory, ClientPlan,
     DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
-    OptionsError, Setup, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
+    OptionsError, Setup, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
+    encode_readable,
 };
 use serde_json::Value as Json;
 
@@ -111,6 +112,14 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         sim.set_invariants(invariants);
         sim.set_milestones(P::milestones());
         Box::new(TypedRun { sim, selectors: P::selectors(), measures: taken })
+    }
+
+    fn status(&self, node: &dyn Any) -> Status {
+        node.downcast_ref().map(P::status).unwrap_or_default()
+    }
+
+    fn state(&self, node: &dyn Any, items_max: usize) -> Json {
+        node.downcast_ref::<P>().map_or(Json::Null, |node| encode_readable(node, items_max))
     }
 }
 
@@ -210,20 +219,12 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         named.flat_map(|one| one.resolve(&view)).collect()
     }
 
-    fn node(&self, host: NodeId) -> Option<Json> {
-        self.sim.view().node(host).map(encode)
-    }
-
     fn memory(&self, host: NodeId) -> u64 {
         self.sim.view().node(host).map_or(0, codec::size_of)
     }
 
     fn standing(&self, host: NodeId) -> Vec<u64> {
         self.sim.view().node(host).map(P::standing).unwrap_or_default()
-    }
-
-    fn term(&self, host: NodeId) -> Option<u64> {
-        self.sim.view().node(host)?.current_term()
     }
 
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str) {

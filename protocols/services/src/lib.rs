@@ -47,7 +47,9 @@ pub use membership::{
 pub use protocol::{
     Bug, CLIENTS_FINISHED, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };
-pub use seedbed_terms::{AnyProtocol, Content, FaultClass, InputFile, Tolerance, units};
+pub use seedbed_terms::{
+    AnyProtocol, Content, FaultClass, InputFile, Rank, Status, Tolerance, units,
+};
 pub use service::{
     CheckKind, CleanupOps, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
     parse_options,

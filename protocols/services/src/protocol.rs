@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_sim::{Hosts, Invariant, Milestone, Node, NodeId, Rng, View};
 pub use seedbed_terms::{Bug, CLIENTS_FINISHED, FileRange, HostInfo, InitialFile};
-use seedbed_terms::{FaultClass, InputFile, OptionsError, Tolerance};
+use seedbed_terms::{FaultClass, InputFile, OptionsError, Status, Tolerance};
 use serde::de::DeserializeOwned;
 
 use crate::measure::{Flow, Measure};
@@ -56,10 +56,9 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         Vec::new()
     }
 
-    /// The node's term (also called view, ballot or epoch), if the protocol has one. The script
-    /// steps `expect_leader`, `expect_one_term` and `in_one_term` use it.
-    fn current_term(&self) -> Option<u64> {
-        None
+    /// The node's current role and term. Traces record each change, and diagrams show it.
+    fn status(&self) -> Status {
+        Status::default()
     }
 
     /// The roles that a scenario can assign to hosts, each with a one-line description. Empty if

@@ -9,7 +9,7 @@ use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, NodeId, SimTime, VecMap, VecSet, Violation,
     panic_message,
 };
-use seedbed_terms::{AnyParams, AnyProtocol, AnyRun, CLIENTS_FINISHED, Verdict as Judged};
+use seedbed_terms::{AnyParams, AnyProtocol, CLIENTS_FINISHED, Verdict as Judged};
 use serde_json::Value;
 
 use super::build::build;
@@ -25,7 +25,7 @@ use super::situations::StateSampler;
 use super::tracer::{Recorder, SharedRecorder};
 use super::world::World;
 use super::{RUN_PANICKED, RunOptions, RunOutput, ViolationPoint};
-use crate::format::{Contract, Expect, Nanos, Scenario};
+use crate::format::{Contract, Expect, Scenario};
 
 /// A milestone's name, when it was first reached, and when it was first reached after the heal.
 type Reached = (&'static str, Option<SimTime>, Option<SimTime>);
@@ -95,7 +95,7 @@ fn simulate(
         run.kernel_mut().keep_going();
     }
     let recorder = (options.trace != TraceLevel::Off).then(|| {
-        let recorder = Rc::new(RefCell::new(Recorder::new(options.trace)));
+        let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
         run.kernel_mut().set_tracer(Box::new(SharedRecorder(recorder.clone())));
         recorder
     });
@@ -107,6 +107,7 @@ fn simulate(
     let hosts = built.topology.members.len();
     let mut world = World::new(protocol, run, built, scenario.protocol.is_list());
     world.meter = meter;
+    world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.sampler = options.situations.then(StateSampler::default);
     let bound = judges(scenario, &*params, CLIENTS_FINISHED)
         .then(|| world.convergence + params.liveness_bound(hosts));
@@ -149,18 +150,23 @@ impl FinishedRun<'_> {
         let run = &*world.run;
         record.series = meter.map(|meter| meter.finish(run, &self.director.spans));
         let point = violation.map(|first| ViolationPoint {
+            is_invariant: run.kernel().violations().contains(&first),
             event: first.event,
             time_ns: first.time.nanos(),
             host: recorder.as_ref().and_then(|it| it.borrow().host_of(first.event)),
             subject: first.subject,
         });
+        let mut recording = recorder.map(|it| it.borrow_mut().finish());
+        if let Some(recording) = &mut recording {
+            self.director.annotate(&mut recording.lines, world);
+        }
         RunOutput {
             record,
             violation: point,
-            recording: recorder.map(|it| it.borrow_mut().finish()),
+            recording,
             history: options.history.then(|| world.service.history_text(world.records())),
             faults_active: self.director.describe_active(world),
-            shown: options.show.iter().map(|name| (name.clone(), show(run, name))).collect(),
+            shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
             files: if options.files { run.outputs() } else { Vec::new() },
             drawn: self.director.drawn,
             decisions: self.director.decisions,
@@ -290,24 +296,9 @@ fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
 }
 
 /// The node on a host, as JSON; `null` while the host is down.
-fn show(run: &dyn AnyRun, name: &str) -> Value {
+fn show(world: &World, name: &str) -> Value {
     let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
     let index = number.and_then(|number| number.checked_sub(1));
-    index.and_then(|index| run.node(NodeId::host(index))).map_or(Value::Null, format_durations)
-}
-
-/// Replaces each serialized `Duration` by a text such as `2.852s`.
-fn format_durations(value: Value) -> Value {
-    match value {
-        Value::Array(items) => items.into_iter().map(format_durations).collect(),
-        Value::Object(fields) => {
-            let number = |name: &str| fields.get(name)?.as_u64();
-            if let (2, Some(secs), Some(nanos)) = (fields.len(), number("secs"), number("nanos")) {
-                let time = Nanos(secs.saturating_mul(1_000_000_000).saturating_add(nanos));
-                return time.approximate().into();
-            }
-            fields.into_iter().map(|(name, value)| (name, format_durations(value))).collect()
-        }
-        other => other,
-    }
+    let node = index.and_then(|index| world.any_node(NodeId::host(index)));
+    node.map_or(Value::Null, |node| world.protocol.state(node, usize::MAX))
 }

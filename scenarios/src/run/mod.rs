@@ -4,6 +4,7 @@
 //! During the run, the *director* injects faults and the *script* acts as an operator.
 
 pub(crate) mod build;
+mod changes;
 mod director;
 mod driver;
 pub(crate) mod execute;
@@ -26,8 +27,8 @@ use seedbed_sim::Subject;
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, measure_names};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
-pub use recording::{Recording, TraceLevel, TraceLine};
-pub use seedbed_terms::CLIENTS_FINISHED;
+pub use recording::{Change, FaultInterval, FaultSource, Recording, TraceLevel, TraceLine};
+pub use seedbed_terms::{CLIENTS_FINISHED, Rank, Status};
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use situations::Situation;
 
@@ -64,6 +65,8 @@ pub const PROPERTIES: &[(&str, &str)] = &[
 pub struct RunOptions {
     /// The level of tracing.
     pub trace: TraceLevel,
+    /// The events for which a full trace records state changes.
+    pub states: std::ops::Range<u64>,
     /// Continues after the first violation.
     pub keep_going: bool,
     /// Ends the run early, at this virtual time in nanoseconds.
@@ -112,8 +115,10 @@ pub struct ViolationPoint {
     pub event: u64,
     /// The virtual time, in nanoseconds.
     pub time_ns: u64,
-    /// The host that handled the event. Only known with a full trace.
+    /// The host that handled the event. Only known in a traced run.
     pub host: Option<String>,
     /// The hosts and items involved.
     pub subject: Subject,
+    /// Whether the event itself violated the property. False for deadlines and history checks.
+    pub is_invariant: bool,
 }

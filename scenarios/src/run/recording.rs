@@ -1,6 +1,7 @@
 //! The trace of a run, and its per-event digests for `replay`.
 
-use serde::{Deserialize, Serialize};
+use seedbed_terms::Status;
+use serde::Serialize;
 
 /// The amount of detail that a run records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,34 +24,84 @@ pub struct Recording {
     pub lines: Vec<TraceLine>,
 }
 
-/// One line of `run --trace FILE`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// One line of `run --trace FILE`. `docs/reference/trace.md` describes the format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct TraceLine {
     /// The event number, from 1. It is 0 before the first event.
     pub event: u64,
     /// The virtual time, in nanoseconds.
     pub time_ns: u64,
     /// The host or client, such as `n1` or `c1`. `None` for global events.
-    #[serde(skip_serializing_if = "Option::is_none", default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// The type of the line: `boot`, `sent`, `handled`, `timer-fired`, ...
     pub what: String,
     /// The message's kind, the milestone's or property's name, the fault's kind.
-    #[serde(skip_serializing_if = "Option::is_none", default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// The other end of a message.
-    #[serde(skip_serializing_if = "Option::is_none", default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
-    /// The event that caused this one: the one that sent the message or set the timer.
-    #[serde(skip_serializing_if = "Option::is_none", default)]
+    /// The event that caused this one: it sent the message, set the timer or started the sync.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<u64>,
     /// The details.
-    #[serde(skip_serializing_if = "String::is_empty", default)]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// For a boot: the incarnation of the host, from 1.
-    #[serde(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<u32>,
-    /// For a sent message: whether the network lost it.
-    #[serde(skip)]
-    pub is_lost: bool,
+    /// The number of the message, from 1. It is unique in the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<u64>,
+    /// For a duplicate: the number of the original.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_of: Option<u64>,
+    /// For a sent message, the network's decision. For a dropped one, the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fate: Option<String>,
+    /// The client operation, such as `c1#7`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
+    /// For a `status` line: the new status.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<Box<Status>>,
+    /// For a `state` line: the differences from the host's previous recorded state.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changed: Vec<Change>,
+    /// For a fault: the affected hosts. Empty if it affects the whole network.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
+    /// For the first line of a fault: its end and its origin.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub span: Option<Box<FaultInterval>>,
+}
+
+/// A changed field of a node's state. Values are texts for people.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Change {
+    /// The field, such as `log.entries.3.term`.
+    pub path: String,
+    /// The old value. `None` if the field is new.
+    pub before: Option<String>,
+    /// The new value. `None` if the field is gone.
+    pub after: Option<String>,
+}
+
+/// The end and the origin of a fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct FaultInterval {
+    /// The virtual time of its end. `None` if it was active when the run ended.
+    pub until_ns: Option<u64>,
+    /// `None` for a fault of the script, and for the final heal.
+    pub source: Option<FaultSource>,
+}
+
+/// The part of a scenario that caused a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct FaultSource {
+    /// The index in `faults`.
+    pub entry: usize,
+    /// For a `random` entry: the number of the fault, as used by `only`.
+    pub draw: Option<u32>,
 }

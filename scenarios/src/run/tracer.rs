@@ -1,29 +1,62 @@
 //! Records the trace lines of a run with their causes, and the digest after each event.
 
+use std::any::Any;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::ops::Range;
 use std::rc::Rc;
 
-use crate::text::{count_of, shorten_durations};
-use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer};
+use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer, VecMap};
+use seedbed_terms::{AnyProtocol, Status};
+use serde_json::Value;
 
+use super::RunOptions;
+use super::changes::{ITEMS_MAX, diff};
 use super::recording::{Recording, TraceLevel, TraceLine};
-
-/// The line types that start an event on a host. Most events have one such line.
-const BEGINNINGS: [&str; 6] =
-    ["boot", "handled", "disconnected", "timer-fired", "durable", "invoke"];
+use crate::text::{count_of, shorten_durations};
 
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
-#[derive(Debug, Default)]
 pub(crate) struct Recorder {
+    protocol: &'static dyn AnyProtocol,
     level: TraceLevel,
+    states: Range<u64>,
     recording: Recording,
-    /// The sending event of each message in flight.
-    sent: BTreeMap<u32, u64>,
-    /// The event in which a timer of a host was set.
-    set: BTreeMap<(NodeId, u32), u64>,
-    /// The host on which each event began.
-    hosts: BTreeMap<u64, NodeId>,
+    /// The number of messages so far.
+    messages: u64,
+    /// The number and the sending event of each message in flight.
+    in_flight: Vec<Option<(u64, u64)>>,
+    /// Indexed by [`slot_of`].
+    nodes: Vec<Option<Box<NodeTrace>>>,
+    /// The host of each event, by event number.
+    hosts: Vec<Option<NodeId>>,
+    /// The host, number and time of the current event, if it ran a handler.
+    step: Option<(NodeId, u64, u64)>,
+}
+
+/// The recorder's data about one host or client.
+#[derive(Default)]
+struct NodeTrace {
+    /// Its last event that ran a handler or crashed it.
+    last_step: Option<u64>,
+    /// Its last event in which a sync failed.
+    failed_sync: Option<u64>,
+    /// The event that set each timer.
+    timers: VecMap<u64, u64>,
+    /// The event that started each pending sync.
+    syncs: VecMap<u64, u64>,
+    /// The event that produced each message that has not left.
+    queued: VecMap<u64, u64>,
+    status: Option<Status>,
+    /// A crash keeps this, so that the next boot shows the lost state as a difference.
+    state: Option<Value>,
+}
+
+/// The entry for a node or message id. Both kinds of id are dense, apart from their two top bits.
+fn slot_of<T: Default>(table: &mut Vec<T>, id: u32) -> &mut T {
+    let index = id.rotate_left(2) as usize;
+    if table.len() <= index {
+        table.resize_with(index + 1, T::default);
+    }
+    &mut table[index]
 }
 
 /// A handle on a recorder that the simulation can own.
@@ -37,67 +70,197 @@ impl Tracer for SharedRecorder {
     fn event_over(&mut self, event: u64, digest: u64) {
         self.0.borrow_mut().recording.digests.resize(event as usize, digest);
     }
+
+    fn inspect<'a>(&mut self, node_of: &dyn Fn(NodeId) -> Option<&'a dyn Any>) {
+        let recorder = &mut *self.0.borrow_mut();
+        if let Some((host, event, time_ns)) = recorder.step.take()
+            && let Some(node) = node_of(host)
+        {
+            let line =
+                TraceLine { event, time_ns, host: Some(host.to_string()), ..TraceLine::default() };
+            recorder.record_node(host, node, line);
+        }
+    }
+
+    fn wants_text(&self) -> bool {
+        self.0.borrow().level == TraceLevel::Full
+    }
 }
 
 impl Recorder {
-    pub(crate) fn new(level: TraceLevel) -> Recorder {
-        Recorder { level, ..Recorder::default() }
+    pub(crate) fn new(protocol: &'static dyn AnyProtocol, options: &RunOptions) -> Recorder {
+        Recorder {
+            protocol,
+            level: options.trace,
+            states: options.states.clone(),
+            recording: Recording::default(),
+            messages: 0,
+            in_flight: Vec::new(),
+            nodes: Vec::new(),
+            hosts: Vec::new(),
+            step: None,
+        }
     }
 
     fn record(&mut self, entry: &TraceEntry<'_>) {
+        use TraceEvent as E;
+        let is_step = matches!(
+            entry.what,
+            E::Boot { .. }
+                | E::Handled { .. }
+                | E::Disconnected { .. }
+                | E::TimerFired { .. }
+                | E::DiskError
+        );
+        let is_first = self.hosts.len() <= entry.event as usize;
+        if is_first && (is_step || matches!(entry.what, E::Durable { .. } | E::Invoke { .. })) {
+            self.hosts.resize(entry.event as usize, None);
+            self.hosts.push(entry.host);
+        }
         if self.level != TraceLevel::Full {
             return;
         }
         let (what, kind, peer, more) = describe(&entry.what);
         let text = shorten_durations(&entry.text.to_string());
-        let line = TraceLine {
+        let mut line = TraceLine {
             event: entry.event,
             time_ns: entry.time.nanos(),
             host: entry.host.map(|host| host.to_string()),
             what: what.to_owned(),
             kind: kind.map(str::to_owned),
             peer: peer.map(|peer| peer.to_string()),
-            cause: self.cause(entry),
-            incarnation: match entry.what {
-                TraceEvent::Boot { incarnation } => Some(incarnation),
-                _ => None,
-            },
-            is_lost: matches!(entry.what, TraceEvent::Sent { fate: "lost", .. }),
             text: match more {
                 None => text,
                 Some(more) if text.is_empty() => more,
                 Some(more) => format!("{text} ({more})"),
             },
+            ..TraceLine::default()
         };
-
-        if let Some(host) = entry.host.filter(|_| BEGINNINGS.contains(&what)) {
-            self.hosts.entry(entry.event).or_insert(host);
+        if let Some(host) = entry.host {
+            self.link_locally(host, entry.what, &mut line);
+            self.link_message(entry.what, &mut line);
+            if is_step || matches!(entry.what, E::Crash { .. } | E::Stopped | E::Invoke { .. }) {
+                slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
+                    Some(entry.event);
+            }
+            if is_step && !host.is_client() {
+                self.step = Some((host, line.event, line.time_ns));
+            }
         }
-        self.recording.lines.push(line);
+        if !matches!(entry.what, E::Queued { .. }) {
+            self.recording.lines.push(line);
+        }
     }
 
-    /// Tracks messages in flight and pending timers, and returns the event that caused `entry`.
-    fn cause(&mut self, entry: &TraceEntry<'_>) -> Option<u64> {
-        match entry.what {
-            TraceEvent::Sent { message_id, .. } | TraceEvent::Copied { copy: message_id, .. } => {
-                self.sent.insert(message_id, entry.event);
+    /// Finds the cause of a line among the earlier events of its host.
+    fn link_locally(&mut self, host: NodeId, what: TraceEvent<'_>, line: &mut TraceLine) {
+        let node = slot_of(&mut self.nodes, host.number()).get_or_insert_default();
+        // A step that takes time has its effects in a later event.
+        let step = node.last_step.unwrap_or(line.event);
+        let cause = match what {
+            TraceEvent::Boot { incarnation } => {
+                line.incarnation = Some(incarnation);
+                **node = NodeTrace { state: node.state.take(), ..NodeTrace::default() };
+                Some(step)
+            }
+            TraceEvent::Queued { message_id } => {
+                // A message to oneself is queued a second time when its sync completes.
+                if step == line.event || !node.queued.contains_key(&message_id.into()) {
+                    node.queued.insert(message_id.into(), step);
+                }
                 None
             }
-            TraceEvent::Handled { message_id, .. } | TraceEvent::Dropped { message_id, .. } => {
-                self.sent.remove(&message_id)
+            TraceEvent::Sent { message_id, .. } => {
+                let producer = node.queued.remove(&message_id.into());
+                producer.filter(|_| step != line.event).or(Some(step))
+            }
+            TraceEvent::Handled { from, message_id, .. } if from == host => {
+                node.queued.remove(&message_id.into())
             }
             TraceEvent::TimerSet { timer, .. } => {
-                self.set.insert((entry.host?, timer), entry.event);
-                None
+                node.timers.insert(timer.into(), step);
+                Some(step)
             }
-            TraceEvent::TimerFired { timer } => self.set.get(&(entry.host?, timer)).copied(),
+            TraceEvent::TimerFired { timer } => node.timers.get(&timer.into()).copied(),
+            TraceEvent::SyncStarted { sync } => {
+                node.syncs.insert(sync, step);
+                Some(step)
+            }
+            TraceEvent::Durable { sync } => node.syncs.remove(&sync),
+            TraceEvent::SyncFailed { sync } => {
+                node.failed_sync = Some(line.event);
+                node.syncs.get(&sync).copied()
+            }
+            TraceEvent::DiskError => node.failed_sync,
+            TraceEvent::Invoke { operation } | TraceEvent::Ended { operation, .. } => {
+                line.operation = Some(operation.to_string());
+                Some(step)
+            }
+            TraceEvent::Note | TraceEvent::Delivered => Some(step),
             _ => None,
+        };
+        line.cause = cause.filter(|cause| *cause != line.event);
+    }
+
+    /// Numbers the messages, and links each arrival to its departure.
+    fn link_message(&mut self, what: TraceEvent<'_>, line: &mut TraceLine) {
+        let in_flight = &mut self.in_flight;
+        match what {
+            TraceEvent::Sent { message_id, fate, operation, .. } => {
+                self.messages += 1;
+                line.message = Some(self.messages);
+                line.fate = Some(fate.to_owned());
+                line.operation = operation.map(|id| id.to_string());
+                *slot_of(in_flight, message_id) = Some((self.messages, line.event));
+            }
+            TraceEvent::Copied { message_id, copy } => {
+                self.messages += 1;
+                line.message = Some(self.messages);
+                line.copy_of = slot_of(in_flight, message_id).map(|(number, _)| number);
+                *slot_of(in_flight, copy) = Some((self.messages, line.event));
+            }
+            TraceEvent::Corrupted { message_id } | TraceEvent::Misdirected { message_id, .. } => {
+                line.message = slot_of(in_flight, message_id).map(|(number, _)| number);
+            }
+            TraceEvent::Handled { from, message_id, operation, .. } => {
+                line.operation = operation.map(|id| id.to_string());
+                // Messages from an operator or to oneself bypass the network.
+                if !from.is_operator() && line.cause.is_none() {
+                    (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
+                }
+            }
+            TraceEvent::Dropped { message_id, why, .. } => {
+                line.fate = Some(why.to_owned());
+                (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
+            }
+            _ => {}
+        }
+    }
+
+    /// Records how a step changed the status and the state of its node.
+    fn record_node(&mut self, host: NodeId, node: &dyn Any, line: TraceLine) {
+        let (known, lines) = (
+            slot_of(&mut self.nodes, host.number()).get_or_insert_default(),
+            &mut self.recording.lines,
+        );
+        let status = self.protocol.status(node);
+        if known.status.replace(status.clone()).unwrap_or_default() != status {
+            let status = Some(Box::new(status));
+            lines.push(TraceLine { what: "status".to_owned(), status, ..line.clone() });
+        }
+        if self.states.contains(&line.event) {
+            let (state, mut changed) = (self.protocol.state(node, ITEMS_MAX), Vec::new());
+            diff("", known.state.as_ref(), Some(&state), &mut changed);
+            known.state = Some(state);
+            if !changed.is_empty() {
+                lines.push(TraceLine { what: "state".to_owned(), changed, ..line });
+            }
         }
     }
 
     /// The host that handled an event.
     pub(crate) fn host_of(&self, event: u64) -> Option<String> {
-        self.hosts.get(&event).map(NodeId::to_string)
+        Some((*self.hosts.get(event as usize)?)?.to_string())
     }
 
     pub(crate) fn finish(&mut self) -> Recording {
@@ -124,9 +287,7 @@ fn describe<'a>(
         TraceEvent::Stopped => ("stopped", None, None, None),
         TraceEvent::Pause => ("pause", None, None, None),
         TraceEvent::Resume => ("resume", None, None, None),
-        TraceEvent::Sent { to, kind, fate, .. } => {
-            ("sent", Some(kind), Some(to), (fate != "arrives").then(|| fate.to_owned()))
-        }
+        TraceEvent::Sent { to, kind, .. } => ("sent", Some(kind), Some(to), None),
         TraceEvent::Copied { .. } => ("copied", None, None, None),
         TraceEvent::Corrupted { .. } => ("corrupted", None, None, None),
         TraceEvent::Misdirected { meant, to, .. } => {
@@ -139,12 +300,15 @@ fn describe<'a>(
         TraceEvent::Disconnected { peer } => ("disconnected", None, Some(peer), None),
         TraceEvent::TimerSet { at, .. } => ("timer-set", None, None, Some(format!("for {at}"))),
         TraceEvent::TimerFired { .. } => ("timer-fired", None, None, None),
-        TraceEvent::Durable => ("durable", None, None, None),
+        TraceEvent::SyncStarted { .. } => ("sync", None, None, None),
+        TraceEvent::Durable { .. } => ("durable", None, None, None),
+        TraceEvent::SyncFailed { .. } => ("sync-failed", None, None, None),
+        TraceEvent::DiskError => ("disk-error", None, None, None),
         TraceEvent::Note => ("note", None, None, None),
         TraceEvent::Milestone { name } => ("milestone", Some(name), None, None),
         TraceEvent::Fault { kind } => ("fault", Some(kind), None, None),
-        TraceEvent::Invoke => ("invoke", None, None, None),
-        TraceEvent::Ended { outcome } => ("ended", Some(outcome), None, None),
+        TraceEvent::Invoke { .. } => ("invoke", None, None, None),
+        TraceEvent::Ended { outcome, .. } => ("ended", Some(outcome), None, None),
         TraceEvent::Delivered => ("delivered", None, None, None),
         TraceEvent::Violation { property } => ("violation", Some(property), None, None),
         // The enum is non-exhaustive.

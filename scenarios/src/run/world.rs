@@ -38,7 +38,9 @@ pub(crate) struct World {
     pub(crate) meter: Option<Box<Meter>>,
     /// Samples cluster states, if requested.
     pub(crate) sampler: Option<StateSampler>,
-    protocol: &'static dyn AnyProtocol,
+    /// The hosts of each `fault` line of the trace. `None` in a run without a full trace.
+    pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
+    pub(crate) protocol: &'static dyn AnyProtocol,
     selectors: Vec<&'static str>,
     /// The cleanup operations of each workload, which clients run after the heal.
     cleanup: Vec<CleanupOps>,
@@ -75,11 +77,20 @@ impl World {
             convergence: built.params.convergence_bound(built.topology.members.len()),
             meter: None,
             sampler: None,
+            fault_hosts: None,
             protocol,
             selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
             cleanup: built.workloads.into_iter().map(|plan| plan.cleanup).collect(),
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
             keyed,
+        }
+    }
+
+    /// Adds a `fault` line to the trace.
+    pub(crate) fn trace_fault(&mut self, kind: &str, hosts: &[NodeId], text: &str) {
+        self.run.kernel_mut().trace_fault(kind, text);
+        if let Some(lines) = &mut self.fault_hosts {
+            lines.push(hosts.to_vec());
         }
     }
 
@@ -172,7 +183,7 @@ impl World {
     }
 
     pub(crate) fn term(&self, host: NodeId) -> Option<u64> {
-        self.run.term(host)
+        self.protocol.status(self.any_node(host)?).epoch
     }
 
     /// The latest reply to a submission, if any.

@@ -52,7 +52,7 @@ fn lost(lines: &[TraceLine]) -> Vec<Value> {
         let (Some(from), Some(to), Some(kind)) = ends else { continue };
         let nth = sent.entry((from, to, kind)).or_default();
         *nth += 1;
-        if line.is_lost {
+        if line.fate.as_deref() == Some("lost") {
             faults.push(json!({
                 "message": { "from": from, "to": to, "kind": kind, "nth": *nth, "do": "lose" }
             }));

@@ -33,7 +33,7 @@ pub struct WrittenFailure {
     pub report: FailureReport,
 }
 
-/// Runs a failing seed again, with a full trace.
+/// Runs a failing seed again, and records the digest after each event.
 #[must_use]
 pub fn trace_failure(
     runs: &dyn Runner,
@@ -41,7 +41,7 @@ pub fn trace_failure(
     seed: u64,
     build: &Build,
 ) -> (RunOutput, FailureReport) {
-    let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+    let options = RunOptions { trace: TraceLevel::Digests, ..RunOptions::default() };
     let output = runs.run(unit, seed, &options);
     let report = FailureReport::of(unit, seed, &output, build);
     (output, report)
@@ -102,8 +102,14 @@ pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::R
     let path = failure_path(folder, file_stem, failure.seed);
     let new = path.with_extension("json.new");
     fs::write(&new, failure.to_text()).map_err(named)?;
+    remove_page(&path);
     fs::rename(&new, &path).map_err(named)?;
     Ok(path)
+}
+
+/// Removes the page of a failure file that is about to be replaced. Most failures have none.
+fn remove_page(failure: &Path) {
+    let _ = fs::remove_file(failure.with_extension("html"));
 }
 
 /// Removes the files of resumed failures that are no longer among the shortest.
@@ -116,6 +122,7 @@ pub(super) fn remove_displaced(
     let kept: BTreeSet<Job> = written.iter().map(|written| written.job).collect();
     for job in resumed.difference(&kept) {
         let path = failure_path(folder, &plan.units[job.unit].file_stem, job.seed);
+        remove_page(&path);
         if path.exists() {
             fs::remove_file(path)?;
         }

@@ -77,6 +77,7 @@ impl Runner for Fake {
             time_ns: 7,
             host: Some("n1".into()),
             subject: Subject::default(),
+            is_invariant: true,
         });
         output.recording =
             (options.trace != TraceLevel::Off).then(|| Recording { digests, lines: Vec::new() });

@@ -38,7 +38,9 @@ fn a_throttled_link_queues_excess_messages() {
     assert_eq!(fault_lines(&output)[0], (500, format!("{text} for 500ms")));
     assert_eq!(fault_lines(&output)[1], (1000, format!("{text} ends")));
     assert!(
-        lines(&output).iter().any(|line| line.what == "sent" && line.text.ends_with("(queued)"))
+        lines(&output)
+            .iter()
+            .any(|line| line.what == "sent" && line.fate.as_deref() == Some("queued"))
     );
 }
 

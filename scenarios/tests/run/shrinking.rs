@@ -96,7 +96,7 @@ fn an_explanation_identifies_the_required_fault() {
     let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
     let unit = runner.prepare(&failure.scenario, "epidemic").expect("a valid scenario");
     let explanation = explain(&runner, &unit, failure.seed).expect("a failure");
-    assert!(!explanation.story.is_empty() && explanation.story.len() <= 40);
+    assert!(!explanation.story.steps.is_empty());
     let violated: Vec<_> = explanation.without.iter().map(|it| it.violated.clone()).collect();
     assert_eq!(violated, [None], "{:?}", explanation.without);
 }

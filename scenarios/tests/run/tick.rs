@@ -220,8 +220,8 @@ impl Protocol for Tick {
     const NAME: &'static str = "tick";
     const ABOUT: &'static str = "hosts that tick";
 
-    fn current_term(&self) -> Option<u64> {
-        self.params.term
+    fn status(&self) -> seedbed_terms::Status {
+        seedbed_terms::Status { epoch: self.params.term, ..Default::default() }
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {

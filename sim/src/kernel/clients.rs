@@ -495,16 +495,19 @@ impl Kernel {
     #[cold]
     #[inline(never)]
     fn trace_record(&mut self, op: OpId, event: &HistoryEvent<Value, Value>) {
-        let (what, text) = match event {
+        let ended = |outcome| TraceEvent::Ended { operation: op, outcome };
+        let (what, value) = match event {
             HistoryEvent::Invoke { op: asked, .. } => {
-                (TraceEvent::Invoke, format_truncated(format_args!("{op} {asked:?}")))
+                (TraceEvent::Invoke { operation: op }, Some(asked))
             }
-            HistoryEvent::Ok(ret) => (
-                TraceEvent::Ended { outcome: "ok" },
-                format_truncated(format_args!("{op} {ret:?}")),
-            ),
-            HistoryEvent::Fail => (TraceEvent::Ended { outcome: "fail" }, op.to_string()),
-            HistoryEvent::Info => (TraceEvent::Ended { outcome: "info" }, op.to_string()),
+            HistoryEvent::Ok(ret) => (ended("ok"), Some(ret)),
+            HistoryEvent::Fail => (ended("fail"), None),
+            HistoryEvent::Info => (ended("info"), None),
+        };
+        let text = match value {
+            _ if !self.core.shared.tracing => String::new(),
+            Some(value) => format_truncated(format_args!("{op} {value:?}")),
+            None => op.to_string(),
         };
         self.core.trace(Some(op.client), what, &text);
     }

@@ -101,6 +101,7 @@ impl Kernel {
                 }
                 let event = InternalEvent::SyncDone { host: id, incarnation, sync };
                 self.core.push_internal(done, event);
+                self.core.trace(Some(id), TraceEvent::SyncStarted { sync: sync.number() }, &"");
                 Some(if failed { SyncId::NEVER } else { sync })
             }
         }
@@ -119,7 +120,7 @@ impl Kernel {
         if !errors.is_empty() {
             return self.sync_failed(id, sync, errors, applied);
         }
-        self.core.trace(Some(id), TraceEvent::Durable, &"");
+        self.core.trace(Some(id), TraceEvent::Durable { sync: sync.number() }, &"");
         self.nodes.observe(Event::Durable { host: id }, &mut self.core);
         if !self.core.hosts[id.index()].is_paused() {
             self.open_gates(id);
@@ -152,11 +153,11 @@ impl Kernel {
         for (_, error) in errors {
             let text = error.to_string();
             if stopping {
-                self.core.trace(Some(id), TraceEvent::SyncFailed, &text);
+                self.core.trace(Some(id), TraceEvent::SyncFailed { sync: sync.number() }, &text);
                 continue;
             }
             self.core.hosts[id.index()].cold().disk_errors.push_back(error);
-            self.core.trace(Some(id), TraceEvent::SyncFailed, &text);
+            self.core.trace(Some(id), TraceEvent::SyncFailed { sync: sync.number() }, &text);
             let event = InternalEvent::DiskFailed { host: id, incarnation };
             self.core.push_internal(self.core.now, event);
         }
@@ -178,6 +179,7 @@ impl Kernel {
         };
         let path = crate::rng::hash_name(&error.path);
         self.core.event(tag::DISK_ERROR | u64::from(id.number()), path);
+        self.core.trace(Some(id), TraceEvent::DiskError, &error);
         self.handle(id, |nodes, core| nodes.disk_error(id, error, core));
     }
 

@@ -93,6 +93,19 @@ impl Core {
         slot | (u32::from(self.messages.get(slot).is_of_client()) << (u32::BITS - 1))
     }
 
+    /// The operation of a client request or reply.
+    pub(super) fn operation_of(&self, slot: u32) -> Option<OpId> {
+        let message = self.messages.get(slot);
+        message.is_of_client().then(|| self.client_messages.get(message.payload).id)
+    }
+
+    #[inline]
+    fn trace_queued(&mut self, host: NodeId, slot: u32) {
+        if self.tracer.is_some() {
+            self.trace(Some(host), TraceEvent::Queued { message_id: self.message_id(slot) }, &"");
+        }
+    }
+
     /// Stores a request from `id.client` to `to` and returns its message slot.
     pub(super) fn insert_request(&mut self, id: OpId, to: NodeId, op: Value, word: u64) -> u32 {
         let (digest, size) = op.measure();
@@ -147,6 +160,7 @@ impl Kernel {
     /// Keeps a message until `sync` has completed.
     fn hold_back(&mut self, from: NodeId, slot: u32, sync: SyncId) {
         self.core.hosts[from.index()].cold().outbox.push_back((sync, slot));
+        self.core.trace_queued(from, slot);
     }
 
     /// Sends the reply in the client message slot `payload`.
@@ -213,7 +227,7 @@ impl Kernel {
         if from == to {
             self.observe_left(from, to, payload);
             self.core.push(self.core.now, Slot::Message(slot));
-            return;
+            return self.core.trace_queued(from, slot);
         }
         self.core.count_sent(kind, size);
         self.observe_left(from, to, payload);
@@ -348,7 +362,13 @@ impl Kernel {
             let message_id = self.core.message_id(slot);
             self.core.trace(
                 Some(from),
-                TraceEvent::Sent { to, kind: &kind, message_id, fate },
+                TraceEvent::Sent {
+                    to,
+                    kind: &kind,
+                    message_id,
+                    fate,
+                    operation: self.core.operation_of(slot),
+                },
                 &text,
             );
         }
@@ -359,6 +379,7 @@ impl Kernel {
     pub(super) fn describe(&self, slot: u32) -> (InFlight, Cow<'static, str>, String) {
         let message = *self.core.messages.get(slot);
         let text = match message.is_of_client() {
+            _ if !self.core.shared.tracing => String::new(),
             true => self.core.client_messages.get(message.payload).text(),
             false => self.nodes.text(message.payload),
         };

@@ -31,7 +31,7 @@ use crate::client::{AnyWorkload, ClientConfig, OperationCounts, Record};
 use crate::config::Config;
 use crate::counters::MessageCounts;
 use crate::id::{HoldId, NodeId};
-use crate::invariant::Subject;
+use crate::invariant::{Broken, Subject};
 use crate::node::Retry;
 use crate::nodes::Nodes;
 use crate::observer::Observer;
@@ -196,8 +196,8 @@ impl Kernel {
 
     /// Sends everything that happens to `tracer`.
     pub fn set_tracer(&mut self, tracer: Box<dyn Tracer>) {
+        self.core.shared.tracing = tracer.wants_text();
         self.core.tracer = Some(tracer);
-        self.core.shared.tracing = true;
         self.watches_sends = true;
     }
 
@@ -333,6 +333,7 @@ impl Kernel {
         }
         if let Some(tracer) = &mut core.tracer {
             tracer.event_over(core.events, core.digest.value());
+            tracer.inspect(&|host| self.nodes.node(host));
         }
     }
 
@@ -341,7 +342,7 @@ impl Kernel {
         self.core.pending_stops.clear();
         self.core.violated(vec![(
             NODE_PANICKED,
-            format!("a handler of {host} panicked: {text}").into(),
+            Broken::new(format!("a handler of {host} panicked: {text}")).hosts(&[host]),
         )]);
         self.core.pending_stops.clear();
         // The step is incomplete, so the run must not continue.
@@ -369,6 +370,11 @@ impl Kernel {
     /// The digest of everything so far.
     pub fn digest(&self) -> u64 {
         self.core.digest.value()
+    }
+
+    /// The node of a running host, without its type.
+    pub fn any_node(&self, host: NodeId) -> Option<&dyn std::any::Any> {
+        self.nodes.node(host)
     }
 
     /// The violations so far, in order.

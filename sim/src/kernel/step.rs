@@ -80,8 +80,9 @@ impl Kernel {
         let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
         // The entry belongs to the event that is about to be counted.
         self.core.events += 1;
-        let message_id = self.core.message_id(slot);
-        self.core.trace(Some(to), TraceEvent::Handled { from, kind: &kind, message_id }, &text);
+        let (message_id, operation) = (self.core.message_id(slot), self.core.operation_of(slot));
+        let what = TraceEvent::Handled { from, kind: &kind, message_id, operation };
+        self.core.trace(Some(to), what, &text);
         self.core.events -= 1;
     }
 

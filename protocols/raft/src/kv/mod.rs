@@ -59,7 +59,7 @@ pub use params::{Params, ReadPath};
 use crate::raft::Raft;
 use node::RAFT;
 use seedbed_services::protocol::{self, FileRange, Protocol, Schema, Selector};
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_services::{FaultClass, Status, Tolerance};
 
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
@@ -70,8 +70,8 @@ impl Protocol for Kv {
         self.raft().standing()
     }
 
-    fn current_term(&self) -> Option<u64> {
-        self.raft().current_term()
+    fn status(&self) -> Status {
+        self.raft().status()
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {

@@ -161,7 +161,7 @@ mod storage;
 
 use std::time::Duration;
 
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_services::{FaultClass, Rank, Status, Tolerance};
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
 pub use basics::{Candidate, Follower, Leader, Raft, Role, Timer};
@@ -189,8 +189,13 @@ impl Protocol for Raft {
         vec![self.term(), self.commit(), self.log().last_index()]
     }
 
-    fn current_term(&self) -> Option<u64> {
-        Some(self.term())
+    fn status(&self) -> Status {
+        let (name, rank) = match self.role() {
+            Role::Follower(_) => ("follower", Rank::Idle),
+            Role::Candidate(_) => ("candidate", Rank::Trying),
+            Role::Leader(_) => ("leader", Rank::Leading),
+        };
+        Status { name: name.into(), epoch: Some(self.term()), rank }
     }
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {

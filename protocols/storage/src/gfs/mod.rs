@@ -90,7 +90,7 @@ use seedbed_services::files::{self, FileSystem, INPUT};
 use seedbed_services::protocol::{
     self, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };
-use seedbed_services::{Content, FaultClass, InputFile, Tolerance, journal};
+use seedbed_services::{Content, FaultClass, InputFile, Rank, Status, Tolerance, journal};
 
 impl Protocol for Gfs {
     const NAME: &'static str = "gfs";
@@ -112,6 +112,11 @@ impl Protocol for Gfs {
             "every chunk in use has the configured number of replicas",
             |_, _, node: &Gfs| node.master().is_some_and(|master| master.is_complete()),
         )]
+    }
+
+    fn status(&self) -> Status {
+        let master = Status { name: params::MASTER.into(), epoch: None, rank: Rank::Leading };
+        self.master().map_or_else(Status::default, |_| master)
     }
 
     fn selectors() -> Vec<Selector<Self>> {

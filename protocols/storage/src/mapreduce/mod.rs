@@ -83,7 +83,7 @@ use seedbed_services::files::{self, FileSystem};
 use seedbed_services::jobs::{JobSpec, Programs, Task};
 use seedbed_services::measure::{Flow, Measure};
 use seedbed_services::protocol::{self, HostInfo, InitialFile, Protocol, Schema};
-use seedbed_services::{FaultClass, InputFile, Tolerance};
+use seedbed_services::{FaultClass, InputFile, Rank, Status, Tolerance};
 use worker::Worker;
 
 /// The names of a set of jobs, for the service.
@@ -144,6 +144,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             Flow { name: "shuffle", moved: |host| host.moved().shuffle },
             Flow { name: "output", moved: |host| host.moved().output },
         ]
+    }
+
+    fn status(&self) -> Status {
+        let (name, rank) = match self.worker().map(|worker| worker.first_task()) {
+            None => ("coordinator".into(), Rank::Leading),
+            Some(None) => ("idle".into(), Rank::Idle),
+            Some(Some(task)) => (format!("busy with {task}").into(), Rank::Trying),
+        };
+        Status { name, epoch: None, rank }
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {

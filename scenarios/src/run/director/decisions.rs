@@ -30,9 +30,7 @@ impl Director {
         bodies: Vec<Value>,
         world: &World,
     ) {
-        let path = &self.faults[draw.fault_id].path;
-        let place = path.strip_prefix("faults[").and_then(|rest| rest.split(']').next());
-        let Some(fault) = place.and_then(|place| place.parse().ok()) else { return };
+        let Some(fault) = self.faults[draw.fault_id].entry() else { return };
         let placed = bodies.into_iter().map(|mut body| {
             body["at"] = json!(Nanos(world.now().nanos()));
             if let Some(lasts) = firing.lasts {
@@ -87,7 +85,7 @@ pub(super) fn bodies_of(kind: RandomKind, target: &FaultTarget, members: &[NodeI
 }
 
 /// The host that is an endpoint of all these links.
-fn host_of(links: &Links, members: &[NodeId]) -> Option<NodeId> {
+pub(super) fn host_of(links: &Links, members: &[NodeId]) -> Option<NodeId> {
     let is_in_all = |host: &NodeId| links.iter().all(|(from, to)| from == *host || to == *host);
     let (from, to) = links.iter().next()?;
     members.iter().copied().filter(|host| [from, to].contains(host)).find(is_in_all)

@@ -28,6 +28,11 @@ pub(super) struct FaultState {
 }
 
 impl FaultState {
+    /// The index of its entry in the scenario's `faults`. `None` for a fault of the script.
+    pub(super) fn entry(&self) -> Option<usize> {
+        self.path.strip_prefix("faults[")?.split(']').next()?.parse().ok()
+    }
+
     /// The reason why this fault makes the run vacuous, if it does.
     fn vacuous(&self) -> Option<&'static str> {
         if self.optional || self.switched_off {

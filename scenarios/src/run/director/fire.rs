@@ -27,7 +27,7 @@ impl Director {
         }
         let (kind, lasts) = (own.fault.key(), own.fault.duration());
         let firing = Firing { fault_id, number: own.reached, kind, lasts, is_drawn: false };
-        let activated = self.activated;
+        let (activated, spans) = (self.activated, self.spans.len());
         let fired = self.fire_fault(&mut own, &firing, world);
         self.faults[fault_id].rng = own.rng;
         // Swarm testing may have disabled the fault that this one repairs.
@@ -40,9 +40,10 @@ impl Director {
             }
             self.count(&firing);
             if self.activated == activated {
-                self.mark(kind, world.now());
+                self.mark(kind, world);
             }
         }
+        self.attribute(spans, fault_id, None);
         fired.is_some()
     }
 
@@ -129,6 +130,6 @@ pub(super) fn repaired(kind: &str, text: &str, any: bool, world: &mut World) -> 
     if !any {
         return FireResult::Idle;
     }
-    world.trace_fault(kind, &format!("{kind} {text}"));
+    world.trace_fault(kind, &[], &format!("{kind} {text}"));
     FireResult::Effective
 }

@@ -5,11 +5,13 @@ use std::fmt::Write as _;
 
 use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 
+use super::decisions::host_of;
 use super::disks::operation_rate;
 use super::phases::Phases;
 use super::{Action, Director, FireResult, Firing};
 use crate::format::Nanos;
 use crate::run::build::duration;
+use crate::run::recording::{FaultInterval, FaultSource, TraceLine};
 use crate::run::topology::distinct;
 use crate::run::world::World;
 
@@ -45,6 +47,27 @@ impl Hold {
 
     pub(super) fn of_links(fault: Fault) -> Hold {
         Hold { fault, host: None, groups: Vec::new() }
+    }
+
+    /// The affected hosts, or those outside the largest side of a partition. Empty if the hold
+    /// affects the whole network.
+    fn hosts(&self, members: &[NodeId]) -> Vec<NodeId> {
+        if let Some(host) = self.host {
+            return vec![host];
+        }
+        let mut groups = self.groups.clone();
+        if let Some(largest) = (0..groups.len()).max_by_key(|index| groups[*index].len()) {
+            groups.remove(largest);
+            return groups.concat();
+        }
+        let mut fault = self.fault.clone();
+        if let Fault::Message(rule) = fault {
+            return [rule.from, rule.to].concat();
+        }
+        let Some(links) = fault.links_mut() else { return Vec::new() };
+        let sides = links.as_product().into_iter().flat_map(<[_; 2]>::from);
+        let smaller = sides.min_by_key(|side| side.len()).filter(|it| it.len() < members.len());
+        smaller.map_or_else(|| Vec::from_iter(host_of(links, members)), |side| side.to_vec())
     }
 
     /// Whether the hold is permanent disk damage, which a heal does not repair.
@@ -149,9 +172,18 @@ pub(crate) struct Span {
     from: SimTime,
     until: Option<SimTime>,
     kind: &'static str,
+    /// The index of its first line among the `fault` lines of the trace.
+    line: Option<usize>,
+    source: Option<FaultSource>,
 }
 
 impl Span {
+    /// Starts a span at the latest `fault` line.
+    fn new(kind: &'static str, until: Option<SimTime>, world: &World) -> Span {
+        let line = world.fault_hosts.as_ref().and_then(|lines| lines.len().checked_sub(1));
+        Span { from: world.now(), until, kind, line, source: None }
+    }
+
     /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
     pub(crate) fn interval(&self, end: SimTime) -> (u64, u64, String) {
         (self.from.nanos(), self.until.unwrap_or(end).nanos(), self.kind.to_owned())
@@ -224,11 +256,13 @@ impl Director {
         if let Some(time) = lasts {
             let _ = write!(told, " for {}", time.approximate());
         }
-        world.trace_fault(kind, &told);
+        let traced = holds.iter().filter(|_| world.fault_hosts.is_some());
+        let hosts = traced.flat_map(|(_, hold)| hold.hosts(&self.topology.members)).collect();
+        world.trace_fault(kind, &distinct(hosts), &told);
         self.activated += 1;
         let active = self.activated;
         let span = self.spans.len();
-        self.spans.push(Span { from: now, until: None, kind });
+        self.spans.push(Span::new(kind, None, world));
         let mut entry =
             ActiveFault { kind, text, since: now, span, holds: BTreeMap::new(), phases: None };
         holds.into_iter().for_each(|hold| entry.insert(hold));
@@ -239,8 +273,29 @@ impl Director {
     }
 
     /// Records an instantaneous fault.
-    pub(super) fn mark(&mut self, kind: &'static str, now: SimTime) {
-        self.spans.push(Span { from: now, until: Some(now), kind });
+    pub(super) fn mark(&mut self, kind: &'static str, world: &World) {
+        self.spans.push(Span::new(kind, Some(world.now()), world));
+    }
+
+    /// Records which fault of the scenario started the spans from index `first` on.
+    pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
+        for span in &mut self.spans[first..] {
+            span.source = self.faults[fault_id].entry().map(|entry| FaultSource { entry, draw });
+        }
+    }
+
+    /// Adds hosts and intervals to the `fault` lines of a finished run.
+    pub(crate) fn annotate(&self, lines: &mut [TraceLine], world: &World) {
+        let mut lines: Vec<_> = lines.iter_mut().filter(|line| line.what == "fault").collect();
+        for (line, hosts) in lines.iter_mut().zip(world.fault_hosts.iter().flatten()) {
+            line.hosts = hosts.iter().map(NodeId::to_string).collect();
+        }
+        for span in &self.spans {
+            if let Some(line) = span.line.and_then(|index| lines.get_mut(index)) {
+                let until_ns = span.until.map(SimTime::nanos);
+                line.span.get_or_insert(Box::new(FaultInterval { until_ns, source: span.source }));
+            }
+        }
     }
 
     /// Forgets the faults that no longer hold anything.
@@ -264,7 +319,7 @@ impl Director {
         for (hold, _) in ended.holds.values() {
             world.release(*hold);
         }
-        world.trace_fault(ended.kind, &format!("{} ends", ended.text));
+        world.trace_fault(ended.kind, &[], &format!("{} ends", ended.text));
     }
 
     /// Releases the holds of the `chosen` fault kinds on `hosts`, or on all hosts and clients.

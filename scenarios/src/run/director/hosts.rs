@@ -140,7 +140,7 @@ pub(super) fn once(
     if struck.is_empty() {
         return FireResult::Idle;
     }
-    world.trace_fault(kind, &format!("{what} {}", list(&struck)));
+    world.trace_fault(kind, &struck, &format!("{what} {}", list(&struck)));
     FireResult::Effective
 }
 

@@ -263,9 +263,15 @@ impl Director {
             Some(Action::Step { fault_id, step, deadline }) => {
                 self.step(fault_id, step, deadline, world)
             }
-            Some(Action::Draw { draw, deadline }) => self.draw_or_wait(draw, deadline, world),
+            Some(Action::Draw { draw, deadline }) => {
+                let spans = self.spans.len();
+                self.draw_or_wait(draw, deadline, world);
+                self.attribute(spans, self.draws[draw].fault_id, Some(self.draws[draw].number));
+            }
             Some(Action::Roll { firing, hosts }) => {
+                let spans = self.spans.len();
                 self.roll(firing, hosts, world);
+                self.attribute(spans, firing.fault_id, None);
             }
         }
         Reminder::Nothing
@@ -342,23 +348,24 @@ impl Director {
         for (watch, _) in std::mem::take(&mut self.watched) {
             world.unwatch(watch);
         }
-        self.mark("heal", world.now());
+
         self.cancel_pending(world);
         self.healed = true;
         let core = self.core.take();
         self.keep_outside(core.as_deref(), world.now());
         match core {
             None => {
-                world.trace_fault("heal", "everything");
+                world.trace_fault("heal", &[], "everything");
                 world.heal();
                 world.finish_clients(&self.topology.members);
             }
             Some(core) => {
-                world.trace_fault("heal", &format!("core {}", list(&core)));
+                world.trace_fault("heal", &core, &format!("core {}", list(&core)));
                 world.heal_core(&core);
                 world.finish_clients(&core);
             }
         }
+        self.mark("heal", world);
     }
 }
 

@@ -134,7 +134,7 @@ impl Director {
                     again.is_some()
                 });
                 let what = if *is_on { "resumes" } else { "is suspended" };
-                world.trace_fault(active.kind, &format!("{} {what}", active.text));
+                world.trace_fault(active.kind, &[], &format!("{} {what}", active.text));
                 Some(next)
             }
             Some(Phases::Swizzle { steps, clogged }) => {
@@ -143,7 +143,11 @@ impl Director {
                 {
                     steps.pop_front();
                     let what = if step.clogs { "clogs" } else { "unclogs" };
-                    world.trace_fault(active.kind, &format!("swizzle {what} {}", step.host));
+                    world.trace_fault(
+                        active.kind,
+                        &[step.host],
+                        &format!("swizzle {what} {}", step.host),
+                    );
                     if step.clogs {
                         if let Some((id, hold)) = self.clog_host(step.host, world) {
                             clogged.insert(step.host, id);

@@ -60,7 +60,7 @@ impl Director {
         let Some(host) = crashes else { return };
         let for_how_long =
             firing.lasts.map(|time| format!(" for {}", time.approximate())).unwrap_or_default();
-        world.trace_fault(firing.kind, &format!("{text} takes effect{for_how_long}"));
+        world.trace_fault(firing.kind, &[host], &format!("{text} takes effect{for_how_long}"));
         if let Some(active) = self.active.get_mut(&active) {
             active.since = world.now();
             active.holds.clear();
@@ -85,6 +85,7 @@ impl Director {
         if !firing.is_drawn {
             return world.trace_fault(
                 firing.kind,
+                &[],
                 &format!("{text} is cancelled: the crash point was not reached"),
             );
         }

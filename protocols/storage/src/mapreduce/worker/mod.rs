@@ -103,6 +103,11 @@ impl Worker {
         self.coordinator
     }
 
+    /// The task of the oldest running attempt.
+    pub(super) fn first_task(&self) -> Option<Task> {
+        self.runs.values().next().map(|attempt| attempt.task)
+    }
+
     pub(super) fn moved(&self) -> BytesTransferred {
         self.moved
     }

@@ -1,0 +1,126 @@
+//! Writes the pages of failures.
+
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::Ordering;
+
+use seedbed_reports::failure::{PageRun, page};
+use seedbed_scenarios::explain::explain;
+use seedbed_scenarios::failure::{Failure, FailureReport};
+use seedbed_scenarios::format::read_regular;
+use seedbed_scenarios::run::RUN_PANICKED;
+use seedbed_scenarios::shrink::ScenarioLoader;
+use seedbed_scenarios::threads::parallel_for;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::files::write_file;
+use crate::signals::STOP;
+use crate::text::{allow_inputs, shell_path};
+use crate::{CommandError, Console, Exit, Laboratory};
+
+/// `run` and `sweep` leave the page of a longer run to `report`, because its trace needs gigabytes.
+pub const EVENTS_MAX: u64 = 500_000;
+
+/// The latest result of `shrink` for a failure. It lets `shrink` resume, and pages show it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ShrunkRun {
+    /// The digest of the original failure.
+    pub of: String,
+    pub scenario: Value,
+    pub seed: u64,
+    /// The file to which the scenario was written.
+    #[serde(default)]
+    pub file: String,
+}
+
+impl ShrunkRun {
+    /// The file beside a failure file in which pages look for the result.
+    pub fn beside(failure: &Path) -> PathBuf {
+        failure.with_extension("shrunk.run")
+    }
+
+    /// Reads a result, unless it belongs to another failure or would read other input files.
+    pub fn read(path: &Path, failure: &Failure) -> Option<ShrunkRun> {
+        let run: ShrunkRun = serde_json::from_slice(&read_regular(path).ok()?).ok()?;
+        let is_safe = run.scenario.get("extends").is_none()
+            && allow_inputs(&run.scenario) == allow_inputs(&failure.scenario);
+        (run.of == failure.digest && is_safe).then_some(run)
+    }
+}
+
+/// Explains the failure in the file `path`. The shrunk run comes first, if there is one.
+///
+/// The scenario of `failure` must have been loaded before, which checks its access to input files.
+pub fn explain_runs(
+    laboratory: &Laboratory,
+    program: &str,
+    path: &Path,
+    failure: &Failure,
+) -> Result<Vec<PageRun>, CommandError> {
+    let (file, inputs) = (shell_path(path), allow_inputs(&failure.scenario));
+    let explain = |scenario: &Value, seed| {
+        let found = explain(laboratory, &laboratory.prepare(scenario, &failure.protocol)?, seed)?;
+        found.output.record.violates(&failure.property).then_some(found)
+    };
+    let replay = format!("{program} replay {file}{inputs}");
+    let Some(explanation) = explain(&failure.scenario, failure.seed) else {
+        let problem = match failure.property.as_str() {
+            RUN_PANICKED => "a panic outside a handler leaves no trace".to_owned(),
+            property => format!("the run no longer violates {property}"),
+        };
+        return Err(CommandError::new(
+            Exit::Unproven,
+            format!("cannot draw {file}: {problem}; use `{replay}`"),
+        ));
+    };
+    let commands = vec![("Replay", replay), ("Shrink", format!("{program} shrink {file}{inputs}"))];
+    let shrunk = ShrunkRun::read(&ShrunkRun::beside(path), failure).and_then(|run| {
+        let file = shell_path(Path::new(&run.file));
+        let commands =
+            vec![("Replay", format!("{program} run {file} --seed {}{inputs}", run.seed))];
+        Some(PageRun {
+            label: "Shrunk run",
+            explanation: explain(&run.scenario, run.seed)?,
+            commands,
+        })
+    });
+    Ok(shrunk
+        .into_iter()
+        .chain([PageRun { label: "Original run", explanation, commands }])
+        .collect())
+}
+
+/// Writes `X.html` beside the failure file `X.json`.
+pub fn write_page(
+    laboratory: &Laboratory,
+    program: &str,
+    path: &Path,
+    failure: &Failure,
+) -> Result<(), CommandError> {
+    let runs = explain_runs(laboratory, program, path, failure)?;
+    write_file(&path.with_extension("html"), page(&runs).as_bytes())
+}
+
+/// Writes the pages of new failure files. An error is reported, but does not change the verdict.
+pub fn write_pages(
+    laboratory: &Laboratory,
+    console: &Console,
+    failures: &[(&Path, &FailureReport)],
+    jobs: usize,
+) {
+    let (errors, program) = (Mutex::new(Vec::new()), &console.program);
+    parallel_for(jobs, failures.len(), &|index| {
+        let (path, FailureReport { failure, events, .. }) = failures[index];
+        let is_wanted = *events <= EVENTS_MAX
+            && failure.property != RUN_PANICKED
+            && !STOP.load(Ordering::Relaxed);
+        if is_wanted && let Err(error) = write_page(laboratory, program, path, failure) {
+            errors.lock().expect("no thread panics here").push(error);
+        }
+        true
+    });
+    for error in errors.into_inner().unwrap_or_default() {
+        error.report(console);
+    }
+}

@@ -1,0 +1,273 @@
+//! Builds the [`EventGraph`] of a trace.
+
+use std::collections::BTreeMap;
+
+use super::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
+use crate::format::Nodes;
+use crate::run::{RunOutput, TraceLine};
+
+/// The lane of all operators. Each submission of a script has an operator of its own.
+const OPERATORS: &str = "script";
+
+#[derive(Default)]
+struct GraphBuilder {
+    graph: EventGraph,
+    /// The index of each lane and each operation, by name.
+    indices: BTreeMap<String, usize>,
+    /// The index of each message, by its number in the trace minus 1.
+    messages: Vec<usize>,
+}
+
+impl EventGraph {
+    /// Reads the full trace of a run on these hosts.
+    #[must_use]
+    pub fn new(output: &RunOutput, nodes: &Nodes) -> EventGraph {
+        let mut builder = GraphBuilder::default();
+        builder.graph.end_ns = output.record.virtual_time_ns;
+        for host in nodes.hosts() {
+            let lane = builder.lane(&format!("n{}", host.number));
+            builder.graph.lanes[lane].role = host.role;
+        }
+        for line in output.recording.iter().flat_map(|recording| &recording.lines) {
+            builder.add(line);
+        }
+        let mut graph = builder.graph;
+        for lane in &graph.lanes {
+            if let Some(first) =
+                lane.events.iter().find(|it| !graph.events[**it].changes.is_empty())
+            {
+                graph.events[*first].is_snapshot = true;
+            }
+        }
+        graph.mark_late_replies();
+        graph
+    }
+
+    fn mark_late_replies(&mut self) {
+        // The number of restarts and the term of each event's host, after the event.
+        let mut eras: Vec<(u32, Option<u64>)> = Vec::with_capacity(self.events.len());
+        for event in &self.events {
+            let (restarts, term) = event.previous.map_or((0, None), |previous| eras[previous]);
+            let restarts = restarts + u32::from(event.trigger == Trigger::Restart);
+            eras.push((restarts, event.status.as_ref().map_or(term, |status| status.epoch)));
+        }
+        for index in 0..self.messages.len() {
+            let Message { reply_to, handled, .. } = self.messages[index];
+            let request = reply_to.map(|request| &self.messages[request]);
+            let before = handled.and_then(|event| self.events[event].previous);
+            let ends = request.zip(before);
+            self.messages[index].is_late =
+                ends.is_some_and(|(request, before)| eras[request.producer] != eras[before]);
+        }
+    }
+}
+
+impl GraphBuilder {
+    fn lane(&mut self, name: &str) -> usize {
+        let name = if name.starts_with('o') { OPERATORS } else { name };
+        if let Some(lane) = self.indices.get(name) {
+            return *lane;
+        }
+        let lanes = &mut self.graph.lanes;
+        self.indices.insert(name.to_owned(), lanes.len());
+        lanes.push(Lane {
+            name: name.to_owned(),
+            is_client: !name.starts_with('n'),
+            ..Lane::default()
+        });
+        lanes.len() - 1
+    }
+
+    /// The first event of a lane with this number.
+    fn find(&self, lane: usize, number: Option<u64>) -> Option<usize> {
+        let (events, number) = (&self.graph.lanes[lane].events, number?);
+        let position = events.partition_point(|it| self.graph.events[*it].number < number);
+        events.get(position).copied().filter(|it| self.graph.events[*it].number == number)
+    }
+
+    fn message(&self, number: Option<u64>) -> Option<usize> {
+        self.messages.get(number? as usize - 1).copied()
+    }
+
+    fn begin(&mut self, lane: usize, trigger: Trigger, line: &TraceLine) -> usize {
+        let index = self.graph.events.len();
+        self.graph.events.push(Event {
+            number: line.event,
+            time_ns: line.time_ns,
+            lane,
+            trigger,
+            cause: self.find(lane, line.cause),
+            previous: self.graph.lanes[lane].events.last().copied(),
+            ..Event::default()
+        });
+        self.graph.lanes[lane].events.push(index);
+        index
+    }
+
+    /// The event that a line belongs to, and the event whose handler produced the line.
+    fn current(&mut self, lane: usize, line: &TraceLine) -> (usize, usize) {
+        let last = self.graph.lanes[lane].events.last().copied();
+        let last = last.filter(|it| self.graph.events[*it].number == line.event);
+        let event = last.unwrap_or_else(|| self.begin(lane, Trigger::Continue, line));
+        (event, self.find(lane, line.cause).unwrap_or(event))
+    }
+
+    fn add(&mut self, line: &TraceLine) {
+        let Some(host) = &line.host else { return self.add_fault(line) };
+        let lane = self.lane(host);
+        let trigger = match line.what.as_str() {
+            "boot" if line.incarnation == Some(1) => Trigger::Boot,
+            "boot" => Trigger::Restart,
+            "crash" => Trigger::Crash,
+            "stopped" => Trigger::Stop,
+            "pause" => Trigger::Pause,
+            "resume" => Trigger::Resume,
+            "timer-fired" => Trigger::Timer,
+            "durable" => Trigger::Durable,
+            "sync-failed" | "disk-error" => Trigger::DiskError,
+            "disconnected" => Trigger::Disconnect,
+            "handled" if line.peer == line.host => Trigger::Message,
+            "handled" => return self.receive(lane, line),
+            "invoke" => return self.invoke(lane, line),
+            "sent" => return self.send(lane, line),
+            "copied" | "corrupted" | "misdirected" | "dropped" => return self.alter(line),
+            _ => return self.add_effect(lane, line),
+        };
+        let event = self.begin(lane, trigger, line);
+        let peer = line.peer.as_ref().filter(|_| trigger == Trigger::Disconnect);
+        self.graph.events[event].text = peer.unwrap_or(&line.text).clone();
+    }
+
+    fn add_effect(&mut self, lane: usize, line: &TraceLine) {
+        let (current, producer) = self.current(lane, line);
+        let operation = self.operation(line);
+        let event = &mut self.graph.events[producer];
+        match (line.what.as_str(), operation) {
+            ("note", _) => event.notes.push(line.text.clone()),
+            ("delivered", _) => event.notes.push(format!("reports {}", line.text)),
+            ("status", _) => event.status.clone_from(&line.status),
+            ("state", _) => event.changes.clone_from(&line.changed),
+            ("ended", Some(index)) => {
+                let operation = &mut self.graph.operations[index];
+                operation.outcome = line.kind.clone().unwrap_or_default();
+                operation.result = content(line);
+                operation.ended = Some(current);
+                let events = &mut self.graph.events;
+                events[current].ended = Some(index);
+                // An operator gets its reply without a message, in an event of the replying host.
+                if current > 0 && events[current - 1].number == line.event {
+                    events[current].cause = Some(current - 1);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn operation(&self, line: &TraceLine) -> Option<usize> {
+        self.indices.get(line.operation.as_ref()?).copied()
+    }
+
+    fn invoke(&mut self, lane: usize, line: &TraceLine) {
+        let invoked = self.begin(lane, Trigger::Invoke, line);
+        let (id, request) = (line.operation.clone().unwrap_or_default(), content(line));
+        self.graph.events[invoked].text.clone_from(&request);
+        self.indices.insert(id.clone(), self.graph.operations.len());
+        self.graph.operations.push(Operation { id, request, invoked, ..Operation::default() });
+    }
+
+    fn push(&mut self, message: Message) -> usize {
+        let index = self.graph.messages.len();
+        self.graph.events[message.producer].produced.push(index);
+        if let Some(operation) = message.operation {
+            self.graph.operations[operation].messages.push(index);
+        }
+        self.graph.messages.push(message);
+        index
+    }
+
+    fn depart(&mut self, from: usize, to: usize, line: &TraceLine) -> usize {
+        let (sent, producer) = self.current(from, line);
+        let producer = if self.graph.lanes[from].is_client { sent } else { producer };
+        let received = self.graph.events[producer].received;
+        self.push(Message {
+            from,
+            to,
+            kind: line.kind.clone().unwrap_or_default(),
+            text: line.text.clone(),
+            producer,
+            sent,
+            fate: fate(line).unwrap_or(Fate::InFlight),
+            reply_to: received.filter(|request| self.graph.messages[*request].from == to),
+            operation: self.operation(line),
+            ..Message::default()
+        })
+    }
+
+    fn send(&mut self, from: usize, line: &TraceLine) {
+        let to = self.lane(line.peer.as_deref().unwrap_or_default());
+        let index = self.depart(from, to, line);
+        self.messages.push(index);
+    }
+
+    fn receive(&mut self, lane: usize, line: &TraceLine) {
+        // The request of an operator has no `sent` line.
+        let index = self.message(line.message).unwrap_or_else(|| {
+            let from = self.lane(line.peer.as_deref().unwrap_or_default());
+            self.depart(from, lane, line)
+        });
+        let event = self.begin(lane, Trigger::Message, line);
+        let message = &mut self.graph.messages[index];
+        (message.to, message.fate) = (lane, Fate::Delivered);
+        (message.handled, message.arrived_ns) = (Some(event), Some(line.time_ns));
+        message.text.clone_from(&line.text);
+        self.graph.events[event].received = Some(index);
+        self.graph.events[event].cause = Some(message.sent);
+    }
+
+    /// Applies a line about a message in flight.
+    fn alter(&mut self, line: &TraceLine) {
+        let Some(index) = self.message(line.copy_of.or(line.message)) else { return };
+        let message = &mut self.graph.messages[index];
+        match line.what.as_str() {
+            "copied" => {
+                let copy = Message { is_copy: true, fate: Fate::InFlight, ..message.clone() };
+                let index = self.push(copy);
+                self.messages.push(index);
+            }
+            "dropped" => {
+                message.fate = fate(line).unwrap_or(Fate::Dropped);
+                message.arrived_ns = Some(line.time_ns);
+            }
+            _ => message.is_damaged = true,
+        }
+    }
+
+    fn add_fault(&mut self, line: &TraceLine) {
+        let (Some(span), Some(kind)) = (&line.span, &line.kind) else { return };
+        let lanes = line.hosts.iter().map(|host| self.lane(host)).collect();
+        let is_final_heal = kind == "heal" && !line.text.starts_with(kind);
+        self.graph.faults.push(FaultSpan {
+            kind: kind.clone(),
+            text: if is_final_heal { format!("heal {}", line.text) } else { line.text.clone() },
+            lanes,
+            from_ns: line.time_ns,
+            until_ns: span.until_ns.unwrap_or(self.graph.end_ns),
+            source: span.source,
+            is_needed: None,
+        });
+    }
+}
+
+/// The text of an operation's line without the id.
+fn content(line: &TraceLine) -> String {
+    line.text.split_once(' ').unwrap_or_default().1.to_owned()
+}
+
+fn fate(line: &TraceLine) -> Option<Fate> {
+    match line.fate.as_deref()? {
+        "lost" => Some(Fate::Lost),
+        "cut" => Some(Fate::Cut),
+        "host_down" => Some(Fate::HostDown),
+        _ => None,
+    }
+}

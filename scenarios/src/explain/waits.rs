@@ -1,0 +1,129 @@
+//! For a liveness failure: finds the requests that keep being sent without progress.
+
+use super::Wait;
+use super::graph::{EventGraph, Fate, Message};
+use super::phrases::join;
+use super::topic::Topic;
+use crate::text::{count_of, seconds};
+
+/// The maximum number of waits in a story.
+const WAITS_MAX: usize = 6;
+/// The number of final messages that are examined.
+const MESSAGES_MAX: usize = 2000;
+
+/// The last operation of each client, if it did not succeed.
+pub(super) fn stuck_operations(graph: &EventGraph) -> Vec<usize> {
+    let mut last = vec![None; graph.lanes.len()];
+    for (index, operation) in graph.operations.iter().enumerate() {
+        last[graph.events[operation.invoked].lane] =
+            Some(index).filter(|_| operation.outcome != "ok");
+    }
+    last.into_iter().flatten().collect()
+}
+
+/// The waits at the end of a run, each with its last request that arrived.
+///
+/// Requests are grouped by sender and kind. One stuck client comes first, then the hosts that it
+/// asks, then the hosts that those ask. Each kind appears at most twice.
+pub(super) fn waits(graph: &EventGraph) -> Vec<(Wait, usize)> {
+    let groups = final_requests(graph);
+    let first = |group: &[usize]| &graph.messages[group[0]];
+    let stuck = stuck_operations(graph).first().map(|it| graph.operations[*it].invoked);
+    let mut lanes = Vec::from_iter(stuck.map(|event| graph.events[event].lane));
+    let mut others = groups.iter().map(|group| first(group).from);
+    let mut found: Vec<(Wait, usize)> = Vec::new();
+    for position in 0.. {
+        if position == lanes.len() {
+            lanes
+                .extend(others.find(|lane| !graph.lanes[*lane].is_client && !lanes.contains(lane)));
+        }
+        let Some(lane) = lanes.get(position).copied() else { break };
+        for group in groups.iter().filter(|group| first(group).from == lane) {
+            let alike = found.iter().filter(|it| graph.messages[it.1].kind == first(group).kind);
+            let is_repeated = group.len() > 1 || graph.lanes[lane].is_client;
+            if is_repeated && alike.count() < 2 && found.len() < WAITS_MAX {
+                let (wait, last) = describe(graph, group);
+                lanes.extend(wait.to.iter().filter(|to| !lanes.contains(to)).collect::<Vec<_>>());
+                found.push((wait, last));
+            }
+        }
+    }
+    found
+}
+
+/// The messages of the second half of the time since the last fault, by sender and kind. Direct
+/// replies are left out.
+fn final_requests(graph: &EventGraph) -> Vec<Vec<usize>> {
+    let calm_ns = graph.faults.last().map_or(0, |fault| fault.from_ns).midpoint(graph.end_ns);
+    let first = graph.messages.partition_point(|it| graph.events[it.sent].time_ns < calm_ns);
+    let mut is_reply = Vec::with_capacity(graph.messages.len());
+    let mut groups: Vec<Vec<usize>> = Vec::new();
+    for (index, message) in graph.messages.iter().enumerate() {
+        // In an endless exchange, requests and replies alternate.
+        let answers = message.reply_to.is_some_and(|request| is_reply.get(request) == Some(&false));
+        is_reply.push(answers || graph.lanes[message.to].is_client);
+        let is_open = message.operation.is_some_and(|it| graph.operations[it].ended.is_none());
+        let is_recent = index >= first
+            && (index + MESSAGES_MAX >= graph.messages.len() || message.operation.is_some());
+        if is_reply[index] || message.is_copy || !(is_recent || is_open) {
+            continue;
+        }
+        let is_alike = |other: &Message| other.from == message.from && other.kind == message.kind;
+        match groups.iter_mut().find(|group| is_alike(&graph.messages[group[0]])) {
+            Some(group) => group.push(index),
+            None => groups.push(vec![index]),
+        }
+    }
+    groups
+}
+
+/// The message with which the receiver of a request answered it.
+pub(super) fn reply(graph: &EventGraph, request: usize) -> Option<usize> {
+    let Message { from, to, handled, operation, .. } = graph.messages[request];
+    let candidates = match operation {
+        Some(operation) => &graph.operations[operation].messages,
+        None => &graph.events[handled?].produced,
+    };
+    let answers = |it: &usize| (graph.messages[*it].from, graph.messages[*it].to) == (to, from);
+    candidates.iter().copied().filter(|it| *it > request).find(answers)
+}
+
+fn describe(graph: &EventGraph, requests: &[usize]) -> (Wait, usize) {
+    let topic = Topic::default();
+    let settled = || requests.iter().rev().filter(|it| graph.messages[**it].fate != Fate::InFlight);
+    let mut to: Vec<usize> = requests.iter().map(|it| graph.messages[*it].to).collect();
+    to.sort_unstable();
+    to.dedup();
+    // The receivers with the same outcome, and the last request to one of them.
+    let mut outcomes: Vec<(String, Vec<String>, usize)> = Vec::new();
+    for lane in &to {
+        let mut sent = settled().filter(|it| graph.messages[**it].to == *lane);
+        let arrived = sent.clone().find(|it| graph.messages[**it].handled.is_some());
+        let Some(last) = arrived.or(sent.next()).copied() else { continue };
+        let outcome = match (reply(graph, last), graph.messages[last].fate) {
+            (Some(reply), _) => format!("{} from", graph.messages[reply].phrase(&topic)),
+            (None, Fate::Delivered) => "no reply from".to_owned(),
+            (None, fate) => format!("{} on the way to", fate.phrase()),
+        };
+        let name = graph.lanes[*lane].name.clone();
+        match outcomes.iter_mut().find(|known| known.0 == outcome) {
+            Some(known) => known.1.push(name),
+            None => outcomes.push((outcome, vec![name], last)),
+        }
+    }
+    // A host that differs from the others is the most likely to be stuck.
+    let unusual = outcomes.iter().min_by_key(|it| (reply(graph, it.2).is_some(), it.1.len()));
+    let last = unusual.map_or(requests[requests.len() - 1], |it| it.2);
+    let message = &graph.messages[last];
+    let mut text = format!(
+        "{} has sent {} {} since {}",
+        graph.lanes[message.from].name,
+        message.phrase(&topic),
+        count_of(requests.len() as u64, "time"),
+        seconds(graph.events[graph.messages[requests[0]].sent].time_ns),
+    );
+    for (index, (outcome, names, _)) in outcomes.iter().take(4).enumerate() {
+        text += &format!("{} {outcome} {}", if index == 0 { ":" } else { ";" }, join(names));
+    }
+    (Wait { from: message.from, to, text: text + "." }, last)
+}
