@@ -130,7 +130,7 @@ impl Fate {
             Fate::Delivered => "delivered",
             Fate::Lost => "lost",
             Fate::Cut => "cut by a partition",
-            Fate::HostDown => "lost because the receiver is down",
+            Fate::HostDown => "host is down",
             Fate::Dropped => "dropped",
             Fate::InFlight => "still in flight",
         }

@@ -3,6 +3,8 @@
 //! ```text
 //! read      trace -> graph of events and messages (`graph`)
 //! select    graph and violation -> the few events that matter
+//! rules     the rules that propose those events
+//! fields    the state changes that matter
 //! waits     for a liveness failure: who waits for whom
 //! phrases   events -> sentences
 //! ```
@@ -10,9 +12,11 @@
 //! No rule here knows a protocol. A protocol improves its stories with `Protocol::status`,
 //! `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
 
+mod fields;
 mod graph;
 mod phrases;
 mod read;
+mod rules;
 mod select;
 mod topic;
 mod waits;
@@ -54,7 +58,7 @@ pub struct Explanation {
 pub struct Story {
     /// The violation in one sentence.
     pub title: String,
-    /// The most telling circumstances, in up to three sentences.
+    /// The most telling circumstances, in one or two sentences.
     pub how: String,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
     pub violation: Option<usize>,

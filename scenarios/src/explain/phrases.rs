@@ -1,14 +1,12 @@
 //! Describes events, messages and faults in words.
 
 use super::graph::{Event, EventGraph, FaultSpan, Message, Operation, Trigger};
-use super::topic::{Topic, words};
-use crate::run::{Change, Rank};
+use super::topic::Topic;
+use crate::run::Rank;
 use crate::text::{abridge, count_of, seconds};
 
 /// The maximum number of characters of a message or value in a sentence.
-const CONTENT_MAX: usize = 96;
-/// The maximum number of state changes in a step.
-const CHANGES_MAX: usize = 4;
+const CONTENT_MAX: usize = 72;
 
 impl Message {
     /// The kind without the names of enclosing protocols.
@@ -24,7 +22,7 @@ impl Message {
         loop {
             let rest = text.trim_start_matches(char::is_alphanumeric).trim_start();
             let inner = rest.strip_prefix(['(', '{']).and_then(|it| it.strip_suffix([')', '}']));
-            match inner.filter(|inner| is_balanced(inner)) {
+            match inner.filter(|inner| split_items(inner).is_some()) {
                 Some(inner) => text = inner.trim(),
                 None => return text,
             }
@@ -33,37 +31,74 @@ impl Message {
 
     /// The kind and the content, such as `vote-reply (term: 2, granted: true)`.
     pub(super) fn phrase(&self, topic: &Topic) -> String {
-        format!("{} ({})", self.short_kind(), excerpt(self.content(), topic))
-    }
-}
-
-fn is_balanced(text: &str) -> bool {
-    let depth = text.chars().try_fold(0_u32, |depth, letter| match letter {
-        '(' | '{' => Some(depth + 1),
-        ')' | '}' => depth.checked_sub(1),
-        _ => Some(depth),
-    });
-    depth == Some(0)
-}
-
-/// Shortens a text, but keeps its first mention of the topic.
-pub(super) fn excerpt(text: &str, topic: &Topic) -> String {
-    match topic.find_in(text).filter(|at| *at > CONTENT_MAX / 3 && text.len() > CONTENT_MAX) {
-        Some(at) => {
-            let head: String = text.chars().take(CONTENT_MAX / 4).collect();
-            format!("{head} ... {}", abridge(&text[at..], CONTENT_MAX * 3 / 4))
+        let (kind, content) = (self.short_kind(), excerpt(self.content(), topic));
+        match content.eq_ignore_ascii_case(&kind.replace('-', "")) {
+            true => kind.to_owned(),
+            false => format!("{kind} ({content})"),
         }
-        None => abridge(text, CONTENT_MAX),
     }
+}
+
+/// Splits a text at the commas outside brackets. `None` if its brackets do not match.
+fn split_items(text: &str) -> Option<Vec<&str>> {
+    let (mut items, mut start, mut depth) = (Vec::new(), 0, 0_u32);
+    for (at, letter) in text.char_indices() {
+        match letter {
+            '(' | '{' | '[' => depth += 1,
+            ')' | '}' | ']' => depth = depth.checked_sub(1)?,
+            ',' if depth == 0 => items.push(text[std::mem::replace(&mut start, at + 1)..at].trim()),
+            _ => {}
+        }
+    }
+    items.push(text[start..].trim());
+    (depth == 0).then_some(items)
+}
+
+fn excerpt(text: &str, topic: &Topic) -> String {
+    shorten(text, topic, CONTENT_MAX)
+}
+
+/// Shortens a value to about `room` bytes by leaving out whole items. The first items and the
+/// first mention of the topic stay.
+fn shorten(text: &str, topic: &Topic, room: usize) -> String {
+    let room = room.max(CONTENT_MAX / 2);
+    let Some(items) = split_items(text).filter(|_| text.len() > room) else {
+        return abridge(text, room);
+    };
+    if let [item] = items[..] {
+        let open = item.find(['(', '{', '[']).filter(|_| item.ends_with([')', '}', ']']));
+        let Some(open) = open else { return abridge(item, CONTENT_MAX) };
+        let (head, close) = (&item[..=open], item.len() - 1);
+        let inner = shorten(item[open + 1..close].trim(), topic, room.saturating_sub(open));
+        return format!("{head}{inner}{}", &item[close..]);
+    }
+    let mention = items.iter().position(|item| topic.is_in(item));
+    let mut left = room.saturating_sub(mention.map_or(0, |at| items[at].len().min(room * 3 / 4)));
+    let mut kept: Vec<String> = Vec::new();
+    for (index, item) in items.iter().enumerate() {
+        if Some(index) == mention {
+            kept.push(shorten(item, topic, room * 3 / 4));
+        } else if item.len() <= left || left > room / 2 {
+            kept.push(shorten(item, topic, left));
+            left = left.saturating_sub(item.len() + 2);
+        } else if kept.last().is_none_or(|last| last != "...") {
+            kept.push("...".to_owned());
+        }
+    }
+    kept.join(", ")
 }
 
 impl Operation {
     /// The request and its outcome, such as `Get("x") returns Value("a")`.
     #[must_use]
     pub fn phrase(&self) -> String {
-        let request = abridge(&self.request, CONTENT_MAX);
+        self.phrase_about(&Topic::default())
+    }
+
+    fn phrase_about(&self, topic: &Topic) -> String {
+        let request = excerpt(&self.request, topic);
         match self.outcome.as_str() {
-            "ok" => format!("{request} returns {}", abridge(&self.result, CONTENT_MAX)),
+            "ok" => format!("{request} returns {}", excerpt(&self.result, topic)),
             "fail" => format!("{request} fails"),
             "info" => format!("{request} ends with an unknown outcome"),
             _ => format!("{request} never ends"),
@@ -83,7 +118,7 @@ impl EventGraph {
         if let Some(operation) = event.ended {
             let server =
                 self.received(index).map(|it| format!(" from {}", self.lanes[it.from].name));
-            let phrase = self.operations[operation].phrase();
+            let phrase = self.operations[operation].phrase_about(topic);
             return format!("{name}: {phrase}{}", server.unwrap_or_default());
         }
         let mut parts = vec![self.action(event, topic)];
@@ -99,7 +134,13 @@ impl EventGraph {
         }
         let has_mention = event.notes.iter().any(|note| topic.is_in(note));
         let notes = event.notes.iter().filter(|note| !has_mention || topic.is_in(note));
-        parts.extend(notes.take(2).map(|note| excerpt(note, topic)));
+        parts.extend(notes.take(2).map(|note| shorten(note, topic, 2 * CONTENT_MAX)));
+        let departures = &self.messages[self.messages.partition_point(|it| it.sent < index)..];
+        if let Some(first) =
+            departures.first().filter(|it| it.sent == index && it.producer != index)
+        {
+            parts.push(format!("releases its {}", first.short_kind()));
+        }
         format!("{name} {}", join(&parts))
     }
 
@@ -159,7 +200,7 @@ impl EventGraph {
             if same(&faults[index..]) == 1 {
                 let before = match same(&faults[..index]) {
                     0 => String::new(),
-                    count => format!(", after {count} more from the same entry"),
+                    count => format!(" (repetition {})", count + 1),
                 };
                 lines.push(format!("{} at {}{before}", fault.text, seconds(fault.from_ns)));
             }
@@ -168,7 +209,7 @@ impl EventGraph {
         if faults.is_empty() {
             lines.push("none: no fault was injected before the violation".to_owned());
         } else if lines.is_empty() && count(Some(false)) > 0 {
-            lines.push("no single one: the run also fails without each tested fault".to_owned());
+            lines.push("no single fault: the run still fails when any one is removed".to_owned());
         }
         if count(None) > 0 {
             lines.push(format!("not tested: {}", count_of(count(None), "fault")));
@@ -186,46 +227,17 @@ pub(super) fn join(parts: &[String]) -> String {
     }
 }
 
-pub(super) fn mentions(change: &Change, topic: &Topic) -> bool {
-    let count = |value: &Option<String>| value.as_ref().is_some_and(|value| topic.is_in(value));
-    topic.is_in(&change.path) || count(&change.before) != count(&change.after)
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// The most telling state changes of an event, as `term 2 -> 3, voted_for n1 -> none`.
-///
-/// Changes that mention the topic come first. Then come fields that the violation's `title` names,
-/// overwritten values, and fields near the root.
-pub(super) fn changes(event: &Event, topic: &Topic, title: &str) -> Option<String> {
-    let is_named = |change: &Change| {
-        let mut names = words(&change.path).filter_map(|word| word.get(..4));
-        names.any(|stem| words(title).any(|word| word.starts_with(stem)))
-    };
-    let is_time = |change: &Change| {
-        let mut values = [&change.before, &change.after].into_iter().flatten();
-        values
-            .any(|value| value.ends_with('s') && value.starts_with(|it: char| it.is_ascii_digit()))
-    };
-    let mut ranked = Vec::new();
-    for (index, change) in event.changes.iter().enumerate().filter(|_| !event.is_snapshot) {
-        let is_overwritten = change.before.is_some() && change.after.is_some();
-        let score = 8 * usize::from(mentions(change, topic))
-            + 3 * usize::from(is_named(change))
-            + 4 * usize::from(is_overwritten)
-            + 6 * usize::from(!is_time(change));
-        let depth = change.path.matches('.').count();
-        if score > 6 || (score == 6 && event.status.is_none()) {
-            ranked.push((32 + depth - score, index));
-        }
+    #[test]
+    fn an_excerpt_keeps_whole_items_and_the_topic() {
+        let beats: Vec<String> =
+            (1..9).map(|n| format!("Beat {{ member: n{n}, count: 3 }}")).collect();
+        let text = format!("Gossip(Beats {{ round: 4, all: [{}] }})", beats.join(", "));
+        let message = Message { kind: "gossip/beats".to_owned(), text, ..Message::default() };
+        let phrase = message.phrase(&Topic::new(&["n6".to_owned()]));
+        assert_eq!(phrase, "beats (round: 4, all: [..., Beat { member: n6, count: 3 }, ...])");
     }
-    ranked.sort_unstable();
-    let shown = ranked.iter().take(CHANGES_MAX).map(|(_, index)| {
-        let Change { path, before, after } = &event.changes[*index];
-        let short = |value: &Option<String>| Some(abridge(value.as_ref()?, CONTENT_MAX / 2));
-        match (short(before), short(after)) {
-            (Some(before), Some(after)) => format!("{path} {before} \u{2192} {after}"),
-            (None, after) => format!("{path} = {}", after.unwrap_or_default()),
-            (Some(before), None) => format!("{path} {before} removed"),
-        }
-    });
-    (!ranked.is_empty()).then(|| shown.collect::<Vec<String>>().join(", "))
 }

@@ -5,38 +5,40 @@
 
 use seedbed_sim::NodeId;
 
+use super::fields::FieldRanking;
 use super::graph::{EventGraph, Message, Trigger};
-use super::phrases::{changes, mentions};
+use super::phrases::join;
 use super::topic::Topic;
-use super::waits::{reply, stuck_operations, waits};
-use super::{Step, Story};
-use crate::format::Nanos;
+use super::waits::{reply, stuck_operation, waits};
+use super::{Step, Story, Wait};
+
 use crate::run::{Rank, ViolationPoint};
-use crate::text::{abridge, seconds};
+use crate::text::{abridge, count_of, seconds};
 
 /// The maximum number of steps.
 const STEPS_MAX: usize = 12;
-/// The maximum number of events in a chain of direct causes.
-const CHAIN_MAX: usize = 4;
+/// The preferred maximum length of a title.
+const TITLE_MAX: usize = 120;
 
 /// The importance of a proposed step, most important first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Weight {
+pub(super) enum Weight {
     Decisive,
     Essential,
     Helpful,
     Background,
 }
 
-struct Selection<'a> {
-    graph: &'a EventGraph,
+pub(super) struct Selection<'a> {
+    pub(super) graph: &'a EventGraph,
     /// No step comes after this event.
-    last: usize,
-    topic: Topic,
-    proposals: Vec<(Weight, usize)>,
+    pub(super) last: usize,
+    pub(super) topic: Topic,
+    pub(super) fields: FieldRanking,
+    pub(super) proposals: Vec<(Weight, usize)>,
     /// The sentences of [`Story::how`], most telling first.
-    findings: Vec<String>,
-    story: Story,
+    pub(super) findings: Vec<String>,
+    pub(super) story: Story,
 }
 
 /// The operations that a violation cites.
@@ -57,12 +59,30 @@ pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Opt
     cited.map(|it| it.ended.filter(|_| it.outcome == "ok").unwrap_or(it.invoked)).max()
 }
 
+/// The first line of the message. A checker's long sentence is replaced by the last wrong operation.
+fn title(graph: &EventGraph, point: &ViolationPoint, message: &str) -> String {
+    let line = message.lines().next().unwrap_or_default();
+    let others = cited_operations(graph, point).len().saturating_sub(1) as u64;
+    let Some(event) = violating_event(graph, point).filter(|_| !point.is_invariant) else {
+        return abridge(line, 2 * TITLE_MAX);
+    };
+    // A checker's message starts with the name of its rule.
+    let line = line.split_once(": ").map_or(line, |(_, sentence)| sentence);
+    match graph.events[event].ended.filter(|_| others > 0 && line.len() > TITLE_MAX) {
+        Some(last) => {
+            let (name, phrase) = (graph.actor(event), graph.operations[last].phrase());
+            format!("{name}'s {phrase}, which contradicts {}", count_of(others, "other operation"))
+        }
+        None => abridge(line, 2 * TITLE_MAX),
+    }
+}
+
 /// Tells the story of the violation at `point`, which has this message.
 pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, message: &str) -> Story {
     let violation = violating_event(graph, point);
     let time_ns = violation.map_or(point.time_ns, |event| graph.events[event].time_ns);
     let story = Story {
-        title: abridge(message.lines().next().unwrap_or_default(), 240),
+        title: title(graph, point, message),
         violation,
         time_ns,
         operations: cited_operations(graph, point),
@@ -79,8 +99,15 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, message: &str) -
         graph.events.iter().any(|it| it.status.as_ref().is_some_and(|it| it.epoch.is_some()));
     names.retain(|name| !has_terms && point.subject.items.is_empty() && name != graph.actor(last));
     let topic = Topic::new(&[&names[..], &point.subject.items].concat());
-    let mut selection =
-        Selection { graph, last, topic, proposals: Vec::new(), findings: Vec::new(), story };
+    let mut selection = Selection {
+        graph,
+        last,
+        topic,
+        fields: FieldRanking::new(graph, message),
+        proposals: Vec::new(),
+        findings: Vec::new(),
+        story,
+    };
     selection.story.past = graph.past(&[last]);
     match violation {
         Some(event) if point.is_invariant => {
@@ -95,18 +122,18 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, message: &str) -
 }
 
 impl Selection<'_> {
-    fn propose(&mut self, weight: Weight, event: usize) {
+    pub(super) fn propose(&mut self, weight: Weight, event: usize) {
         if event <= self.last && self.graph.events[event].trigger != Trigger::Boot {
             self.proposals.push((weight, event));
         }
     }
 
-    fn time(&self, event: usize) -> u64 {
+    pub(super) fn time(&self, event: usize) -> u64 {
         self.graph.events[event].time_ns
     }
 
     /// The earliest event that has at least this weight.
-    fn start(&self, weight: Weight) -> usize {
+    pub(super) fn start(&self, weight: Weight) -> usize {
         let heavy = self.proposals.iter().filter(|it| it.0 <= weight);
         heavy.map(|it| it.1).min().unwrap_or(self.last)
     }
@@ -122,8 +149,12 @@ impl Selection<'_> {
         self.mentions(lanes);
         self.chain(Weight::Helpful, handler);
         self.last_writers(handler);
-        for operation in self.story.operations.clone() {
-            self.propose(Weight::Helpful, self.graph.operations[operation].invoked);
+        let answered = self.graph.events[handler]
+            .produced
+            .iter()
+            .filter_map(|it| self.graph.messages[*it].operation);
+        for operation in self.story.operations.clone().into_iter().chain(answered).take(2) {
+            self.attempts(operation);
         }
         self.outages(lanes);
     }
@@ -133,31 +164,30 @@ impl Selection<'_> {
         let graph = self.graph;
         self.proposals.push((Weight::Decisive, self.last));
         let mut servers = Vec::new();
-        for operation in self.story.operations.clone().iter().rev().take(6) {
-            let operation = &graph.operations[*operation];
+        let cited = self.story.operations.clone();
+        // The written values are the topic. Short words would match terms, indices and hosts.
+        let requests = cited.iter().map(|it| &graph.operations[*it].request);
+        let values =
+            requests.flat_map(|it| it.split(|it: char| !it.is_alphanumeric() && it != '-'));
+        let values = values.filter(|it| it.len() > 3 && it.contains(char::is_numeric));
+        self.topic = Topic::new(&values.map(str::to_owned).collect::<Vec<String>>());
+        for index in cited.into_iter().rev().take(6) {
+            let operation = &graph.operations[index];
             let ended = operation.ended.filter(|it| *it <= self.last);
             self.propose(Weight::Essential, ended.unwrap_or(operation.invoked));
             let answer = ended
                 .and_then(|it| graph.received(it).map(|it| it.producer).or(graph.events[it].cause));
-            let messages = operation.messages.iter().map(|it| &graph.messages[*it]);
-            let arrivals: Vec<usize> = messages
-                .filter(|it| !graph.lanes[it.to].is_client)
-                .filter_map(|it| it.handled)
-                .collect();
             let weight = if ended == Some(self.last) { Weight::Essential } else { Weight::Helpful };
-            for event in answer.iter().chain(arrivals.last()) {
-                self.propose(weight, *event);
-                self.examine_arrival(*event);
-                servers.push(graph.events[*event].lane);
-            }
-            // An earlier attempt that changed a host may have taken effect too.
-            for event in arrivals.iter().filter(|it| !graph.events[**it].changes.is_empty()) {
-                self.propose(Weight::Helpful, *event);
+            if let Some(answer) = answer {
+                self.propose(weight, answer);
+                self.examine_arrival(answer);
+                servers.push(graph.events[answer].lane);
             }
             if let Some(answer) = answer.filter(|_| ended == Some(self.last)) {
                 self.describe_server(answer);
                 self.chain(Weight::Background, answer);
             }
+            self.attempts(index);
         }
         let start = self.start(Weight::Essential);
         for lane in &servers {
@@ -166,6 +196,7 @@ impl Selection<'_> {
             }
         }
         self.outages(&servers);
+        self.mentions(&servers[..servers.len().min(1)]);
     }
 
     /// Says in which situation a host gave the wrong answer.
@@ -191,9 +222,13 @@ impl Selection<'_> {
     /// Shows the last round of each wait, and how the hosts reached their final status.
     fn liveness(&mut self) {
         let graph = self.graph;
-        self.story.operations = stuck_operations(graph).into_iter().take(1).collect();
+        self.story.operations = Vec::from_iter(stuck_operation(graph));
         let mut lanes = Vec::new();
-        for (wait, request) in waits(graph) {
+        let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
+        let victims: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().take(2).collect();
+        self.topic =
+            Topic::new(&victims.iter().map(|it| graph.lanes[*it].name.clone()).collect::<Vec<_>>());
+        for (wait, request) in waits(graph, &self.topic) {
             let Message { from, to, handled, producer, .. } = graph.messages[request];
             let weight = if lanes.len() < 6 { Weight::Essential } else { Weight::Background };
             self.propose(weight, handled.unwrap_or(producer));
@@ -201,7 +236,7 @@ impl Selection<'_> {
             lanes.extend([to, from]);
             self.story.waits.push(wait);
         }
-        lanes.extend((0..graph.lanes.len()).take(STEPS_MAX));
+        lanes.extend(victims.iter().copied().chain(0..graph.lanes.len().min(STEPS_MAX)));
         let mut leaders = Vec::new();
         for lane in &lanes {
             let mut events = graph.history(*lane, self.last);
@@ -219,7 +254,7 @@ impl Selection<'_> {
                 leaders.extend(status.epoch.map(|_| is_leading));
             }
             if let Some(event) = events.find(|it| !graph.events[*it].notes.is_empty()) {
-                self.propose(Weight::Helpful, event);
+                self.propose(Weight::Background, event);
             }
         }
         if !leaders.is_empty()
@@ -228,196 +263,33 @@ impl Selection<'_> {
         {
             self.findings.push("No host is leading.".to_owned());
         }
-        self.findings.extend(self.story.waits.first().map(|wait| wait.text.clone()));
+        if let Some(Wait { from, to, .. }) =
+            self.story.waits.first().filter(|it| graph.lanes[it.from].is_client)
+        {
+            let names: Vec<String> = to.iter().map(|it| graph.lanes[*it].name.clone()).collect();
+            self.findings.push(format!("{} waits for {}.", graph.lanes[*from].name, join(&names)));
+        }
+        let mut lasting = graph
+            .faults
+            .iter()
+            .filter(|it| it.is_needed != Some(false) && it.until_ns == graph.end_ns);
+        if let Some(fault) = lasting.rfind(|fault| fault.from_ns < fault.until_ns) {
+            self.findings.push(format!("The fault `{}` is still active.", fault.text));
+        }
         let quiet = graph.messages.last().filter(|_| self.story.waits.is_empty());
         if let Some(message) = quiet {
             self.propose(Weight::Essential, message.handled.unwrap_or(message.producer));
             let since = seconds(self.time(message.sent));
             self.findings.push(format!("The last message was sent at {since}."));
         }
+        lanes.retain(|lane| {
+            victims.contains(lane)
+                || graph
+                    .history(*lane, self.last)
+                    .take(1)
+                    .any(|it| self.proposals.contains(&(Weight::Decisive, it)))
+        });
         self.outages(&lanes);
-    }
-
-    /// Shows how a host got its status: when it began to try, and which replies it counted.
-    fn rise(&mut self, lane: usize) {
-        let graph = self.graph;
-        let Some((risen, status)) = graph.status(lane, self.last) else { return };
-        let is_leading = status.rank == Rank::Leading;
-        self.propose(if is_leading { Weight::Essential } else { Weight::Helpful }, risen);
-        let before = graph.events[risen].previous.and_then(|it| graph.status(lane, it));
-        // An election matters in detail only if the violation is itself a change of status.
-        let matters = is_leading && graph.events[graph.handler(self.last)].status.is_some();
-        let (Some((began, _)), Some(deciding), true) = (before, graph.received(risen), matters)
-        else {
-            return;
-        };
-        self.propose(Weight::Essential, began);
-        for event in graph.history(lane, risen).take_while(|it| *it > began) {
-            let is_counted = event == risen || !graph.events[event].changes.is_empty();
-            let Some(message) =
-                graph.received(event).filter(|it| is_counted && it.kind == deciding.kind)
-            else {
-                continue;
-            };
-            self.propose(Weight::Essential, event);
-            self.examine_arrival(event);
-            let mut others = self.proposals.iter().filter_map(|it| graph.received(it.1));
-            let rival = others
-                .find(|it| (it.from, &it.text) == (message.from, &message.text) && it.to != lane);
-            if let Some(rival) = rival {
-                self.propose(Weight::Decisive, rival.producer);
-                self.propose(Weight::Decisive, message.producer);
-                let [from, first, second] =
-                    [message.from, lane, rival.to].map(|it| &graph.lanes[it].name);
-                let phrase = message.phrase(&self.topic);
-                self.findings.push(format!("{from} sent {phrase} to both {first} and {second}."));
-            }
-        }
-    }
-
-    /// Reports a message that was late, duplicated or overtaken when an event handled it.
-    fn examine_arrival(&mut self, event: usize) {
-        let graph = self.graph;
-        let Some(message) = graph.received(event) else { return };
-        let (name, kind, from) =
-            (graph.actor(event), message.short_kind(), graph.actor(message.sent));
-        let mut meanwhile =
-            graph.history(message.to, event).skip(1).take_while(|it| *it > message.sent);
-        let newer = meanwhile.find(|it| {
-            graph.received(*it).is_some_and(|it| {
-                let is_newer =
-                    it.sent > message.sent || (it.sent == message.sent && it.text == message.text);
-                (it.from, &it.kind) == (message.from, &message.kind) && is_newer
-            })
-        });
-        let finding = if let Some(request) = message.reply_to.filter(|_| message.is_late) {
-            let asked = graph.messages[request].producer;
-            self.propose(Weight::Essential, asked);
-            self.propose(Weight::Helpful, message.producer);
-            let change =
-                match (graph.status(message.to, asked), graph.status(message.to, event - 1)) {
-                    (Some((_, then)), Some((_, now))) if then != now => {
-                        format!("as {then}, but was {now} when the reply arrived")
-                    }
-                    _ => "before it restarted".to_owned(),
-                };
-            format!("{name} acted on a late {kind} from {from}: it had asked {change}.")
-        } else if let Some(newer) = newer {
-            self.propose(Weight::Essential, newer);
-            let age = Nanos(self.time(event) - self.time(message.sent)).approximate();
-            match graph.events[newer].cause == Some(message.sent) {
-                true => format!("{name} handled the same {kind} from {from} twice."),
-                false => {
-                    format!("{name} handled a {age} old {kind} from {from} after a newer one.")
-                }
-            }
-        } else {
-            return;
-        };
-        self.propose(Weight::Decisive, event);
-        self.findings.push(finding);
-    }
-
-    /// Follows messages back to the timer or request that started them.
-    fn chain(&mut self, weight: Weight, mut event: usize) {
-        let graph = self.graph;
-        for depth in 0..CHAIN_MAX {
-            let Some(cause) =
-                graph.received(event).map(|it| it.producer).or(graph.events[event].cause)
-            else {
-                return;
-            };
-            let is_periodic = graph.events[event].trigger == Trigger::Timer
-                && graph.events[cause].text == graph.events[event].text;
-            if is_periodic || graph.lanes[graph.events[cause].lane].is_client {
-                return;
-            }
-            self.propose(if depth < 2 { weight } else { Weight::Background }, cause);
-            if graph.events[event].trigger == Trigger::Timer {
-                return;
-            }
-            event = cause;
-        }
-    }
-
-    /// Adds the events that wrote the values which `event` overwrote.
-    fn last_writers(&mut self, event: usize) {
-        let graph = self.graph;
-        let overwritten = graph.events[event].changes.iter().filter(|it| it.before.is_some());
-        let mut paths: Vec<&String> = overwritten.map(|change| &change.path).collect();
-        let writers = graph.history(graph.events[event].lane, event).skip(1).filter(|earlier| {
-            let (count, earlier) = (paths.len(), &graph.events[*earlier]);
-            paths.retain(|path| earlier.changes.iter().all(|change| change.path != **path));
-            paths.len() < count && !earlier.is_snapshot
-        });
-        for writer in writers.take(3) {
-            self.propose(Weight::Helpful, writer);
-        }
-    }
-
-    /// Adds the last events that reported the topic, changed state about it, or received it.
-    fn mentions(&mut self, lanes: &[usize]) {
-        let graph = self.graph;
-        let mut room = [
-            (Weight::Essential, 4),
-            (Weight::Helpful, 3),
-            (Weight::Background, 3),
-            (Weight::Background, 3),
-        ];
-        for (index, event) in graph.events[..self.last].iter().enumerate().rev() {
-            let is_named = lanes.contains(&event.lane);
-            let is_noted = event.notes.iter().any(|note| self.topic.is_in(note));
-            let has_changed =
-                !event.is_snapshot && event.changes.iter().any(|it| mentions(it, &self.topic));
-            let has_heard = graph.received(index).is_some_and(|it| self.topic.is_in(&it.text));
-            let rules = [
-                is_named && is_noted,
-                is_named && has_changed,
-                is_noted && self.story.past[index],
-                is_named && has_heard,
-            ];
-            if let Some((weight, count @ 1..)) =
-                rules.iter().position(|it| *it).map(|rule| &mut room[rule])
-            {
-                *count -= 1;
-                self.propose(*weight, index);
-            }
-        }
-    }
-
-    /// Adds the last crash, pause or disk error of each host that takes part.
-    fn outages(&mut self, named: &[usize]) {
-        let graph = self.graph;
-        let start = self.start(Weight::Helpful);
-        let heavy = self.proposals.iter().filter(|it| it.0 <= Weight::Essential);
-        let senders = heavy.filter_map(|it| Some(graph.received(it.1)?.from));
-        let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
-        let needed: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().collect();
-        let lanes: Vec<usize> = named.iter().copied().chain(senders).collect();
-        for lane in lanes.iter().chain(needed.iter().take(2)) {
-            let is_outage = |it: &usize| {
-                use Trigger::{Crash, DiskError, Pause, Restart, Resume, Stop};
-                matches!(
-                    graph.events[*it].trigger,
-                    Crash | DiskError | Pause | Restart | Resume | Stop
-                )
-            };
-            let events: Vec<usize> =
-                graph.history(*lane, self.last).filter(is_outage).take(2).collect();
-            let Some(&latest) = events.first() else { continue };
-            let weight = match (lanes.contains(lane), latest >= start, needed.contains(lane)) {
-                (true, true, _) => Weight::Essential,
-                (true, false, true) | (false, true, _) => Weight::Helpful,
-                _ => continue,
-            };
-            events.iter().for_each(|event| self.propose(weight, *event));
-            if weight == Weight::Essential && graph.events[latest].trigger == Trigger::Restart {
-                let lost = changes(&graph.events[latest], &self.topic, &self.story.title);
-                let lost = lost.map(|it| format!(", which changed {it}")).unwrap_or_default();
-                let (name, time) = (graph.actor(latest), seconds(self.time(latest)));
-                self.findings.push(format!("{name} restarted at {time}{lost}."));
-            }
-        }
     }
 
     fn step(&mut self, index: usize, chosen: &[usize]) -> Step {
@@ -446,7 +318,7 @@ impl Selection<'_> {
         let invoked = event.ended.map(|it| self.time(graph.operations[it].invoked));
         let details = [
             invoked.map(|time| format!("invoked at {}", seconds(time))),
-            changes(event, &self.topic, &self.story.title),
+            self.fields.describe(event, &self.topic),
             graph.sends(&alike, &self.topic),
         ];
         Step {
@@ -475,6 +347,8 @@ impl Selection<'_> {
             let handler = story.violation.map(|event| graph.handler(event));
             let step = story.steps.iter().find(|step| Some(step.event) == handler);
             findings.extend(step.map(|step| format!("It happens when {}.", step.text)));
+            let repeats = "The hosts still exchange messages, but do not reach the required state.";
+            findings.extend(story.waits.first().map(|_| repeats.to_owned()));
         }
         let distinct = findings.iter().enumerate().filter(|(at, it)| !findings[..*at].contains(it));
         story.how = distinct.take(2).map(|it| it.1.as_str()).collect::<Vec<_>>().join(" ");

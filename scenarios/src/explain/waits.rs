@@ -11,24 +11,25 @@ const WAITS_MAX: usize = 6;
 /// The number of final messages that are examined.
 const MESSAGES_MAX: usize = 2000;
 
-/// The last operation of each client, if it did not succeed.
-pub(super) fn stuck_operations(graph: &EventGraph) -> Vec<usize> {
+/// The last operation of the first client whose last operation did not succeed.
+pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
     let mut last = vec![None; graph.lanes.len()];
     for (index, operation) in graph.operations.iter().enumerate() {
         last[graph.events[operation.invoked].lane] =
             Some(index).filter(|_| operation.outcome != "ok");
     }
-    last.into_iter().flatten().collect()
+    let name = |operation: &usize| graph.actor(graph.operations[*operation].invoked);
+    last.into_iter().flatten().min_by_key(|it| (name(it).len(), name(it)))
 }
 
 /// The waits at the end of a run, each with its last request that arrived.
 ///
 /// Requests are grouped by sender and kind. One stuck client comes first, then the hosts that it
 /// asks, then the hosts that those ask. Each kind appears at most twice.
-pub(super) fn waits(graph: &EventGraph) -> Vec<(Wait, usize)> {
+pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
     let groups = final_requests(graph);
     let first = |group: &[usize]| &graph.messages[group[0]];
-    let stuck = stuck_operations(graph).first().map(|it| graph.operations[*it].invoked);
+    let stuck = stuck_operation(graph).map(|it| graph.operations[it].invoked);
     let mut lanes = Vec::from_iter(stuck.map(|event| graph.events[event].lane));
     let mut others = groups.iter().map(|group| first(group).from);
     let mut found: Vec<(Wait, usize)> = Vec::new();
@@ -42,7 +43,7 @@ pub(super) fn waits(graph: &EventGraph) -> Vec<(Wait, usize)> {
             let alike = found.iter().filter(|it| graph.messages[it.1].kind == first(group).kind);
             let is_repeated = group.len() > 1 || graph.lanes[lane].is_client;
             if is_repeated && alike.count() < 2 && found.len() < WAITS_MAX {
-                let (wait, last) = describe(graph, group);
+                let (wait, last) = describe(graph, group, topic);
                 lanes.extend(wait.to.iter().filter(|to| !lanes.contains(to)).collect::<Vec<_>>());
                 found.push((wait, last));
             }
@@ -88,8 +89,7 @@ pub(super) fn reply(graph: &EventGraph, request: usize) -> Option<usize> {
     candidates.iter().copied().filter(|it| *it > request).find(answers)
 }
 
-fn describe(graph: &EventGraph, requests: &[usize]) -> (Wait, usize) {
-    let topic = Topic::default();
+fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usize) {
     let settled = || requests.iter().rev().filter(|it| graph.messages[**it].fate != Fate::InFlight);
     let mut to: Vec<usize> = requests.iter().map(|it| graph.messages[*it].to).collect();
     to.sort_unstable();
@@ -100,11 +100,15 @@ fn describe(graph: &EventGraph, requests: &[usize]) -> (Wait, usize) {
         let mut sent = settled().filter(|it| graph.messages[**it].to == *lane);
         let arrived = sent.clone().find(|it| graph.messages[**it].handled.is_some());
         let Some(last) = arrived.or(sent.next()).copied() else { continue };
-        let outcome = match (reply(graph, last), graph.messages[last].fate) {
-            (Some(reply), _) => format!("{} from", graph.messages[reply].phrase(&topic)),
-            (None, Fate::Delivered) => "no reply from".to_owned(),
-            (None, fate) => format!("{} on the way to", fate.phrase()),
-        };
+        let outcome =
+            match (reply(graph, last).map(|it| &graph.messages[it]), graph.messages[last].fate) {
+                (Some(reply), _) if reply.fate.is_loss() => {
+                    format!("the reply is {}", reply.fate.phrase())
+                }
+                (Some(reply), _) => reply.phrase(topic),
+                (None, Fate::Delivered) => "no direct reply".to_owned(),
+                (None, fate) => fate.phrase().to_owned(),
+            };
         let name = graph.lanes[*lane].name.clone();
         match outcomes.iter_mut().find(|known| known.0 == outcome) {
             Some(known) => known.1.push(name),
@@ -116,14 +120,14 @@ fn describe(graph: &EventGraph, requests: &[usize]) -> (Wait, usize) {
     let last = unusual.map_or(requests[requests.len() - 1], |it| it.2);
     let message = &graph.messages[last];
     let mut text = format!(
-        "{} has sent {} {} since {}",
+        "{} has sent {} {} since {}.",
         graph.lanes[message.from].name,
-        message.phrase(&topic),
+        message.phrase(topic),
         count_of(requests.len() as u64, "time"),
         seconds(graph.events[graph.messages[requests[0]].sent].time_ns),
     );
-    for (index, (outcome, names, _)) in outcomes.iter().take(4).enumerate() {
-        text += &format!("{} {outcome} {}", if index == 0 { ":" } else { ";" }, join(names));
+    for (outcome, names, _) in outcomes.iter().take(3) {
+        text += &format!(" {}: {outcome}.", join(names));
     }
-    (Wait { from: message.from, to, text: text + "." }, last)
+    (Wait { from: message.from, to, text }, last)
 }

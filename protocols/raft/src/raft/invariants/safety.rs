@@ -29,7 +29,7 @@ pub(super) fn election_safety() -> Box<dyn Invariant<Raft>> {
         let first = *leaders.entry(term).or_insert(host);
         ensure(first == host, || {
             let message = format!("{first} and {host} were both elected leader in term {term}");
-            Broken::new(message).item(format!("term {term}"))
+            Broken::new(message).hosts(&[host, first])
         })
     })
 }

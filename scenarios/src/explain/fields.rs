@@ -1,0 +1,110 @@
+//! Picks the state changes that are worth telling.
+
+use std::collections::BTreeMap;
+
+use super::graph::{Event, EventGraph, Trigger};
+use super::topic::{Topic, words};
+use crate::run::Change;
+use crate::text::abridge;
+
+/// The maximum number of state changes in a step.
+const CHANGES_MAX: usize = 3;
+/// The maximum number of characters in a value.
+const VALUE_MAX: usize = 40;
+
+/// Ranks the fields of a protocol's state. A field that changes rarely says more than a counter.
+pub(super) struct FieldRanking {
+    /// How often fields with each name changed in the run.
+    counts: BTreeMap<String, usize>,
+    /// The beginnings of the words of the violation. A field with such a name ranks higher.
+    stems: Vec<String>,
+}
+
+/// The last part of a path that is not an index or a key.
+fn name(change: &Change) -> &str {
+    change.path.rsplit('.').find(|part| !part.contains(char::is_numeric)).unwrap_or_default()
+}
+
+fn stems(text: &str) -> impl Iterator<Item = &str> {
+    words(text).filter_map(|word| word.get(..4))
+}
+
+fn values(change: &Change) -> impl Iterator<Item = &String> {
+    change.before.iter().chain(&change.after)
+}
+
+/// Whether the field belongs to the topic, or the topic enters or leaves its value.
+pub(super) fn mentions(change: &Change, topic: &Topic) -> bool {
+    topic.is_in(&change.path) || values(change).filter(|value| topic.is_in(value)).count() == 1
+}
+
+/// Whether a change shows only a time, a hash or an empty value.
+fn is_noise(change: &Change) -> bool {
+    let is_opaque = |value: &String| {
+        let first = words(value).next().unwrap_or_default();
+        let is_time =
+            value.trim_start_matches('[').split(' ').next().is_some_and(|it| it.ends_with('s'));
+        first.parse::<u64>().is_ok_and(|it| it > 1 << 22)
+            || (is_time && first.starts_with(char::is_numeric))
+    };
+    let is_empty = |value: &String| ["[]", "{}", "none", "0", "false"].contains(&value.as_str());
+    values(change).any(is_opaque) || values(change).all(is_empty)
+}
+
+impl FieldRanking {
+    pub(super) fn new(graph: &EventGraph, title: &str) -> FieldRanking {
+        let mut counts = BTreeMap::new();
+        for change in graph.events.iter().flat_map(|event| &event.changes) {
+            *counts.entry(name(change).to_owned()).or_default() += 1;
+        }
+        FieldRanking { counts, stems: stems(title).map(str::to_owned).collect() }
+    }
+
+    /// The most telling changes of an event, best first.
+    pub(super) fn best<'a>(&self, event: &'a Event, topic: &Topic) -> Vec<&'a Change> {
+        let lengths = event.changes.iter().filter_map(|it| it.path.strip_suffix("length"));
+        let truncated: Vec<&str> = lengths.collect();
+        let is_restart = event.trigger == Trigger::Restart;
+        let mut ranked = Vec::new();
+        for (index, change) in event.changes.iter().enumerate().filter(|_| !event.is_snapshot) {
+            let is_overwritten = values(change).count() == 2;
+            let is_mentioned = mentions(change, topic);
+            // Fields come and go with a status, a restart, and with the recorded part of a long list.
+            let is_incidental = event.status.is_some()
+                || is_restart
+                || truncated.iter().any(|it| change.path.starts_with(it));
+            let is_about_value = is_mentioned
+                && !topic.is_in(&change.path)
+                && !change.path.ends_with(char::is_numeric);
+            if (is_noise(change) && !is_about_value)
+                || (is_incidental && !is_overwritten && !is_mentioned)
+            {
+                continue;
+            }
+            let is_named = stems(name(change)).any(|stem| self.stems.iter().any(|it| it == stem));
+            let merit = 12 * usize::from(is_mentioned)
+                + 6 * usize::from(is_named)
+                + 3 * usize::from(is_overwritten);
+            let cost =
+                self.counts[name(change)].ilog2() as usize + change.path.matches('.').count();
+            ranked.push((32 + cost - merit, index));
+        }
+        ranked.sort_unstable();
+        let close = ranked.iter().take_while(|(rank, _)| *rank < ranked[0].0 + 10);
+        close.take(CHANGES_MAX).map(|(_, index)| &event.changes[*index]).collect()
+    }
+
+    /// The most telling changes as text, such as `term 2 → 3, voted_for n1 → none`.
+    pub(super) fn describe(&self, event: &Event, topic: &Topic) -> Option<String> {
+        let texts = self.best(event, topic).into_iter().map(|Change { path, before, after }| {
+            let path = path.rmatch_indices('.').nth(3).map_or(&path[..], |(at, _)| &path[at + 1..]);
+            let short = |value: &Option<String>| Some(abridge(value.as_ref()?.trim(), VALUE_MAX));
+            match (short(before), short(after)) {
+                (Some(before), Some(after)) => format!("{path} {before} → {after}"),
+                (None, after) => format!("{path} = {}", after.unwrap_or_default()),
+                (Some(before), None) => format!("{path} {before} removed"),
+            }
+        });
+        Some(texts.collect::<Vec<String>>().join(", ")).filter(|text| !text.is_empty())
+    }
+}
