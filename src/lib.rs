@@ -1,5 +1,8 @@
 //! seedbed: a deterministic laboratory for distributed systems.
 //!
+//! `seedbed new NAME` writes a package to start from. [`prelude`] has everything that a protocol
+//! needs, and [`sweep`] runs it in `cargo test`.
+//!
 //! Call [`main`] to get all seedbed commands in your own binary:
 //!
 //! ```no_run
@@ -11,10 +14,14 @@
 //! Features, all on by default:
 //! - `standard`: the protocols that seedbed comes with ([`Registry::standard`]). Without it, a
 //!   binary with its own protocol builds in half the time: start with [`Registry::new`].
+//!   The features `raft`, `gossip`, `membership`, `crdt`, `storage` and `baselines` each enable one
+//!   family.
 //! - `mimalloc`: the allocator of the binary.
 //! - `png`: `report --plots` writes PNG files as well as SVG.
 
+pub mod prelude;
 mod registry;
+mod sweep;
 
 /// The simulator: the package `seedbed-sim`.
 pub mod sim {
@@ -27,18 +34,11 @@ pub mod sim {
 use std::process::ExitCode;
 
 pub use seedbed_checkers as checkers;
-#[cfg(feature = "standard")]
 pub use seedbed_protocols as protocols;
 pub use seedbed_scenarios as scenarios;
 
-/// The building blocks for protocols, at the same paths as with the `standard` feature.
-#[cfg(not(feature = "standard"))]
-pub mod protocols {
-    pub use seedbed_services as services;
-    pub use seedbed_services::*;
-}
-
 pub use crate::registry::Registry;
+pub use crate::sweep::{ScenarioSource, Sweep, sweep};
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[cfg(feature = "mimalloc")]

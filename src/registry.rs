@@ -13,8 +13,7 @@ impl Registry {
         Registry::default()
     }
 
-    /// The protocols that seedbed comes with.
-    #[cfg(feature = "standard")]
+    /// The protocols that seedbed comes with, as far as their features are enabled.
     #[must_use]
     pub fn standard() -> Registry {
         Registry(seedbed_protocols::standard().into_iter().collect())

@@ -35,6 +35,8 @@ pub struct Console {
     pub terminal: bool,
     /// Whether stderr is a terminal that can show progress bars.
     pub bars: bool,
+    /// Whether a sweep reports its progress.
+    pub progress: bool,
     broken: AtomicBool,
     /// Encloses output that is not escaped. It is random, so no file can contain it.
     marker: String,
@@ -54,9 +56,15 @@ impl Console {
             colour_stderr: wanted && (forced || bars),
             terminal,
             bars,
+            progress: true,
             broken: AtomicBool::new(false),
             marker: format!("\0{:016x}", entropy()),
         }
+    }
+
+    /// A console without progress reports, for tests.
+    pub fn quiet(program: String) -> Console {
+        Console { bars: false, progress: false, ..Console::new(Format::Human, program) }
     }
 
     /// Writes a part of the result. A closed pipe is not an error.

@@ -36,6 +36,16 @@ impl CommandError {
         move |error| CommandError::new(Exit::Internal, format!("{}: {error}", path.display()))
     }
 
+    /// The error as plain text.
+    pub fn into_text(self) -> String {
+        match self {
+            CommandError::Scenarios(all) => {
+                all.iter().flat_map(Errors::list).map(|error| error.draw(false) + "\n").collect()
+            }
+            CommandError::Other(_, message) => message,
+        }
+    }
+
     /// Writes the error to stderr, and returns the exit code.
     pub fn report(self, console: &Console) -> Exit {
         let errors = match &self {

@@ -64,10 +64,28 @@ impl Laboratory {
     /// Reads a scenario file with settings: a unit for each of its protocols.
     pub fn load_units(&self, path: &Path, settings: &[String]) -> Result<Vec<Unit>, CommandError> {
         expect_kind(path, FileKind::Scenario)?;
-        let loaded = self.load(path, settings)?;
-        let points = grid_points(&read_settings(settings)?, &[]);
-        let mut points = points.map_err(|error| CommandError::new(Exit::CommandLine, error))?;
-        units_of(loaded, points.remove(0))
+        units_of(self.load(path, settings)?, point_of(settings)?)
+    }
+
+    /// Reads a scenario from a value. Errors call it `name`.
+    pub fn units_of_value(
+        &self,
+        name: &Path,
+        json: &Value,
+        settings: &[String],
+    ) -> Result<Vec<Unit>, CommandError> {
+        units_of(self.accept(self.load_value(name, json, settings)?)?, point_of(settings)?)
+    }
+
+    fn load_value(
+        &self,
+        name: &Path,
+        json: &Value,
+        settings: &[String],
+    ) -> Result<LoadedScenario, Errors> {
+        let document =
+            Document::from_bytes(&self.files, name, format!("{json:#}").as_bytes(), settings)?;
+        load_document(&self.files, document, &self.bench.catalog)
     }
 
     /// Runs the protocol-specific validation that the catalog does not cover.
@@ -81,9 +99,7 @@ impl Laboratory {
     pub fn unit_of_failure(&self, path: &Path, failure: &Failure) -> Result<Unit, CommandError> {
         let (json, protocol) = (&failure.scenario, &failure.protocol);
         let name = PathBuf::from(format!("{} (scenario)", path.display()));
-        let document =
-            Document::from_bytes(&self.files, &name, format!("{json:#}").as_bytes(), &[])?;
-        let loaded = load_document(&self.files, document, &self.bench.catalog)?;
+        let loaded = self.load_value(&name, json, &[])?;
         failure
             .check_inputs(&loaded.scenario.given)
             .map_err(|error| CommandError::bad_file(path, error))?;
@@ -95,6 +111,11 @@ impl Laboratory {
             )
         })
     }
+}
+
+fn point_of(settings: &[String]) -> Result<Point, CommandError> {
+    let points = grid_points(&read_settings(settings)?, &[]);
+    Ok(points.map_err(|error| CommandError::new(Exit::CommandLine, error))?.remove(0))
 }
 
 /// The units of a scenario, one for each of its protocols.

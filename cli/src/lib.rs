@@ -15,6 +15,7 @@ mod panics;
 mod progress;
 mod regressions;
 mod signals;
+pub mod testing;
 mod text;
 
 use std::env;

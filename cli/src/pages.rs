@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::explain::explain;
+use seedbed_scenarios::explain::{Story, explain};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::run::RUN_PANICKED;
@@ -91,15 +91,21 @@ pub fn explain_runs(
         .collect())
 }
 
-/// Writes `X.html` beside the failure file `X.json`.
+/// Writes `X.html` beside the failure file `X.json`, and returns the story of that failure.
 pub fn write_page(
     laboratory: &Laboratory,
     program: &str,
     path: &Path,
     failure: &Failure,
-) -> Result<(), CommandError> {
-    let runs = explain_runs(laboratory, program, path, failure)?;
-    write_file(&path.with_extension("html"), page(&runs).as_bytes())
+) -> Result<Story, CommandError> {
+    let mut runs = explain_runs(laboratory, program, path, failure)?;
+    write_file(&path.with_extension("html"), page(&runs).as_bytes())?;
+    Ok(runs.pop().map(|run| run.explanation.story).unwrap_or_default())
+}
+
+/// Whether a failure gets its page without a call of `report`.
+pub fn has_page(report: &FailureReport) -> bool {
+    report.events <= EVENTS_MAX && report.failure.property != RUN_PANICKED
 }
 
 /// Writes the pages of new failure files. An error is reported, but does not change the verdict.
@@ -111,11 +117,9 @@ pub fn write_pages(
 ) {
     let (errors, program) = (Mutex::new(Vec::new()), &console.program);
     parallel_for(jobs, failures.len(), &|index| {
-        let (path, FailureReport { failure, events, .. }) = failures[index];
-        let is_wanted = *events <= EVENTS_MAX
-            && failure.property != RUN_PANICKED
-            && !STOP.load(Ordering::Relaxed);
-        if is_wanted && let Err(error) = write_page(laboratory, program, path, failure) {
+        let (path, report) = failures[index];
+        let is_wanted = has_page(report) && !STOP.load(Ordering::Relaxed);
+        if is_wanted && let Err(error) = write_page(laboratory, program, path, &report.failure) {
             errors.lock().expect("no thread panics here").push(error);
         }
         true

@@ -2,6 +2,7 @@
 
 use std::backtrace::Backtrace;
 use std::cell::Cell;
+use std::sync::Once;
 use std::{env, panic};
 
 use crate::console::escape;
@@ -10,14 +11,26 @@ thread_local! {
     static IN_RUN: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Installs the hook. With `RUST_BACKTRACE`, panics during runs are printed like all others.
+/// Installs a hook that escapes its output.
 pub fn install_hook() {
-    let wanted = env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0");
-    panic::set_hook(Box::new(move |info| {
-        if wanted || !IN_RUN.get() {
-            eprintln!("{}", escape(&format!("seedbed {info}\n{}", Backtrace::capture())));
-        }
+    panic::set_hook(Box::new(|info| {
+        eprintln!("{}", escape(&format!("seedbed {info}\n{}", Backtrace::capture())));
     }));
+    silence_runs();
+}
+
+/// Keeps panics during runs from the current hook, unless `RUST_BACKTRACE` is set.
+pub fn silence_runs() {
+    static INSTALLED: Once = Once::new();
+    INSTALLED.call_once(|| {
+        let wanted = env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0");
+        let hook = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            if wanted || !IN_RUN.get() {
+                hook(info);
+            }
+        }));
+    });
 }
 
 /// Calls `run` with panic output suppressed. `run` must catch its own panics.

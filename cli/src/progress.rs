@@ -56,8 +56,9 @@ impl SweepObserver for Reporter<'_> {
         if self.console.bars {
             self.bar.set_position(progress.done);
             self.bar.set_message(failing(&progress));
-        } else if let Some(text) =
-            self.lines.lock().unwrap_or_else(PoisonError::into_inner).next(&progress)
+        } else if self.console.progress
+            && let Some(text) =
+                self.lines.lock().unwrap_or_else(PoisonError::into_inner).next(&progress)
         {
             self.console.print_stderr(&text);
         }

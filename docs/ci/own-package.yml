@@ -1,5 +1,5 @@
-# .github/workflows/sweep.yml for a package of your own, such as examples/own-protocol. It expects one
-# binary, a committed Cargo.lock, and your scenarios in scenarios/.
+# .github/workflows/sweep.yml, as written by `seedbed new`. It needs a committed Cargo.lock, and a `git`
+# dependency on seedbed in Cargo.toml.
 name: sweep
 on: [push, pull_request]
 permissions: { contents: read }
@@ -11,7 +11,12 @@ jobs:
         with: { persist-credentials: false }
       # Caches seedbed and the other dependencies, so that later builds compile only your package.
       - uses: Swatinem/rust-cache@v2
-      - run: cargo run --release -- sweep scenarios --seed-from ${{ github.sha }} --for 5m --out sweep
+      - run: cargo test
+      - run: cargo run -- sweep scenarios --seed-from ${{ github.sha }} --for 5m --out sweep
       - uses: actions/upload-artifact@v4
         if: always()
-        with: { name: sweep, path: sweep }
+        with:
+          name: sweep
+          path: |
+            sweep
+            failures

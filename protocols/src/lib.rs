@@ -1,26 +1,37 @@
 //! The built-in protocols, and the services that they share.
 //!
-//! Each family is a package of its own: [`raft`] with [`kv`], [`gossip`], files and jobs ([`gfs`],
-//! [`mapreduce`], [`directory`]), and [`baselines`].
+//! Each family is a package of its own, with a feature of the same name.
 
+#[cfg(feature = "baselines")]
 pub use seedbed_baselines as baselines;
+#[cfg(feature = "crdt")]
 pub use seedbed_crdt as crdt;
+#[cfg(feature = "gossip")]
 pub use seedbed_gossip as gossip;
+#[cfg(feature = "membership")]
 pub use seedbed_membership as membership;
+#[cfg(feature = "raft")]
 pub use seedbed_raft::{kv, raft};
 pub use seedbed_services as services;
 pub use seedbed_services::*;
+#[cfg(feature = "storage")]
 pub use seedbed_storage::{directory, gfs, mapreduce};
 
-/// Every protocol of seedbed, for the registry.
+/// The protocols of all enabled families, for the registry.
 #[must_use]
 pub fn standard() -> Vec<&'static dyn AnyProtocol> {
-    let families = [
+    let families: &[Vec<_>] = &[
+        #[cfg(feature = "raft")]
         seedbed_raft::protocols(),
+        #[cfg(feature = "gossip")]
         seedbed_gossip::protocols(),
+        #[cfg(feature = "membership")]
         seedbed_membership::protocols(),
+        #[cfg(feature = "crdt")]
         seedbed_crdt::protocols(),
+        #[cfg(feature = "storage")]
         seedbed_storage::protocols(),
+        #[cfg(feature = "baselines")]
         seedbed_baselines::protocols(),
     ];
     families.concat()

@@ -8,13 +8,14 @@ mod judge;
 mod judge_text;
 mod list;
 mod merge;
+mod new;
 pub mod replay;
 mod report;
 mod run;
 mod schema;
 mod shrink;
 mod sweep;
-mod sweep_text;
+pub mod sweep_text;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -60,6 +61,8 @@ pub struct CommandLine {
 /// A command with its arguments.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Writes a package for a protocol of your own, with a scenario and tests.
+    New(new::NewArgs),
     /// Lists protocols, scenarios, studies, checks, faults and planted bugs.
     List(list::ListArgs),
     /// Validates scenario and study files.
@@ -97,6 +100,7 @@ impl Command {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         match self {
+            Command::New(arguments) => arguments.execute(console),
             Command::List(arguments) => arguments.execute(laboratory, console),
             Command::Check(arguments) => arguments.execute(laboratory, console),
             Command::Run(arguments) => arguments.execute(laboratory, console),
@@ -115,6 +119,6 @@ impl Command {
 }
 
 /// The number of cores that this process may use.
-fn cores() -> usize {
+pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }

@@ -11,17 +11,8 @@
 //!
 //! Not implemented: pruning of redundant links, and garbage collection of old values.
 
-use std::time::Duration;
-
-use seedbed::protocols::services::options::options;
-use seedbed::protocols::services::{Broadcast, BroadcastOp, BroadcastRet};
-use seedbed::protocols::units::Nanos;
-use seedbed::protocols::{Bug, Protocol, Schema, Tolerance};
-use seedbed::sim::{
-    Context, Invariant, Message, Milestone, Node, NodeId, Observation, OpId, VecMap, VecSet, Watch,
-    ensure, invariant,
-};
-use serde::{Deserialize, Serialize};
+use seedbed::prelude::*;
+use seedbed::protocols::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
 
 /// The file that holds the values a host knows, eight bytes each.
 const KNOWN: &str = "known";
@@ -44,7 +35,7 @@ options! {
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub retry: Nanos = Nanos::from_millis(100),
         /// A bug to plant.
-        pub bug: Option<PlantedBug> = None,
+        pub bug: Option<Bug> = None,
     }
 }
 
@@ -64,14 +55,14 @@ pub enum Topology {
     Tree,
 }
 
-/// Bugs to plant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum PlantedBug {
-    /// Acknowledges before the value is durable.
-    AckBeforeSync,
-    /// Delivers a value every time it is received.
-    DeliverTwice,
+bugs! {
+    AckBeforeSync = "ack-before-sync" breaks "acked-is-durable" {
+        about: "A host acknowledges a value before it is durable.",
+    }
+    DeliverTwice = "deliver-twice" breaks "delivered-once" {
+        about: "A host delivers a value every time that it receives it.",
+        source: "integrity of reliable broadcast (Hadzilacos and Toueg 1994, section 3.1)",
+    }
 }
 
 /// The messages between hosts.
@@ -112,7 +103,7 @@ impl Node for Flooding {
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Gossip) {
         match message {
             Gossip::Value(value) => {
-                if self.params.bug == Some(PlantedBug::AckBeforeSync) {
+                if self.params.bug == Some(Bug::AckBeforeSync) {
                     ctx.send(from, Gossip::Ack(value));
                     self.learn(ctx, value, Some(from));
                     return;
@@ -151,7 +142,7 @@ impl Flooding {
     /// Stores a new value and forwards it to all neighbours except the sender.
     fn learn(&mut self, ctx: &mut Context<'_, Self>, value: u64, from: Option<NodeId>) {
         let is_new = self.known.insert(value);
-        if is_new || self.params.bug == Some(PlantedBug::DeliverTwice) {
+        if is_new || self.params.bug == Some(Bug::DeliverTwice) {
             ctx.deliver(value);
         }
         if !is_new {
@@ -249,32 +240,8 @@ impl Protocol for Flooding {
         vec![heard, everywhere]
     }
 
-    fn bugs() -> &'static [Bug] {
-        &[
-            Bug {
-                name: "ack-before-sync",
-                about: "acknowledges a value before it is durable",
-                property: "acked-is-durable",
-                source: "the write-ahead rule: write, sync, then acknowledge",
-            },
-            Bug {
-                name: "deliver-twice",
-                about: "delivers a value every time it is received",
-                property: "delivered-once",
-                source: "integrity of reliable broadcast (Hadzilacos and Toueg 1994, section 3.1)",
-            },
-        ]
-    }
-
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(|bug| match bug {
-            PlantedBug::AckBeforeSync => "ack-before-sync",
-            PlantedBug::DeliverTwice => "deliver-twice",
-        })
-    }
-
-    fn tolerance(_: &Params, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, ..Tolerance::default() }
+    fn bugs() -> &'static [BugInfo] {
+        BUGS
     }
 
     fn liveness_bound(params: &Params, _: usize) -> Duration {
@@ -296,24 +263,4 @@ fn acked_is_durable() -> Box<dyn Invariant<Flooding>> {
             world.disk_has_lost_writes(from) || values_in(&durable).any(|known| known == *value);
         ensure(is_kept, || format!("{from} acknowledged {value}, but its disk does not hold it"))
     })
-}
-
-fn delivered_once() -> Box<dyn Invariant<Flooding>> {
-    let mut delivered = VecSet::new();
-    let about = "a host delivers each value at most once per incarnation";
-    invariant::<Flooding>(
-        "delivered-once",
-        about,
-        Watch::DELIVERED.and(Watch::CRASHED),
-        move |seen, _| match *seen {
-            Observation::Delivered { host, item } => {
-                ensure(delivered.insert((host, *item)), || format!("{host} delivered {item} twice"))
-            }
-            Observation::Crashed { host } => {
-                delivered.retain(|(known, _)| *known != host);
-                Ok(())
-            }
-            _ => Ok(()),
-        },
-    )
 }

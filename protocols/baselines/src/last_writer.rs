@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{Context, Invariant, Milestone, Node, NodeId, OpId, VecMap};
+use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
 use seedbed_services::kv::{Keys, Text, VersionedValue};
@@ -135,10 +135,6 @@ impl Protocol for LastWriterWins {
     const NAME: &'static str = "last-writer-wins";
     const ABOUT: &'static str = "baseline: every host replies at once; the latest timestamp wins";
     const OPTIONS: fn() -> Schema = Params::schema;
-
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        Vec::new()
-    }
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![Milestone::anywhere(

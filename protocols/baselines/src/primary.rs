@@ -14,7 +14,7 @@ use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use seedbed_sim::{Answer, Context, Invariant, Milestone, Node, NodeId, OpId, VecMap, View};
+use seedbed_sim::{Answer, Context, Milestone, Node, NodeId, OpId, VecMap, View};
 use serde::{Deserialize, Serialize};
 
 use super::store::Store;
@@ -308,10 +308,6 @@ impl Protocol for PrimaryBackup {
 
     fn standing(&self) -> Vec<u64> {
         self.store.iter().map(|store| store.applied).collect()
-    }
-
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        Vec::new()
     }
 
     fn milestones() -> Vec<Milestone<Self>> {

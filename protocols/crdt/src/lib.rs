@@ -57,7 +57,7 @@ pub use params::{Exchange, Params};
 pub use set::{GSet, OrSet};
 
 use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{AnyProtocol, FINAL_READ_TIME, FaultClass, Tolerance, entry, logarithm};
+use seedbed_services::{AnyProtocol, FINAL_READ_TIME, FaultClass, entry, logarithm};
 
 /// The protocols of this package, for the registry.
 #[must_use]
@@ -96,15 +96,6 @@ impl<C: Crdt> Protocol for Replicated<C> {
 
     fn bugs() -> &'static [seedbed_services::Bug] {
         bugs::BUGS
-    }
-
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
-    /// Any host may crash, but disks must survive: an acknowledged update may be on only one.
-    fn tolerance(_: &Params, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, ..Tolerance::default() }
     }
 
     /// Correctness does not depend on clocks.

@@ -12,12 +12,11 @@ use seedbed_terms::AnyService;
 use serde_json::Value;
 
 use crate::history::translated;
-use crate::mix::{OperationMix, client_config};
-use crate::options::{chance, options};
-use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan, parse_options,
-};
-use crate::units::{Chance, Nanos, Rate};
+use crate::mix::OperationMix;
+use crate::options::chance;
+use crate::service::{CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan};
+use crate::units::Chance;
+use crate::workload_options;
 
 /// The `counter` service.
 #[derive(Debug)]
@@ -40,12 +39,11 @@ impl Tested for Counter {
     }
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
-        vec![WorkloadKind {
-            name: "adds",
-            about: "each client adds small numbers at random hosts and may read the sum",
-            options: Options::schema,
-            build: |options| plan(&parse_options(options)?),
-        }]
+        vec![WorkloadKind::new(
+            "adds",
+            "each client adds small numbers at random hosts and may read the sum",
+            plan,
+        )]
     }
 
     fn finals(members: &[NodeId]) -> Vec<(CounterOp, Target)> {
@@ -54,21 +52,17 @@ impl Tested for Counter {
 
     fn checks() -> Vec<CheckKind<Self>> {
         vec![
-            CheckKind {
-                name: "all-counted",
-                about: "every host ends up with the sum of all additions",
-                judge: all_counted,
-            },
-            CheckKind {
-                name: "replicas-equal",
-                about: "all hosts end up with the same sum",
-                judge: replicas_equal,
-            },
-            CheckKind {
-                name: "reads-sound",
-                about: "every read lies between the sums of the decrements and increments so far",
-                judge: reads_sound,
-            },
+            CheckKind::new(
+                "all-counted",
+                "every host ends up with the sum of all additions",
+                all_counted,
+            ),
+            CheckKind::new("replicas-equal", "all hosts end up with the same sum", replicas_equal),
+            CheckKind::new(
+                "reads-sound",
+                "every read lies between the sums of the decrements and increments so far",
+                reads_sound,
+            ),
         ]
     }
 
@@ -89,29 +83,19 @@ impl Tested for Counter {
     }
 }
 
-options! {
+workload_options! {
     /// The options of the workload `adds`.
-    struct Options {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        clients: u32 = 3,
-        /// The rate of operations, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+    struct Options(clients = 3, timeout_secs = 1) {
         /// The share of operations that are reads.
         #[range("0%..100%", usual = "0%..100%")]
         reads: Chance = Chance::NEVER,
         /// The share of updates that are decrements. A grow-only counter rejects them.
         #[range("0%..100%", usual = "0%..100%")]
         decrements: Chance = Chance::NEVER,
-        /// The client timeout for one operation.
-        #[range("1ns..1000h", usual = "50ms..10min")]
-        timeout: Nanos = Nanos::from_secs(1),
     }
 }
 
-fn plan(options: &Options) -> Result<WorkloadPlan<Counter>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout);
+fn plan(options: Options) -> Result<WorkloadPlan<Counter>, OptionsError> {
     let decrements = chance(options.decrements);
     let mix = OperationMix::<Counter>::new()
         .share(options.reads, Target::Any, |_| CounterOp::Read)
@@ -119,7 +103,7 @@ fn plan(options: &Options) -> Result<WorkloadPlan<Counter>, OptionsError> {
             let number = 1 + client.rng.below(5) as i64;
             CounterOp::Add(if client.rng.chance(decrements) { -number } else { number })
         });
-    Ok(mix.plan(options.clients, config))
+    Ok(options.plan(mix))
 }
 
 /// The history of all additions and the final reads.

@@ -187,12 +187,11 @@ impl<P: Programs> Tested for Jobs<P> {
     const ABOUT: &'static str = "batch jobs over sets of files";
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
-        vec![WorkloadKind {
-            name: "job",
-            about: "a client submits a job and waits for it to finish",
-            options: JobSpec::schema,
-            build: |options| plan::<P>(parse_options(options)?),
-        }]
+        vec![WorkloadKind::new(
+            "job",
+            "a client submits a job and waits for it to finish",
+            plan::<P>,
+        )]
     }
 
     fn finals(_: &[NodeId]) -> Vec<(JobOp, Target)> {
@@ -200,11 +199,11 @@ impl<P: Programs> Tested for Jobs<P> {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind {
-            name: "jobs-over",
-            about: "every job is reported to its client as finished",
-            judge: jobs_over::<P>,
-        }]
+        vec![CheckKind::new(
+            "jobs-over",
+            "every job is reported to its client as finished",
+            jobs_over::<P>,
+        )]
     }
 
     fn readings() -> Vec<HistoryMeasure<Self>> {

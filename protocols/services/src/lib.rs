@@ -9,6 +9,7 @@
 //!   [`planted`] lists bugs that can be planted.
 
 mod broadcast;
+mod checks;
 mod counter;
 mod erase;
 pub mod files;
@@ -32,6 +33,7 @@ mod set;
 use std::time::Duration;
 
 pub use broadcast::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
+pub use checks::Call;
 pub use counter::Counter;
 pub use erase::{entry, service};
 pub use files::{FileOp, FileRet, Files};
@@ -44,6 +46,7 @@ pub use membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet, member_digest,
     no_resurrection,
 };
+pub use mix::{ClientState, OperationMix, client_config};
 pub use protocol::{
     Bug, CLIENTS_FINISHED, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };

@@ -29,9 +29,7 @@ use serde_json::Value;
 use crate::history::process_of;
 use crate::mix::{OperationMix, client_config, eight_attempts};
 use crate::options::options;
-use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan, parse_options,
-};
+use crate::service::{CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan};
 use crate::units::{Chance, Nanos, Rate, Size};
 
 /// The `log` service.
@@ -124,12 +122,9 @@ impl Tested for Log {
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![
-            WorkloadKind {
-                name: "log",
-                about: "clients append unique commands",
-                options: LogOptions::schema,
-                build: |options| parse_options::<LogOptions>(options)?.plan(),
-            },
+            WorkloadKind::new("log", "clients append unique commands", |options: LogOptions| {
+                options.plan()
+            }),
             operator::workload(),
         ]
     }
@@ -139,11 +134,11 @@ impl Tested for Log {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind {
-            name: checkers::log::NAME,
-            about: "acknowledged appends keep their index and respect real-time order",
-            judge: |records| log_consistent(&checked_history(records, Command::clone)),
-        }]
+        vec![CheckKind::new(
+            checkers::log::NAME,
+            "acknowledged appends keep their index and respect real-time order",
+            |records| log_consistent(&checked_history(records, Command::clone)),
+        )]
     }
 
     fn history_text(records: &[HistoryRecord<Log>]) -> Result<String, HistoryError> {

@@ -10,14 +10,19 @@ use crate::units::{Chance, Nanos, Rate};
 
 /// The operations that clients choose from. A client invokes the first one that applies.
 ///
-/// ```text
-/// OperationMix::new()
-///     .share(options.reads, Target::Any, |_| SetOp::Read)
-///     .share_of_kept(options.removals, Target::Any, SetOp::Remove)
-///     .rest(Target::Any, |client| SetOp::Add(client.unique()))
-///     .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None })
 /// ```
-pub(crate) struct OperationMix<S: Service, K = u64> {
+/// # use seedbed_checkers::SetOp;
+/// # use seedbed_services::{OperationMix, Set, units::Chance};
+/// # use seedbed_sim::Target;
+/// fn mix(reads: Chance, removals: Chance) -> OperationMix<Set> {
+///     OperationMix::new()
+///         .share(reads, Target::Any, |_| SetOp::Read)
+///         .share_of_kept(removals, Target::Any, SetOp::Remove)
+///         .rest(Target::Any, |client| SetOp::Add(client.unique()))
+///         .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None })
+/// }
+/// ```
+pub struct OperationMix<S: Service, K = u64> {
     choices: Vec<(Target, Choice<S, K>)>,
     keep: fn(&S::Op, &S::Ret) -> Option<K>,
 }
@@ -26,37 +31,40 @@ pub(crate) struct OperationMix<S: Service, K = u64> {
 type Choice<S, K> = Box<dyn Fn(&mut ClientState<'_, S, K>) -> Option<<S as Service>::Op>>;
 
 /// The state of a client when it chooses its next operation.
-pub(crate) struct ClientState<'a, S: Service, K = u64> {
+pub struct ClientState<'a, S: Service, K = u64> {
     /// The client's number, from 0.
-    pub(crate) number: u32,
-    pub(crate) rng: &'a mut Rng,
+    pub number: u32,
+    /// The client's own random numbers.
+    pub rng: &'a mut Rng,
     /// The previous operation and its outcome.
-    pub(crate) last: Option<(&'a S::Op, &'a Outcome<S::Ret>)>,
+    pub last: Option<(&'a S::Op, &'a Outcome<S::Ret>)>,
     /// The values that [`OperationMix::keep`] has kept.
-    pub(crate) kept: &'a mut Vec<K>,
+    pub kept: &'a mut Vec<K>,
     count: &'a mut u64,
 }
 
 impl<S: Service, K> ClientState<'_, S, K> {
     /// Returns 1 at its first call for this client, then 2, and so on.
-    pub(crate) fn count(&mut self) -> u64 {
+    pub fn count(&mut self) -> u64 {
         *self.count += 1;
         *self.count
     }
 
     /// Returns a number that no other call returns, for this client or another.
-    pub(crate) fn unique(&mut self) -> u64 {
+    pub fn unique(&mut self) -> u64 {
         u64::from(self.number) << 32 | self.count()
     }
 }
 
 impl<S: Service, K: 'static> OperationMix<S, K> {
-    pub(crate) fn new() -> Self {
+    /// A mix without operations.
+    #[expect(clippy::new_without_default, reason = "it only starts a chain of calls")]
+    pub fn new() -> Self {
         OperationMix { choices: Vec::new(), keep: |_, _| None }
     }
 
     /// Adds an operation that is chosen with probability `share` if no earlier one applies.
-    pub(crate) fn share(
+    pub fn share(
         self,
         share: Chance,
         target: Target,
@@ -67,7 +75,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
     }
 
     /// Like [`Self::share`], but the operation consumes a random value from `kept`.
-    pub(crate) fn share_of_kept(
+    pub fn share_of_kept(
         self,
         share: Chance,
         target: Target,
@@ -84,7 +92,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
     }
 
     /// Adds the fallback operation.
-    pub(crate) fn rest(
+    pub fn rest(
         self,
         target: Target,
         make: impl Fn(&mut ClientState<'_, S, K>) -> S::Op + 'static,
@@ -102,12 +110,12 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
     }
 
     /// Calls `keep` on each successful operation and stores the returned value in `kept`.
-    pub(crate) fn keep(self, keep: fn(&S::Op, &S::Ret) -> Option<K>) -> Self {
+    pub fn keep(self, keep: fn(&S::Op, &S::Ret) -> Option<K>) -> Self {
         OperationMix { keep, ..self }
     }
 
     /// A group of clients that choose from these operations.
-    pub(crate) fn plan(self, clients: u32, config: ClientConfig) -> WorkloadPlan<S> {
+    pub fn plan(self, clients: u32, config: ClientConfig) -> WorkloadPlan<S> {
         let mix = Rc::new(self);
         WorkloadPlan::new(clients, config, move |_| {
             Box::new(MixClient { mix: mix.clone(), count: 0, kept: Vec::new() })
@@ -141,8 +149,48 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
     }
 }
 
+/// Like [`options!`](crate::options!), but adds the options `clients`, `rate` and `timeout`, and a
+/// method `plan` that runs an [`OperationMix`] with them. See
+/// [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
+#[macro_export]
+macro_rules! workload_options {
+    (
+        $(#[$about:meta])*
+        $vis:vis struct $name:ident(clients = $clients:literal, timeout_secs = $timeout:literal) {
+            $($fields:tt)*
+        }
+    ) => {
+        $crate::options! {
+            $(#[$about])*
+            $vis struct $name {
+                /// The number of clients.
+                #[range("1..1000000", usual = "1..1000")]
+                $vis clients: u32 = $clients,
+                /// The rate of operations, summed over all clients.
+                #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+                $vis rate: $crate::units::Rate =
+                    $crate::units::Rate { count: 10, per: $crate::units::Nanos::from_secs(1) },
+                /// The client timeout for one operation.
+                #[range("1ns..1000h", usual = "50ms..10min")]
+                $vis timeout: $crate::units::Nanos = $crate::units::Nanos::from_secs($timeout),
+                $($fields)*
+            }
+        }
+
+        impl $name {
+            fn plan<S: $crate::Tested, K: 'static>(
+                &self,
+                mix: $crate::OperationMix<S, K>,
+            ) -> $crate::WorkloadPlan<S> {
+                let config = $crate::client_config(self.clients, Some(self.rate), self.timeout);
+                mix.plan(self.clients, config)
+            }
+        }
+    };
+}
+
 /// The settings for `clients` that share `rate`. Without a rate, they run in a closed loop.
-pub(crate) fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
+pub fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
     let interval = rate.map(|rate| rate.interval(clients));
     ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() }
 }

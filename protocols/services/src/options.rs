@@ -7,10 +7,16 @@ use serde_json::json;
 /// A JSON schema of options, made by [`options!`](crate::options!). The default allows anything.
 pub type Schema = serde_json::Value;
 
+/// A struct that [`options!`](crate::options!) declared.
+pub trait Options: serde::de::DeserializeOwned + 'static {
+    /// Returns its schema.
+    const SCHEMA: fn() -> Schema;
+}
+
 /// Declares the options of a protocol or a workload: a struct, its `Default`, and its `schema()`.
 ///
-/// Pass `schema` to [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) or to a
-/// [`WorkloadKind`](crate::WorkloadKind). A value outside its range is then rejected, and `check`
+/// Pass `schema` to [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) in a protocol. A workload needs
+/// no such step. A value outside its range is then rejected, and `check`
 /// warns about a value outside `usual`. Ranges are inclusive.
 ///
 /// ```
@@ -52,6 +58,14 @@ macro_rules! options {
             fn default() -> Self {
                 $name { $($field: $default,)* }
             }
+        }
+
+        impl $(<$param: Default + serde::Serialize>)? $crate::options::Options
+            for $name $(<$param>)?
+        where
+            Self: serde::de::DeserializeOwned + 'static,
+        {
+            const SCHEMA: fn() -> $crate::options::Schema = Self::schema;
         }
 
         impl $(<$param: Default + serde::Serialize>)? $name $(<$param>)? {

@@ -5,7 +5,7 @@
 macro_rules! bugs {
     ($($bug:ident = $name:literal breaks $property:literal {
         about: $about:literal,
-        source: $source:literal,
+        $(source: $source:literal,)?
     })*) => {
         /// A planted bug. Search for a variant's name to find the faulty code.
         #[derive(
@@ -25,6 +25,7 @@ macro_rules! bugs {
             )*
         }
 
+        #[allow(dead_code)]
         impl Bug {
             /// Every bug, in the order of `BUGS`.
             pub const ALL: &[Bug] = &[$(Bug::$bug),*];
@@ -37,7 +38,12 @@ macro_rules! bugs {
 
         /// The name, description, violated property and source of each bug.
         pub const BUGS: &[$crate::Bug] = &[$(
-            $crate::Bug { name: $name, about: $about, property: $property, source: $source },
+            $crate::Bug {
+                name: $name,
+                about: $about,
+                property: $property,
+                source: concat!($($source)?),
+            },
         )*];
     };
 }

@@ -17,7 +17,7 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     /// The name in scenario files, in kebab case.
     const NAME: &'static str;
     /// A one-line description.
-    const ABOUT: &'static str;
+    const ABOUT: &'static str = "";
 
     /// The schema of `params`. Use `Params::schema` if [`options!`](crate::options!) declares them.
     /// By default, no ranges are checked.
@@ -27,7 +27,9 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
 
     /// The properties that must hold at all times. If one event violates several, they are reported
     /// in this order.
-    fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>>;
+    fn invariants(_params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
+        Vec::new()
+    }
 
     /// The states that a run is expected to reach.
     fn milestones() -> Vec<Milestone<Self>> {
@@ -72,12 +74,6 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         &[]
     }
 
-    /// The planted bug, if `params` plants one.
-    fn planted(params: &Self::Params) -> Option<&'static str> {
-        let _ = params;
-        None
-    }
-
     /// Picks a random *core*: a set of hosts that can make progress even if all others fail.
     /// `hosts` lists each host with its role. Returns `None` if the protocol defines no cores.
     fn core(params: &Self::Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
@@ -108,8 +104,10 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         Ok(())
     }
 
-    /// The faults that the protocol tolerates.
-    fn tolerance(params: &Self::Params, hosts: usize) -> Tolerance;
+    /// The faults that the protocol tolerates. By default all hosts may crash, but keep their disks.
+    fn tolerance(_params: &Self::Params, hosts: usize) -> Tolerance {
+        Tolerance { crashes: hosts, ..Tolerance::default() }
+    }
 
     /// The ranges on the disk of `host` in which the protocol is sure to detect one flipped bit.
     /// Within the contract, bit rot is limited to one bit per range. `None` allows rot anywhere.
@@ -146,7 +144,10 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
 
     /// The time in which every client must complete its final operations, counted from the end of
     /// [`Protocol::convergence_bound`]. Most services have one final operation per host.
-    fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration;
+    /// The default is 5 s.
+    fn liveness_bound(_params: &Self::Params, _hosts: usize) -> Duration {
+        Duration::from_secs(5)
+    }
 }
 
 /// A named rule that picks hosts by their state.

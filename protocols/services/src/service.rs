@@ -11,12 +11,13 @@ use serde_json::Value;
 
 use crate::history::checkable;
 use crate::measure::Measure;
-use crate::options::Schema;
+use crate::mix::{ClientState, OperationMix};
+use crate::options::{Options, Schema};
 
 /// A service with the workloads and checks that scenarios need to test it.
 pub trait Tested: Service + Sized {
     /// A one-line description.
-    const ABOUT: &'static str;
+    const ABOUT: &'static str = "";
 
     /// The type-erased service, for the registry. If several crates use the service, override this
     /// with the same body. Its checkers are then compiled only once, in the defining crate.
@@ -54,10 +55,10 @@ pub trait Tested: Service + Sized {
         checkable::<Self>(records).to_json_lines()
     }
 
-    /// Parses an operation from a script (`"submit": {"op": 20}`).
+    /// Parses an operation from a script (`"submit": {"op": 20}`). By default it has the JSON
+    /// form that serde gives it.
     fn parse_op(value: &Value) -> Result<Self::Op, OptionsError> {
-        let _ = value;
-        Err(OptionsError::new("", format!("the service `{}` takes no operations", Self::NAME)))
+        parse_options(value)
     }
 
     /// The hosts that an operation refers to, so that validation can check that they exist.
@@ -87,6 +88,10 @@ pub trait Tested: Service + Sized {
 
 impl Tested for () {
     const ABOUT: &'static str = "no clients";
+
+    fn parse_op(_: &Value) -> Result<Self::Op, OptionsError> {
+        Err(OptionsError::new("", "the service `none` takes no operations"))
+    }
 }
 
 /// A workload that scenario files can name.
@@ -98,7 +103,66 @@ pub struct WorkloadKind<S: Service> {
     /// The schema of its options; `Schema::default` if they have no ranges.
     pub options: fn() -> Schema,
     /// Builds the workload from its options. Their ranges have already been checked.
-    pub build: fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>,
+    pub build: BuildFn<S>,
+}
+
+type BuildFn<S> = Box<dyn Fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>>;
+type JudgeFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Verdict>;
+
+crate::workload_options! {
+    /// The options of [`WorkloadKind::from_fn`].
+    struct BasicOptions(clients = 3, timeout_secs = 1) {}
+}
+
+impl<S: Tested> WorkloadKind<S> {
+    /// A workload in which `next` chooses each operation of a client. Its options are `clients` (3),
+    /// `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
+    ///
+    /// ```
+    /// # use seedbed_checkers::CounterOp;
+    /// # use seedbed_services::{Counter, WorkloadKind};
+    /// # use seedbed_sim::Target;
+    /// WorkloadKind::<Counter>::from_fn("mixed", "reads and additions", Target::Any, |client| {
+    ///     if client.rng.below(2) == 0 { CounterOp::Read } else { CounterOp::Add(1) }
+    /// });
+    /// ```
+    pub fn from_fn(
+        name: &'static str,
+        about: &'static str,
+        target: Target,
+        next: fn(&mut ClientState<'_, S>) -> S::Op,
+    ) -> Self {
+        Self::new(name, about, move |options: BasicOptions| {
+            Ok(options.plan(OperationMix::new().rest(target, next)))
+        })
+    }
+
+    /// A workload with options of its own.
+    ///
+    /// ```
+    /// # use seedbed_checkers::CounterOp;
+    /// # use seedbed_services::{Counter, OperationMix, WorkloadKind, workload_options};
+    /// # use seedbed_sim::Target;
+    /// workload_options! {
+    ///     struct Steps(clients = 2, timeout_secs = 1) {
+    ///         /// The amount of each addition.
+    ///         #[range("1..1000", usual = "1..10")]
+    ///         by: i64 = 1,
+    ///     }
+    /// }
+    /// WorkloadKind::new("steps", "equal additions", |options: Steps| {
+    ///     let add = CounterOp::Add(options.by);
+    ///     Ok(options.plan(OperationMix::<Counter>::new().rest(Target::Any, move |_| add)))
+    /// });
+    /// ```
+    pub fn new<O: Options>(
+        name: &'static str,
+        about: &'static str,
+        plan: impl Fn(O) -> Result<WorkloadPlan<S>, OptionsError> + 'static,
+    ) -> Self {
+        let build = Box::new(move |options: &Value| plan(parse_options(options)?));
+        WorkloadKind { name, about, options: O::SCHEMA, build }
+    }
 }
 
 /// A group of clients that run the same program.
@@ -135,7 +199,19 @@ pub struct CheckKind<S: Service> {
     /// A one-line description.
     pub about: &'static str,
     /// Judges a history.
-    pub judge: fn(&[HistoryRecord<S>]) -> Verdict,
+    pub judge: JudgeFn<S>,
+}
+
+impl<S: Service> CheckKind<S> {
+    /// A checker of the raw history. [`CheckKind::from_calls`] and [`CheckKind::linearizable`] are
+    /// easier to use.
+    pub fn new(
+        name: &'static str,
+        about: &'static str,
+        judge: impl Fn(&[HistoryRecord<S>]) -> Verdict + 'static,
+    ) -> Self {
+        CheckKind { name, about, judge: Box::new(judge) }
+    }
 }
 
 /// A measure computed from the client history, if the scenario names it.

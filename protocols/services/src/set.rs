@@ -11,13 +11,12 @@ use seedbed_terms::AnyService;
 use serde_json::Value;
 
 use super::finals::{Finals, readings};
-use crate::mix::{OperationMix, client_config};
-use crate::options::options;
+use crate::mix::OperationMix;
 use crate::service::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
-    parse_options,
 };
-use crate::units::{Chance, Nanos, Rate};
+use crate::units::Chance;
+use crate::workload_options;
 
 /// The `set` service.
 #[derive(Debug)]
@@ -39,12 +38,11 @@ impl Tested for Set {
     }
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
-        vec![WorkloadKind {
-            name: "elements",
-            about: "each client adds unique values at random hosts and may remove some",
-            options: Options::schema,
-            build: |options| plan(&parse_options(options)?),
-        }]
+        vec![WorkloadKind::new(
+            "elements",
+            "each client adds unique values at random hosts and may remove some",
+            plan,
+        )]
     }
 
     fn finals(members: &[NodeId]) -> Vec<(SetOp<u64>, Target)> {
@@ -53,26 +51,20 @@ impl Tested for Set {
 
     fn checks() -> Vec<CheckKind<Self>> {
         vec![
-            CheckKind {
-                name: "nothing-lost",
-                about: "every host ends up with all values that were added and not removed",
-                judge: |records| finals(records).nothing_lost(),
-            },
-            CheckKind {
-                name: "nothing-revived",
-                about: "no host ends up with a removed value",
-                judge: |records| finals(records).nothing_revived(),
-            },
-            CheckKind {
-                name: "replicas-equal",
-                about: "all hosts end up with the same values",
-                judge: |records| finals(records).replicas_equal(),
-            },
-            CheckKind {
-                name: "reads-sound",
-                about: "reads return only values that were added",
-                judge: |records| finals(records).nothing_invented(),
-            },
+            CheckKind::new(
+                "nothing-lost",
+                "every host ends up with all values that were added and not removed",
+                |records| finals(records).nothing_lost(),
+            ),
+            CheckKind::new("nothing-revived", "no host ends up with a removed value", |records| {
+                finals(records).nothing_revived()
+            }),
+            CheckKind::new("replicas-equal", "all hosts end up with the same values", |records| {
+                finals(records).replicas_equal()
+            }),
+            CheckKind::new("reads-sound", "reads return only values that were added", |records| {
+                finals(records).nothing_invented()
+            }),
         ]
     }
 
@@ -92,30 +84,20 @@ fn finals(records: &[HistoryRecord<Set>]) -> Finals {
     Finals::of::<Set>(records, SetOp::clone, SetRet::clone)
 }
 
-options! {
+workload_options! {
     /// The options of the workload `elements`.
-    struct Options {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        clients: u32 = 3,
-        /// The rate of operations, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+    struct Options(clients = 3, timeout_secs = 1) {
         /// The share of operations that remove one of the client's own values. A grow-only set
         /// rejects them.
         #[range("0%..100%", usual = "0%..100%")]
         removals: Chance = Chance::NEVER,
-        /// The client timeout for one operation.
-        #[range("1ns..1000h", usual = "50ms..10min")]
-        timeout: Nanos = Nanos::from_secs(1),
     }
 }
 
-fn plan(options: &Options) -> Result<WorkloadPlan<Set>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout);
+fn plan(options: Options) -> Result<WorkloadPlan<Set>, OptionsError> {
     let mix = OperationMix::new()
         .share_of_kept(options.removals, Target::Any, SetOp::Remove)
         .rest(Target::Any, |client| SetOp::Add(client.unique()))
         .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None });
-    Ok(mix.plan(options.clients, config))
+    Ok(options.plan(mix))
 }

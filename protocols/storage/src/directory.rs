@@ -28,7 +28,7 @@ use seedbed_services::journal;
 use seedbed_services::options::options;
 use seedbed_services::protocol::{HostInfo, InitialFile, Protocol, Schema};
 use seedbed_services::units::Nanos;
-use seedbed_services::{Content, InputFile, Tolerance};
+use seedbed_services::{Content, InputFile};
 
 /// The path prefix of the files on the server's disk.
 const FILES: &str = "files/";
@@ -340,10 +340,6 @@ impl Protocol for Directory {
     const OPTIONS: fn() -> Schema = Params::schema;
     const TAKES_INPUTS: bool = true;
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        Vec::new()
-    }
-
     fn deliver(_: &Params, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
         let image = |file: &InputFile| {
             let path = path_of(&[INPUT, &file.name].concat());
@@ -354,11 +350,6 @@ impl Protocol for Directory {
 
     fn outputs(world: &View<'_, Self>) -> Vec<(String, Vec<u8>)> {
         files::outputs(world)
-    }
-
-    /// Any host may crash, as long as its disk survives.
-    fn tolerance(_: &Params, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, ..Tolerance::default() }
     }
 
     fn liveness_bound(params: &Params, _: usize) -> Duration {

@@ -90,13 +90,13 @@ impl Tested for Numbers {
             name: "adds",
             about: "clients that add numbers",
             options: Default::default,
-            build: |options| {
+            build: Box::new(|options| {
                 let adds: Adds = parse_options(options)?;
                 let wait = Duration::from_millis(20);
                 let program =
                     move |_| -> Box<dyn Workload<Numbers>> { Box::new(Adder { wait, next: 0 }) };
                 Ok(WorkloadPlan::new(adds.clients, ClientConfig::default(), program))
-            },
+            }),
         }]
     }
 

@@ -114,10 +114,6 @@ impl Protocol for Epidemic {
         bugs::BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
     /// State is in memory. A restarted host recovers it through anti-entropy, if enabled.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)

@@ -92,10 +92,6 @@ impl Protocol for Plumtree {
         bugs::BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
     /// State is in memory. A restarted host recovers it from its peers.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)

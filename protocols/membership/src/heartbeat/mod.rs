@@ -75,10 +75,6 @@ impl Protocol for Heartbeat {
         bugs::BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
     /// State is in memory. A restarted member rejoins.
     fn tolerance(_: &Params, hosts: usize) -> Tolerance {
         Tolerance::of_memory(hosts)

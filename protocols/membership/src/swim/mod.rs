@@ -138,10 +138,6 @@ impl Protocol for Swim {
         bugs::BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
     fn check_params(params: &Params) -> Result<(), OptionsError> {
         if params.ping_timeout >= params.period {
             let message = format!(

@@ -92,10 +92,6 @@ impl Protocol for Kv {
         BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name).or_else(|| Raft::planted(&params.raft))
-    }
-
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         Raft::tolerance(&params.raft, hosts)
     }

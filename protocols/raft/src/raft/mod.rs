@@ -218,10 +218,6 @@ impl Protocol for Raft {
         BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
     /// A majority must be up, and disks must keep synced data. A committed entry may be on a bare
     /// majority, so a host that silently loses it may elect a leader without it. Detected
     /// corruption is tolerated like a crash, because the host stays down. Safety depends on clocks

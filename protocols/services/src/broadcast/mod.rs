@@ -22,13 +22,12 @@ pub use invariants::delivered_once;
 
 use super::finals::{Finals, readings};
 use crate::measure::Measure;
-use crate::mix::{OperationMix, client_config};
-use crate::options::options;
+use crate::mix::OperationMix;
 use crate::service::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Tested, WorkloadKind, WorkloadPlan,
-    parse_options,
 };
-use crate::units::{Chance, Nanos, Rate};
+use crate::units::Chance;
+use crate::workload_options;
 
 /// The `broadcast` service.
 #[derive(Debug)]
@@ -76,12 +75,11 @@ impl Tested for Broadcast {
     }
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
-        vec![WorkloadKind {
-            name: "broadcast",
-            about: "each client publishes unique values at random hosts",
-            options: Options::schema,
-            build: |options| plan(&parse_options(options)?),
-        }]
+        vec![WorkloadKind::new(
+            "broadcast",
+            "each client publishes unique values at random hosts",
+            plan,
+        )]
     }
 
     fn finals(members: &[NodeId]) -> Vec<(BroadcastOp, Target)> {
@@ -90,21 +88,19 @@ impl Tested for Broadcast {
 
     fn checks() -> Vec<CheckKind<Self>> {
         vec![
-            CheckKind {
-                name: "reads-sound",
-                about: "reads return only published values",
-                judge: |records| finals(records).nothing_invented(),
-            },
-            CheckKind {
-                name: "nothing-lost",
-                about: "every host ends up with all values that were published and not withdrawn",
-                judge: |records| finals(records).nothing_lost(),
-            },
-            CheckKind {
-                name: "nothing-revived",
-                about: "no host ends up with a withdrawn value",
-                judge: |records| finals(records).nothing_revived(),
-            },
+            CheckKind::new("reads-sound", "reads return only published values", |records| {
+                finals(records).nothing_invented()
+            }),
+            CheckKind::new(
+                "nothing-lost",
+                "every host ends up with all values that were published and not withdrawn",
+                |records| finals(records).nothing_lost(),
+            ),
+            CheckKind::new(
+                "nothing-revived",
+                "no host ends up with a withdrawn value",
+                |records| finals(records).nothing_revived(),
+            ),
         ]
     }
 
@@ -140,35 +136,25 @@ impl Tested for Broadcast {
     }
 }
 
-options! {
+workload_options! {
     /// The options of the workload `broadcast`.
-    pub struct Options {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        pub clients: u32 = 4,
-        /// The rate of operations, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        pub rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+    pub struct Options(clients = 4, timeout_secs = 1) {
         /// The share of operations that read a host's values.
         #[range("0%..100%", usual = "0%..100%")]
         pub reads: Chance = Chance::NEVER,
         /// The share of the remaining operations that withdraw one of the client's own values.
         #[range("0%..100%", usual = "0%..100%")]
         pub withdrawals: Chance = Chance::NEVER,
-        /// The client timeout for one operation.
-        #[range("1ns..1000h", usual = "50ms..10min")]
-        pub timeout: Nanos = Nanos::from_secs(1),
     }
 }
 
-fn plan(options: &Options) -> Result<WorkloadPlan<Broadcast>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout);
+fn plan(options: Options) -> Result<WorkloadPlan<Broadcast>, OptionsError> {
     let mix = OperationMix::new()
         .share(options.reads, Target::Any, |_| BroadcastOp::Read)
         .share_of_kept(options.withdrawals, Target::Any, BroadcastOp::Withdraw)
         .rest(Target::Any, |client| BroadcastOp::Publish(client.unique()))
         .keep(|op, _| if let BroadcastOp::Publish(value) = op { Some(*value) } else { None });
-    Ok(mix.plan(options.clients, config))
+    Ok(options.plan(mix))
 }
 
 impl fmt::Display for BroadcastOp {

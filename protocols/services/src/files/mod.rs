@@ -210,26 +210,26 @@ impl Tested for Files {
 
     fn checks() -> Vec<CheckKind<Self>> {
         vec![
-            CheckKind {
-                name: "appends-kept",
-                about: "final reads find every acknowledged record at its returned offset",
-                judge: checks::appends_kept,
-            },
-            CheckKind {
-                name: "writes-kept",
-                about: "final reads find the last write in every region",
-                judge: checks::writes_kept,
-            },
-            CheckKind {
-                name: "names-kept",
-                about: "the final listing has exactly the files that were created and not removed",
-                judge: checks::names_kept,
-            },
-            CheckKind {
-                name: "records-sound",
-                about: "reads return only records that were appended",
-                judge: checks::records_sound,
-            },
+            CheckKind::new(
+                "appends-kept",
+                "final reads find every acknowledged record at its returned offset",
+                checks::appends_kept,
+            ),
+            CheckKind::new(
+                "writes-kept",
+                "final reads find the last write in every region",
+                checks::writes_kept,
+            ),
+            CheckKind::new(
+                "names-kept",
+                "the final listing has exactly the files that were created and not removed",
+                checks::names_kept,
+            ),
+            CheckKind::new(
+                "records-sound",
+                "reads return only records that were appended",
+                checks::records_sound,
+            ),
         ]
     }
 

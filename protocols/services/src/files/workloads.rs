@@ -7,8 +7,9 @@ use super::{FileOp, FileRet, Files};
 use crate::Content;
 use crate::mix::{OperationMix, client_config};
 use crate::options::options;
-use crate::service::{OptionsError, WorkloadKind, WorkloadPlan, parse_options};
-use crate::units::{Chance, Nanos, Rate, Size};
+use crate::service::{OptionsError, WorkloadKind, WorkloadPlan};
+use crate::units::{Chance, Nanos, Size};
+use crate::workload_options;
 
 /// The file that all clients append to.
 pub(super) const LOG: &str = "log";
@@ -19,30 +20,22 @@ pub(super) const NAMES: &str = "names/";
 
 pub(super) fn all() -> Vec<WorkloadKind<Files>> {
     vec![
-        WorkloadKind {
-            name: "appends",
-            about: "clients append records to one shared file and may read it",
-            options: Appends::schema,
-            build: |options| appends(parse_options(options)?),
-        },
-        WorkloadKind {
-            name: "writes",
-            about: "each client repeatedly overwrites its own region of one file",
-            options: Writes::schema,
-            build: |options| writes(parse_options(options)?),
-        },
-        WorkloadKind {
-            name: "names",
-            about: "clients create, copy, rename and remove files",
-            options: Names::schema,
-            build: |options| names(parse_options(options)?),
-        },
-        WorkloadKind {
-            name: "streams",
-            about: "each client reads, writes or appends at full speed; the data is not checked",
-            options: Streams::schema,
-            build: |options| streams(parse_options(options)?),
-        },
+        WorkloadKind::new(
+            "appends",
+            "clients append records to one shared file and may read it",
+            appends,
+        ),
+        WorkloadKind::new(
+            "writes",
+            "each client repeatedly overwrites its own region of one file",
+            writes,
+        ),
+        WorkloadKind::new("names", "clients create, copy, rename and remove files", names),
+        WorkloadKind::new(
+            "streams",
+            "each client reads, writes or appends at full speed; the data is not checked",
+            streams,
+        ),
     ]
 }
 
@@ -53,58 +46,30 @@ pub(super) fn finals() -> Vec<(FileOp, Target)> {
     ops.map(|op| (op, Target::Any)).to_vec()
 }
 
-options! {
+workload_options! {
     /// The options of the workload `appends`.
-    struct Appends {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        clients: u32 = 3,
-        /// The rate of operations, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+    struct Appends(clients = 3, timeout_secs = 2) {
         /// The size of a record.
         #[range("24B..1MiB", usual = "24B..64KiB")]
         record: Size = Size(100),
         /// The share of operations that read the file.
         #[range("0%..100%", usual = "0%..100%")]
         reads: Chance = Chance::NEVER,
-        /// The client timeout for one operation.
-        #[range("1ns..1000h", usual = "50ms..10min")]
-        timeout: Nanos = Nanos::from_secs(2),
     }
 }
 
-options! {
+workload_options! {
     /// The options of the workload `writes`.
-    struct Writes {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        clients: u32 = 3,
-        /// The rate of operations, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
+    struct Writes(clients = 3, timeout_secs = 2) {
         /// The size of each client's region.
         #[range("24B..1MiB", usual = "24B..64KiB")]
         region: Size = Size(100),
-        /// The client timeout for one operation.
-        #[range("1ns..1000h", usual = "50ms..10min")]
-        timeout: Nanos = Nanos::from_secs(2),
     }
 }
 
-options! {
+workload_options! {
     /// The options of the workload `names`.
-    struct Names {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        clients: u32 = 3,
-        /// The rate of operations, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-        /// The client timeout for one operation.
-        #[range("1ns..1000h", usual = "50ms..10min")]
-        timeout: Nanos = Nanos::from_secs(2),
-    }
+    struct Names(clients = 3, timeout_secs = 2) {}
 }
 
 options! {
@@ -145,28 +110,25 @@ enum StreamMode {
 }
 
 fn appends(options: Appends) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let size = options.record.0;
     let mix = OperationMix::<Files>::new()
         .share(options.reads, Target::Any, |_| FileOp::Read(LOG.to_owned(), 0, u64::MAX))
         .rest(Target::Any, move |client| {
             FileOp::Append(LOG.to_owned(), line(client.number, client.count(), size))
         });
-    Ok(mix.plan(options.clients, config))
+    Ok(options.plan(mix))
 }
 
 fn writes(options: Writes) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let size = options.region.0;
     let mix = OperationMix::<Files>::new().rest(Target::Leader, move |client| {
         let content = line(client.number, client.count(), size);
         FileOp::Write(REGIONS.to_owned(), u64::from(client.number) * size, content)
     });
-    Ok(mix.plan(options.clients, config))
+    Ok(options.plan(mix))
 }
 
 fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
-    let config = client_config(options.clients, Some(options.rate), options.timeout);
     let mix = OperationMix::<Files, String>::new()
         .rest(Target::Any, |client| {
             let fresh = format!("{NAMES}c{}.{}", client.number + 1, client.count());
@@ -189,7 +151,7 @@ fn names(options: Names) -> Result<WorkloadPlan<Files>, OptionsError> {
             ) => Some(name.clone()),
             _ => None,
         });
-    Ok(mix.plan(options.clients, config))
+    Ok(options.plan(mix))
 }
 
 fn streams(options: Streams) -> Result<WorkloadPlan<Files>, OptionsError> {

@@ -12,26 +12,19 @@ use super::{Kv, KvOp, KvRet, Text};
 use crate::history::translated;
 use crate::mix::{OperationMix, client_config, eight_attempts};
 use crate::options::options;
-use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, WorkloadKind, WorkloadPlan, parse_options,
-};
+use crate::service::{CheckKind, HistoryRecord, OptionsError, WorkloadKind, WorkloadPlan};
 use crate::units::{Nanos, Rate};
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
-    WorkloadKind {
-        name: "bank",
-        about: "clients transfer money between accounts and read all balances",
-        options: BankOptions::schema,
-        build: |options| parse_options::<BankOptions>(options)?.plan(),
-    }
+    WorkloadKind::new(
+        "bank",
+        "clients transfer money between accounts and read all balances",
+        |options: BankOptions| options.plan(),
+    )
 }
 
 pub(super) fn check() -> CheckKind<Kv> {
-    CheckKind {
-        name: "bank",
-        about: "every read of all accounts finds the same total",
-        judge: total_is_kept,
-    }
+    CheckKind::new("bank", "every read of all accounts finds the same total", total_is_kept)
 }
 
 options! {

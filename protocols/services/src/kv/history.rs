@@ -17,10 +17,10 @@ use crate::service::{CheckKind, HistoryRecord};
 const READERS_FROM: u32 = 1 << 24;
 
 pub(super) fn linearizable() -> CheckKind<Kv> {
-    CheckKind {
-        name: seedbed_checkers::linearizable::NAME,
-        about: "each key behaves like a single copy that executes one operation at a time",
-        judge: |records| {
+    CheckKind::new(
+        seedbed_checkers::linearizable::NAME,
+        "each key behaves like a single copy that executes one operation at a time",
+        |records| {
             let keys = KeyUsage::of(records);
             let mut verdict = keys.not_judged();
             if !keys.versioned.is_empty() {
@@ -31,19 +31,19 @@ pub(super) fn linearizable() -> CheckKind<Kv> {
             let plain = of_keys(records, &keys, ReadAllSplit::Concurrent);
             judge::linearizable_kv(&plain, Budget::default()).merge(verdict)
         },
-    }
+    )
 }
 
 pub(super) fn sessions() -> CheckKind<Kv> {
-    CheckKind {
-        name: "sessions",
-        about: "session guarantees hold for get, put and delete, such as read-your-writes",
-        judge: |records| {
+    CheckKind::new(
+        "sessions",
+        "session guarantees hold for get, put and delete, such as read-your-writes",
+        |records| {
             let keys = KeyUsage::of(records);
             let history = of_keys(records, &keys, ReadAllSplit::Sequential);
             judge::session_guarantees(&history, Budget::default()).merge(keys.not_judged())
         },
-    }
+    )
 }
 
 /// Formats the history for `run --history`, so that `seedbed judge` can read it. Uses the model

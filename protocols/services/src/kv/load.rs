@@ -6,16 +6,15 @@ use serde::{Deserialize, Serialize};
 use super::{Kv, KvOp, KvRet, Text};
 use crate::mix::{ClientState, OperationMix, client_config, eight_attempts};
 use crate::options::options;
-use crate::service::{OptionsError, WorkloadKind, WorkloadPlan, parse_options};
+use crate::service::{OptionsError, WorkloadKind, WorkloadPlan};
 use crate::units::{Nanos, Rate};
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
-    WorkloadKind {
-        name: "kv",
-        about: "clients read and write keys; every written value is unique",
-        options: LoadOptions::schema,
-        build: |options| parse_options::<LoadOptions>(options)?.plan(),
-    }
+    WorkloadKind::new(
+        "kv",
+        "clients read and write keys; every written value is unique",
+        |options: LoadOptions| options.plan(),
+    )
 }
 
 options! {

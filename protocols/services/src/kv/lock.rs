@@ -16,28 +16,21 @@ use super::{Kv, KvOp, KvRet, Text};
 use crate::history::translated;
 use crate::mix::{client_config, eight_attempts};
 use crate::options::options;
-use crate::service::{
-    CheckKind, HistoryRecord, OptionsError, WorkloadKind, WorkloadPlan, parse_options,
-};
+use crate::service::{CheckKind, HistoryRecord, OptionsError, WorkloadKind, WorkloadPlan};
 use crate::units::Nanos;
 
 const LOCK: &str = "lock";
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
-    WorkloadKind {
-        name: "lock",
-        about: "clients acquire a lock, hold it for a while and release it",
-        options: LockOptions::schema,
-        build: |options| parse_options::<LockOptions>(options)?.plan(),
-    }
+    WorkloadKind::new(
+        "lock",
+        "clients acquire a lock, hold it for a while and release it",
+        |options: LockOptions| options.plan(),
+    )
 }
 
 pub(super) fn check() -> CheckKind<Kv> {
-    CheckKind {
-        name: "mutual-exclusion",
-        about: "no two clients hold the lock at the same time",
-        judge: one_holder,
-    }
+    CheckKind::new("mutual-exclusion", "no two clients hold the lock at the same time", one_holder)
 }
 
 options! {

@@ -11,12 +11,11 @@ use crate::service::{OptionsError, WorkloadKind, WorkloadPlan, parse_options};
 use crate::units::{Chance, Nanos, Rate};
 
 pub(super) fn workload() -> WorkloadKind<Log> {
-    WorkloadKind {
-        name: "operator",
-        about: "an operator changes the membership and transfers leadership",
-        options: Options::schema,
-        build: |options| parse_options::<Options>(options)?.plan(),
-    }
+    WorkloadKind::new(
+        "operator",
+        "an operator changes the membership and transfers leadership",
+        |options: Options| options.plan(),
+    )
 }
 
 options! {

@@ -181,11 +181,11 @@ impl Tested for Membership {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind {
-            name: "rolls-agree",
-            about: "final member lists match the active members and mark no departed host dead",
-            judge: rolls_agree,
-        }]
+        vec![CheckKind::new(
+            "rolls-agree",
+            "final member lists match the active members and mark no departed host dead",
+            rolls_agree,
+        )]
     }
 
     fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {

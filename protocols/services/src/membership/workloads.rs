@@ -7,30 +7,26 @@ use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, Target, Workload};
 use super::{Membership, MembershipOp, MembershipRet};
 use crate::mix::{OperationMix, client_config};
 use crate::options::options;
-use crate::service::{WorkloadKind, WorkloadPlan, parse_options};
+use crate::service::{WorkloadKind, WorkloadPlan};
 use crate::units::{Nanos, Rate};
 
 pub(super) fn readers() -> WorkloadKind<Membership> {
-    WorkloadKind {
-        name: "readers",
-        about: "each client reads the member lists of random hosts",
-        options: Readers::schema,
-        build: |options| {
-            let options: Readers = parse_options(options)?;
+    WorkloadKind::new(
+        "readers",
+        "each client reads the member lists of random hosts",
+        |options: Readers| {
             let config = client_config(options.clients, Some(options.rate), Nanos::from_secs(1));
             let mix = OperationMix::<Membership>::new();
             Ok(mix.rest(Target::Any, |_| MembershipOp::Members).plan(options.clients, config))
         },
-    }
+    )
 }
 
 pub(super) fn churn() -> WorkloadKind<Membership> {
-    WorkloadKind {
-        name: "churn",
-        about: "each client asks a random host to leave, and later to rejoin",
-        options: Churn::schema,
-        build: |options| {
-            let options: Churn = parse_options(options)?;
+    WorkloadKind::new(
+        "churn",
+        "each client asks a random host to leave, and later to rejoin",
+        |options: Churn| {
             let config = client_config(options.clients, None, Nanos::from_secs(1));
             let (away, between) = (options.away.duration(), options.between.duration());
             let plan = WorkloadPlan::new(options.clients, config, move |_| {
@@ -42,7 +38,7 @@ pub(super) fn churn() -> WorkloadKind<Membership> {
             };
             Ok(WorkloadPlan { cleanup, ..plan })
         },
-    }
+    )
 }
 
 options! {

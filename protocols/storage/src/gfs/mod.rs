@@ -142,10 +142,6 @@ impl Protocol for Gfs {
         BUGS
     }
 
-    fn planted(params: &Params) -> Option<&'static str> {
-        params.bug.map(Bug::name)
-    }
-
     /// Splits the input files into chunks and places them as the master would.
     fn deliver(params: &Params, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
         let part = |it: &&HostInfo<'_>| params.role_kind(it.role);

@@ -166,10 +166,6 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         BUGS
     }
 
-    fn planted(params: &Self::Params) -> Option<&'static str> {
-        params.bug.map(Bug::name).or_else(|| F::planted(&params.files))
-    }
-
     fn deliver(
         params: &Self::Params,
         inputs: &[InputFile],

@@ -1,0 +1,225 @@
+//! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
+
+use std::collections::BTreeSet;
+use std::env;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::run::RunOptions;
+use seedbed_scenarios::sweep::{
+    Runner, SeedRange, Seeds, Shard, Strategy, SweepOptions, SweepOutcome, SweepPlan,
+    SweepSettings, WrittenFailure, header_of, run_sweep,
+};
+use seedbed_scenarios::threads::parallel_for;
+use serde_json::{Value, json};
+
+use crate::commands::{cores, sweep_text};
+use crate::console::{entropy, escape};
+use crate::pages::{has_page, write_page};
+use crate::progress::Reporter;
+use crate::signals::STOP;
+use crate::text::{push_field, replay_command, shell_path};
+use crate::{CommandError, Console, Exit, Laboratory, panics};
+
+/// The variable that overrides the seeds of all tests.
+const SEEDS: &str = "SEEDBED_SEEDS";
+
+/// The scenario of a test. Paths and JSON values convert into it.
+#[derive(Clone, Debug)]
+pub enum ScenarioSource {
+    /// A scenario file.
+    File(PathBuf),
+    /// The content of a scenario file.
+    Value(Value),
+}
+
+impl From<&str> for ScenarioSource {
+    fn from(path: &str) -> Self {
+        ScenarioSource::File(path.into())
+    }
+}
+
+impl From<PathBuf> for ScenarioSource {
+    fn from(path: PathBuf) -> Self {
+        ScenarioSource::File(path)
+    }
+}
+
+impl From<Value> for ScenarioSource {
+    fn from(value: Value) -> Self {
+        ScenarioSource::Value(value)
+    }
+}
+
+/// A sweep of one protocol in one scenario.
+#[derive(Debug)]
+pub struct TestSweep {
+    /// The protocols that the scenario may name.
+    pub registry: Registry,
+    /// The commit that seedbed was built from.
+    pub commit: &'static str,
+    /// The name of the protocol under test.
+    pub protocol: &'static str,
+    /// The scenario.
+    pub scenario: ScenarioSource,
+    /// Overrides in the form `path=value`.
+    pub settings: Vec<String>,
+    /// The number of seeds, if it differs from the scenario's.
+    pub seeds: Option<u64>,
+}
+
+impl TestSweep {
+    /// Runs all seeds.
+    ///
+    /// # Errors
+    /// Returns the message of the test's panic if the sweep fails.
+    pub fn expect_pass(&self) -> Result<(), String> {
+        let (laboratory, plan) = self.plan().map_err(CommandError::into_text)?;
+        let console = Console::quiet(format!("{} --", cargo("run")));
+        let outcome = sweep(&laboratory, &console, &plan).map_err(CommandError::into_text)?;
+        let mut text = String::new();
+        for broken in &outcome.broken {
+            text += &sweep_text::broken(&plan.units[broken.unit], broken);
+        }
+        if text.is_empty()
+            && sweep_text::exit_of(&outcome.judgements, &outcome.summary) == Exit::Success
+        {
+            return Ok(());
+        }
+        for group in &outcome.summary.signatures {
+            let written = sweep_text::representative(&plan, &outcome, &group.signature);
+            text.extend(written.map(|written| describe(&laboratory, &console, written)));
+        }
+        for finding in outcome.judgements.iter().flat_map(|judgement| &judgement.findings) {
+            text += &format!("{}: {}\n", plan.units[0].scenario.name, finding.text);
+        }
+        Err(escape(&text).to_string())
+    }
+
+    /// Runs seeds until one violates `property`. It writes no files.
+    ///
+    /// # Errors
+    /// Returns the message of the test's panic if no seed does.
+    pub fn expect_violation(&self, property: &str) -> Result<(), String> {
+        let (laboratory, plan) = self.plan().map_err(CommandError::into_text)?;
+        let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
+        let seen = Mutex::new((false, BTreeSet::new()));
+        parallel_for(cores(), seeds.len(), &|index| {
+            let record =
+                laboratory.run(&plan.units[0], seeds[index], &RunOptions::default()).record;
+            let (is_found, others) = &mut *seen.lock().expect("no thread panics here");
+            *is_found |= record.violates(property);
+            others.extend(record.property.clone().filter(|other| record.violates(other)));
+            !*is_found
+        });
+        let (false, others) = seen.into_inner().unwrap_or_default() else { return Ok(()) };
+        let others: String = others.iter().map(|it| format!("; some violate `{it}`")).collect();
+        Err(format!("none of {} seeds violates `{property}`{others}", seeds.len()))
+    }
+
+    fn plan(&self) -> Result<(Laboratory, SweepPlan), CommandError> {
+        panics::silence_runs();
+        let laboratory = Laboratory::new(self.registry.clone(), self.commit, Vec::new());
+        let mut units = match &self.scenario {
+            ScenarioSource::File(path) => laboratory.load_units(path, &self.settings)?,
+            ScenarioSource::Value(value) => {
+                let mut value = value.clone();
+                if let Some(fields) = value.as_object_mut() {
+                    fields.entry("format_version").or_insert(json!(1));
+                    fields.entry("name").or_insert(json!(self.protocol));
+                    fields.entry("protocol").or_insert(json!(self.protocol));
+                }
+                laboratory.units_of_value(Path::new("scenario in code"), &value, &self.settings)?
+            }
+        };
+        units.retain(|unit| unit.protocol == self.protocol);
+        let invalid = |message: String| CommandError::new(Exit::CommandLine, message);
+        if units.is_empty() {
+            return Err(invalid(format!("the scenario's `protocol` must be `{}`", self.protocol)));
+        }
+        let chosen = env::var(SEEDS).ok().map(|text| SeedRange::parse(&text)).transpose();
+        let chosen = chosen.map_err(|error| invalid(format!("{SEEDS}: {error}")))?;
+        let seeds = match chosen.or(self.seeds.map(SeedRange::Count)) {
+            None => Seeds::Own { from: 0 },
+            Some(SeedRange::Count(count)) => Seeds::Range { from: 0, count },
+            Some(SeedRange::Span { from, until }) => Seeds::Range { from, count: until - from },
+            Some(SeedRange::Random(count)) => Seeds::Random { base: entropy(), count },
+        };
+        let plan = SweepPlan::new(units, seeds, Shard::WHOLE);
+        if plan.total == Some(0) {
+            return Err(invalid("the number of seeds must be at least 1".to_owned()));
+        }
+        Ok((laboratory, plan))
+    }
+}
+
+fn sweep(
+    laboratory: &Laboratory,
+    console: &Console,
+    plan: &SweepPlan,
+) -> Result<SweepOutcome, CommandError> {
+    let build = laboratory.build()?;
+    let settings = SweepSettings {
+        set: &[],
+        vary: &[],
+        series: None,
+        study: None,
+        strategy: Strategy::Random,
+    };
+    // Tests run in parallel, so each has a folder of its own. The path is absolute, because cargo
+    // may have been called from another folder.
+    let folder = env::current_dir().unwrap_or_default().join("failures");
+    let options = SweepOptions {
+        jobs: cores(),
+        time_max: None,
+        fail_fast: None,
+        out: None,
+        failures: folder.join(test_name().replace("::", "-")),
+        resume: false,
+        series: None,
+        stop: &STOP,
+        patience: Duration::from_secs(600),
+    };
+    let (header, reporter) = (header_of(plan, &build, &settings), Reporter::new(console, None));
+    Ok(run_sweep(plan, &header, &build, laboratory, &options, &reporter, false)?)
+}
+
+/// Writes the page of a failure. Returns its story in one line, and the commands to repeat it.
+fn describe(laboratory: &Laboratory, console: &Console, written: &WrittenFailure) -> String {
+    let (path, failure) = (&written.path, &written.report.failure);
+    let story =
+        has_page(&written.report).then(|| write_page(laboratory, &console.program, path, failure));
+    let (story, page) = match story {
+        Some(Ok(story)) => {
+            (format!("{}. {}", story.title, story.how), shell_path(&path.with_extension("html")))
+        }
+        Some(Err(error)) => (failure.message.clone(), error.into_text()),
+        None => (failure.message.clone(), String::new()),
+    };
+    let (seed, next) = (failure.seed, failure.seed.saturating_add(1));
+    let mut text = format!("seed {seed} violates {}: {story}\n", failure.property);
+    push_field(&mut text, "page", &page);
+    push_field(&mut text, "replay", &replay_command(console, path));
+    push_field(
+        &mut text,
+        "retest",
+        &format!("{SEEDS}={seed}..{next} {} {}", cargo("test"), test_name()),
+    );
+    text
+}
+
+/// The test harness gives each test's thread the name of the test.
+#[expect(clippy::disallowed_methods, reason = "it only names files; no run sees it")]
+fn test_name() -> String {
+    std::thread::current().name().unwrap_or("test").to_owned()
+}
+
+/// A cargo command for the package and the profile of this test, so that it reuses the build.
+fn cargo(command: &str) -> String {
+    let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
+    let program = env::current_exe().unwrap_or_default();
+    let is_release = program.parent().is_some_and(|folder| folder.ends_with("release/deps"));
+    format!("cargo {command}{package}{}", if is_release { " --release" } else { "" })
+}

@@ -1,0 +1,207 @@
+//! History checkers from closures.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
+use seedbed_checkers::models::Step;
+use seedbed_checkers::{Budget, Explanation, History, Model, Verdict, linearizable};
+use seedbed_sim::{Check, HistoryEvent, OpId, Outcome, Service, SimTime, codec};
+use serde::Serialize;
+
+use crate::history::translated;
+use crate::service::{CheckKind, HistoryRecord};
+
+/// A client operation with its outcome. See [`CheckKind::from_calls`] for an example.
+pub struct Call<S: Service> {
+    /// Its id, such as `c1#7`.
+    pub id: OpId,
+    /// The request.
+    pub op: S::Op,
+    /// The outcome. An operation that timed out or never ended is `Info`: it may take effect at
+    /// any later time, or never.
+    pub outcome: Outcome<S::Ret>,
+    /// The time of the invocation.
+    pub invoked: SimTime,
+    /// The time of the reply. It is `SimTime::MAX` if the outcome is `Info`.
+    pub ended: SimTime,
+    /// Whether it is one of the [final operations](crate::Tested::finals).
+    pub is_final: bool,
+}
+
+impl<S: Service> Call<S> {
+    /// The result, if the operation succeeded.
+    pub fn ret(&self) -> Option<&S::Ret> {
+        if let Outcome::Ok(ret) = &self.outcome { Some(ret) } else { None }
+    }
+
+    /// Whether this operation ended before `other` began.
+    pub fn precedes(&self, other: &Self) -> bool {
+        self.ended < other.invoked
+    }
+}
+
+fn calls<S: Service>(records: &[HistoryRecord<S>]) -> Vec<Call<S>> {
+    let (mut calls, mut indices) = (Vec::<Call<S>>::new(), BTreeMap::new());
+    for record in records {
+        let outcome = match &record.event {
+            HistoryEvent::Invoke { op, .. } => {
+                indices.insert(record.op, calls.len());
+                calls.push(Call {
+                    id: record.op,
+                    op: op.clone(),
+                    outcome: Outcome::Info,
+                    invoked: record.time,
+                    ended: SimTime::MAX,
+                    is_final: record.last,
+                });
+                continue;
+            }
+            HistoryEvent::Ok(ret) => Outcome::Ok(ret.clone()),
+            HistoryEvent::Fail => Outcome::Fail,
+            HistoryEvent::Info => continue,
+        };
+        let call = &mut calls[indices[&record.op]];
+        (call.outcome, call.ended) = (outcome, record.time);
+    }
+    calls
+}
+
+impl<S: Service> CheckKind<S> {
+    /// A checker that reads all operations, in order of invocation. The verdict is unknown if none
+    /// of them succeeded.
+    ///
+    /// Name the operations at fault with [`Broken::item`](seedbed_sim::Broken::item). The story of
+    /// the failure then starts from them.
+    ///
+    /// ```
+    /// # use seedbed_checkers::CounterRet;
+    /// # use seedbed_services::{CheckKind, Counter};
+    /// # use seedbed_sim::{Broken, ensure};
+    /// CheckKind::<Counter>::from_calls("never-negative", "no read is below 0", |calls| {
+    ///     for call in calls {
+    ///         let Some(&CounterRet::Value(sum)) = call.ret() else { continue };
+    ///         ensure(sum >= 0, || Broken::new(format!("a read returned {sum}")).item(call.id))?;
+    ///     }
+    ///     Ok(())
+    /// });
+    /// ```
+    pub fn from_calls(
+        name: &'static str,
+        about: &'static str,
+        check: fn(&[Call<S>]) -> Check,
+    ) -> Self {
+        CheckKind::new(name, about, move |records| {
+            let calls = calls::<S>(records);
+            let Err(broken) = check(&calls) else { return require_success::<S>(name, records) };
+            let history = printable::<S>(records);
+            let cited = history.iter().zip(&calls);
+            let cited =
+                cited.filter(|(_, call)| broken.subject.items.contains(&call.id.to_string()));
+            let ids = cited.map(|((id, _), _)| id);
+            Verdict::Fail(Explanation::new(name, broken.message.clone(), &history, ids))
+        })
+    }
+
+    /// The checker `linearizable` (Herlihy and Wing 1990). `apply` is the specification: it
+    /// executes one operation on a single copy of the state, and returns the correct result.
+    ///
+    /// The verdict is unknown if no operation succeeded, or if the search runs out of budget. Many
+    /// writes that timed out make the search expensive.
+    ///
+    /// ```
+    /// # use seedbed_checkers::{CounterOp, CounterRet};
+    /// # use seedbed_services::{CheckKind, Counter};
+    /// CheckKind::<Counter>::linearizable(0, |sum, op| match op {
+    ///     CounterOp::Read => CounterRet::Value(*sum),
+    ///     CounterOp::Add(amount) => {
+    ///         *sum += amount;
+    ///         CounterRet::Done
+    ///     }
+    /// });
+    /// ```
+    pub fn linearizable<T: Clone + Eq + Hash + fmt::Debug + 'static>(
+        initial: T,
+        apply: fn(&mut T, &S::Op) -> S::Ret,
+    ) -> Self {
+        let (name, model) = ("linearizable", Specification::<S, T> { initial, apply });
+        let about = "each operation appears to take effect at one instant before its reply";
+        CheckKind::new(name, about, move |records| {
+            let verdict = linearizable(&model, &printable::<S>(records), Budget::default());
+            verdict.merge(require_success::<S>(name, records))
+        })
+    }
+}
+
+/// A history in which nothing succeeded proves nothing.
+fn require_success<S: Service>(name: &str, records: &[HistoryRecord<S>]) -> Verdict {
+    match records.iter().any(|record| matches!(record.event, HistoryEvent::Ok(_))) {
+        true => Verdict::Pass,
+        false => Verdict::unknown(format!("{name}: no operation succeeded")),
+    }
+}
+
+fn printable<S: Service>(records: &[HistoryRecord<S>]) -> History<Encoded<S::Op>, Encoded<S::Ret>> {
+    translated(records, |_, op| Some(Encoded::new(op)), Encoded::new)
+}
+
+/// Gives a value the traits that the checkers need, so that authors need not implement them.
+struct Encoded<T> {
+    value: T,
+    bytes: Vec<u8>,
+}
+
+impl<T: Clone + Serialize> Encoded<T> {
+    fn new(value: &T) -> Self {
+        Encoded { value: value.clone(), bytes: codec::encode(value) }
+    }
+}
+
+impl<T> PartialEq for Encoded<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
+}
+
+impl<T> Eq for Encoded<T> {}
+
+impl<T> Hash for Encoded<T> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.bytes.hash(hasher);
+    }
+}
+
+impl<T: fmt::Debug> fmt::Display for Encoded<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.value.fmt(f)
+    }
+}
+
+struct Specification<S: Service, T> {
+    initial: T,
+    apply: fn(&mut T, &S::Op) -> S::Ret,
+}
+
+impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Model for Specification<S, T> {
+    type Op = Encoded<S::Op>;
+    type Ret = Encoded<S::Ret>;
+    type State = T;
+    type Key = ();
+
+    fn init(&self) -> T {
+        self.initial.clone()
+    }
+
+    fn step(&self, state: &T, op: &Self::Op, ret: Option<&Self::Ret>) -> Step<T> {
+        let mut next = state.clone();
+        let correct = (self.apply)(&mut next, &op.value);
+        match ret.is_none_or(|ret| ret.bytes == codec::encode(&correct)) {
+            true => Step::to(next, state),
+            false => Step::Refused,
+        }
+    }
+
+    fn key(&self, _: &Self::Op) -> Option<()> {
+        None
+    }
+}

@@ -1,0 +1,32 @@
+//! Everything that a protocol needs: `use seedbed::prelude::*;`.
+//!
+//! | to write | start at |
+//! |---|---|
+//! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message), [`journal`] |
+//! | its name, options and planted bugs | [`Protocol`], [`options!`], [`bugs!`] |
+//! | properties of every moment | [`invariant`], [`state_invariant`], [`View`] |
+//! | client operations | [`Service`], [`Tested`], [`WorkloadKind`] |
+//! | properties of client histories | [`CheckKind`] |
+//! | states that a run should reach | [`Milestone`] |
+//! | tests | [`sweep`] |
+
+#[doc(no_inline)]
+pub use std::time::Duration;
+
+pub use seedbed_services::units::{self, Nanos};
+pub use seedbed_services::{
+    Bug as BugInfo, Call, CheckKind, ClientState, OperationMix, Protocol, Rank, Schema, Selector,
+    Status, Tested, Tolerance, WorkloadKind, WorkloadPlan, bugs, journal, options,
+    workload_options,
+};
+#[doc(no_inline)]
+pub use serde::{Deserialize, Serialize};
+#[doc(no_inline)]
+pub use serde_json::json;
+
+pub use crate::sim::{
+    Answer, Broken, Check, ClientView, Context, Invariant, Message, Milestone, Never, Next, Node,
+    NodeId, Observation, OpId, Outcome, Retry, Rng, Service, Target, VecMap, VecSet, View, Watch,
+    Workload, broken, ensure, invariant, state_invariant,
+};
+pub use crate::{Registry, sweep};
