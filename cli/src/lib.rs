@@ -15,6 +15,7 @@ mod panics;
 mod progress;
 mod regressions;
 mod signals;
+mod sweep_page;
 mod text;
 
 use std::env;

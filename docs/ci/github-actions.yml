@@ -47,3 +47,7 @@ jobs:
       # Each shard is downloaded into its own folder.
       - uses: actions/download-artifact@v4
       - run: chmod +x program/seedbed && ./program/seedbed merge part-1 part-2 part-3 part-4 --out all
+      # Download this artifact and open index.html.
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: all, path: all }

@@ -34,10 +34,11 @@ pub fn plot(folder: &Path, figure: &Figure) -> io::Result<PlotFiles> {
         files.push(path);
         io::Result::Ok(())
     };
-    write("svg", draw::to_svg(figure).as_bytes())?;
+    let drawn = figure.without_flat_line();
+    write("svg", draw::to_svg(&drawn).as_bytes())?;
     #[cfg(feature = "png")]
-    write("png", &draw::to_png(figure))?;
+    write("png", &draw::to_png(&drawn))?;
     write("csv", to_csv(figure).as_bytes())?;
     let (name, title) = (figure.name.clone(), figure.title.clone());
-    Ok(PlotFiles { name, title, files, is_empty: figure.is_empty() })
+    Ok(PlotFiles { name, title, files, is_empty: drawn.is_empty() })
 }

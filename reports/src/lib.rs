@@ -8,6 +8,7 @@
 //! draw/      renders a figure on a canvas
 //! canvas/    SVG and PNG output
 //! failure/   the page and the picture of one failure
+//! sweep/     the page of a sweep
 //! compare/   tests whether two results differ significantly
 //! ```
 
@@ -18,8 +19,10 @@ pub mod draw;
 pub mod failure;
 pub mod figure;
 mod files;
+mod html;
 pub mod plots;
 pub mod results;
+pub mod sweep;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot};

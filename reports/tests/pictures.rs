@@ -1,12 +1,14 @@
 //! Tests the choice and content of plots, using synthetic results.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use seedbed_reports::draw::to_svg;
 use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
-use seedbed_reports::{plots, results};
+use seedbed_reports::{plot, plots, results, sweep};
+use seedbed_scenarios::sweep::{Overview, recount};
 use serde_json::{Value, json};
 
 /// A temporary result folder, removed on drop.
@@ -400,4 +402,76 @@ fn published_curves_are_drawn_beneath_ours() {
     let svg = to_svg(times);
     let [broad, thin] = ["stroke-width=\"7\"", "stroke-width=\"2\""].map(|width| svg.find(width));
     assert!(broad.unwrap() < thin.unwrap());
+}
+
+/// Ten runs that reach the milestones `m0` to `m11`.
+fn with_milestones(checked: Value) -> Vec<Figure> {
+    let row = |seed: u64| {
+        let mut row = run("a", json!({}), 100);
+        row["milestones"] = (0..12).map(|index| (format!("m{index}"), index + seed)).collect();
+        row["milestones_after_heal"] = row["milestones"].clone();
+        row
+    };
+    let sometimes: Value =
+        [1, 2, 3, 4, 5, 6, 99].iter().map(|it| (format!("m{it}"), 0.5)).collect();
+    let standard = json!({
+        "seeds": 10, "expect": "pass", "sometimes": sometimes, "measures": [], "planted": false,
+        "checked": checked,
+    });
+    let scenario = json!({ "name": "a", "protocols": ["raft"], "standard": standard });
+    let rows: Vec<Value> = (0..10).map(row).collect();
+    TempResults::headed(json!({ "scenarios": [scenario] }), &rows).figures()
+}
+
+/// The distinct values of `key` among the curves.
+fn distinct(figure: &Figure, key: fn(&Curve) -> String) -> Vec<String> {
+    figure.curves.iter().map(key).collect::<BTreeSet<String>>().into_iter().collect()
+}
+
+#[test]
+fn convergence_draws_the_named_milestones_in_distinct_styles() {
+    let figures = with_milestones(json!(["m0"]));
+    let first = named(&figures, "convergence");
+    assert_eq!(distinct(first, |it| it.name.clone()).join(" "), "m0 m1 m2 m3 m4 m5 m6");
+    assert_eq!(distinct(first, |it| format!("{:?}", it.style.colour())).len(), 7);
+    assert!(first.notes[0].contains("m99 10 of 10 runs"), "{:?}", first.notes);
+    assert_eq!(distinct(named(&figures, "convergence-after-heal"), |it| it.name.clone()), ["m0"]);
+    // Older results do not list the checked milestones, so all are drawn.
+    let look = |it: &Curve| format!("{:?}", (it.style.colour(), it.style.dash()));
+    assert_eq!(distinct(named(&with_milestones(Value::Null), "convergence"), look).len(), 12);
+}
+
+#[test]
+fn a_flat_line_becomes_a_sentence() {
+    let row = |seed: u64| {
+        let mut row = timed(run("a", json!({}), if seed == 0 { 140 } else { 70 }));
+        row["series"]["bytes"] = json!(vec![30; 10]);
+        row
+    };
+    let made = TempResults::new(json!([]), &(0..20).map(row).collect::<Vec<Value>>());
+    let figures = made.figures();
+    let page = sweep::page(&results::read(&[made.path()]).unwrap(), &[None], &[], &|_| None);
+    for (name, sentence) in [
+        ("load", "load: 10 for 95 % of runs, up to 20 for another 5 %."),
+        ("bytes-over-time", "bytes per second: 30 throughout."),
+        ("messages-by-kind", "messages sent in a run: 70 for vote."),
+    ] {
+        let figure = named(&figures, name);
+        let files = plot(&made.folder, figure).unwrap().files;
+        assert!(fs::read_to_string(&files[0]).unwrap().contains(sentence), "{name}");
+        assert!(fs::read_to_string(files.last().unwrap()).unwrap().contains("\ncurve,"), "{name}");
+        assert!(page.contains(sentence) && !page.contains(&format!("<title>{}<", figure.title)));
+    }
+    assert!(page.contains("<title>Messages by kind over virtual time<"));
+}
+
+#[test]
+fn the_page_of_older_results_has_verdicts_and_coverage() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/results.jsonl");
+    let (tallies, judgements) = &recount(&file).unwrap();
+    let overviews = [Some(Overview { tallies, judgements })];
+    let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None);
+    for words in ["2 of 2 scenarios: as expected", "nodes=5", "8 of 8 runs<td>95 %", "<svg"] {
+        assert!(page.contains(words), "{words}");
+    }
 }

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_scenarios::sweep::{UnitInfo, merge};
+use seedbed_scenarios::sweep::{Overview, UnitInfo, merge};
 
+use crate::sweep_page::write_index;
 use crate::{CommandError, Console, Exit, Format};
 
 use super::sweep_text;
@@ -15,8 +16,8 @@ pub struct MergeArgs {
     /// The --out folders of the shards, finished or not.
     #[arg(required = true, value_name = "DIR")]
     shards: Vec<PathBuf>,
-    /// Writes results.jsonl, summary.json and failures/ to this folder, as an unsharded sweep
-    /// would.
+    /// Writes results.jsonl, summary.json, failures/ and index.html to this folder, as an unsharded
+    /// sweep would.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
 }
@@ -28,6 +29,8 @@ impl MergeArgs {
             Format::Json => merged.summary.to_text(),
             Format::Human => sweep_text::describe_merged(console, &merged),
         });
+        let overview = Overview { tallies: &merged.tallies, judgements: &merged.judgements };
+        write_index(console, &self.out, overview);
         let describe = |slot: &UnitInfo| format!("{} ({})", slot.scenario, slot.protocol);
         if let Some((count, slot, seed)) = &merged.missing {
             let scenario = describe(slot);

@@ -10,12 +10,13 @@ use seedbed_reports::failure::{page, picture};
 use seedbed_reports::{PlotFiles, plot, plots, results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::sweep::{Overview, recount};
 use serde_json::{Value, json};
 
 use super::replay::read_failure;
 use crate::files::{expect_kind, write_file};
 use crate::pages::explain_runs;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Laboratory, sweep_page};
 
 /// The arguments of `report`.
 #[derive(Debug, Args)]
@@ -89,9 +90,9 @@ impl ReportArgs {
     }
 
     fn report_results(&self, console: &Console) -> Result<Exit, CommandError> {
-        let Some(folder) = &self.plots else { return Ok(Exit::Internal) };
-        let is_filled = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
-        if is_filled && !self.overwrite {
+        if let Some(folder) = self.plots.as_ref().filter(|_| !self.overwrite)
+            && fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some())
+        {
             let message = format!(
                 "`{}` is not empty: choose another folder, or add --overwrite",
                 folder.display()
@@ -110,6 +111,14 @@ impl ReportArgs {
             let message = format!("there are no runs of `{unknown}` in these results{help}");
             return Err(CommandError::new(Exit::CommandLine, message));
         }
+        if let Some(file) = &self.html {
+            self.write_page(console, file, &results)?;
+        }
+        let page: String = self.html.iter().map(|file| format!("{}\n", file.display())).collect();
+        let Some(folder) = &self.plots else {
+            console.print_result(|| json!({ "html": self.html }), || page);
+            return Ok(Exit::Success);
+        };
         let (figures, hints) = plots::figures(&results, &self.scenario);
         fs::create_dir_all(folder).map_err(CommandError::disk(folder))?;
         let written = figures.iter().map(|figure| plot(folder, figure));
@@ -119,13 +128,29 @@ impl ReportArgs {
             json!({ "name": name, "title": title, "files": files, "empty": is_empty })
         });
         console.print_result(
-            || json!({ "plots": plots.collect::<Value>(), "hints": hints }),
-            || written.iter().map(|one| line_of(folder, one)).collect(),
+            || json!({ "html": self.html, "plots": plots.collect::<Value>(), "hints": hints }),
+            || written.iter().fold(page, |text, one| text + &line_of(folder, one)),
         );
         for hint in &hints {
             console.print_stderr(&format!("hint: {hint}\n"));
         }
         Ok(Exit::Success)
+    }
+
+    fn write_page(
+        &self,
+        console: &Console,
+        file: &Path,
+        results: &results::Results,
+    ) -> Result<(), CommandError> {
+        let mut counted = Vec::new();
+        for source in &results.sources {
+            counted.push(if source.is_summary { None } else { Some(recount(&source.file)?) });
+        }
+        let overviews = counted.iter().map(|counted| {
+            counted.as_ref().map(|(tallies, judgements)| Overview { tallies, judgements })
+        });
+        sweep_page::write(console, file, results, &overviews.collect::<Vec<_>>(), &self.scenario)
     }
 }
 

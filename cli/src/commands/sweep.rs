@@ -13,8 +13,8 @@ use seedbed_scenarios::format::{Errors, Nanos, Study};
 use seedbed_scenarios::run::SeriesOptions;
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{
-    NOVELTY_RUNS_MAX, NoveltySearch, Point, Row, Runner, ScenarioGrid, SeedRange, Seeds, Shard,
-    Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit, Vary,
+    NOVELTY_RUNS_MAX, NoveltySearch, Overview, Point, Row, Runner, ScenarioGrid, SeedRange, Seeds,
+    Shard, Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit, Vary,
     first_seed_of, grid_points, header_of, peek_header, plan_units, read_header, read_rows,
     run_sweep,
 };
@@ -26,6 +26,7 @@ use crate::laboratory::{read_settings, require_unique_name};
 use crate::pages::write_pages;
 use crate::progress::Reporter;
 use crate::signals::{self, STOP};
+use crate::sweep_page::write_index;
 use crate::{CommandError, Console, Exit, Format, Laboratory, canary, ci, regressions};
 
 use super::{cores, determinism, sweep_text};
@@ -54,7 +55,7 @@ pub struct SweepArgs {
     /// GitLab, CircleCI, Buildkite and Bitbucket.
     #[arg(long, value_name = "M/N", value_parser = read_shard)]
     shard: Option<ChosenShard>,
-    /// Writes results.jsonl, summary.json and failures/ to this folder.
+    /// Writes results.jsonl, summary.json, failures/ and the page index.html to this folder.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Sets a field of every scenario: `network.loss=2%`.
@@ -229,8 +230,8 @@ impl SweepArgs {
         Err(CommandError::new(Exit::CommandLine, message))
     }
 
-    /// Writes new regressions, the JUnit file and the GitHub summary. Errors here are reported but
-    /// do not discard the sweep's result.
+    /// Writes new regressions, the JUnit file, the GitHub summary and the page. Errors here are
+    /// reported but do not discard the sweep's result.
     fn copy_results(
         &self,
         console: &Console,
@@ -248,6 +249,10 @@ impl SweepArgs {
         }
         if let Err(error) = ci::report_to_github(console, plan, outcome) {
             console.print_stderr(&format!("GITHUB_STEP_SUMMARY: {error}\n"));
+        }
+        if let Some(out) = &self.out {
+            let SweepOutcome { tallies, judgements, .. } = outcome;
+            write_index(console, out, Overview { tallies, judgements });
         }
         exit
     }

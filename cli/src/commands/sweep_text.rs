@@ -6,7 +6,6 @@ use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_scenarios::format::units::Chance;
-use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::{
     DigestMismatch, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome, SweepPlan,
     Unit, UnitInfo, WrittenFailure,
@@ -32,8 +31,7 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
 }
 
 fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
-    !plan.units[written.job.unit].standard.expects_violation()
-        || written.report.failure.property == RUN_PANICKED
+    !plan.units[written.job.unit].standard.tolerates(&written.report.failure.property)
 }
 
 /// The failure that represents a signature: the shortest unexpected one, or else the shortest.
@@ -155,7 +153,7 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         rows.push(head.map(str::to_owned).to_vec());
     }
     for (index, unit) in plan.units.iter().enumerate() {
-        let (name, totals) = (unit_name(plan, unit), &outcome.totals[index]);
+        let (name, totals) = (unit_name(plan, unit), &outcome.tallies[index].totals);
         rows.push(match each_ran_once {
             false => {
                 vec![name, format!("{:>12}", count_of(outcome.judgements[index].runs, "seed"))]

@@ -13,8 +13,18 @@ use layout::Layout;
 /// Renders a figure as SVG.
 #[must_use]
 pub fn to_svg(figure: &Figure) -> String {
+    svg(figure, &format!("The values are in {}.csv. ", figure.name))
+}
+
+/// Renders a figure as SVG for a page, which has no CSV file beside it.
+pub(crate) fn to_inline_svg(figure: &Figure) -> String {
+    svg(figure, "")
+}
+
+fn svg(figure: &Figure, values: &str) -> String {
     let layout = Layout::new(figure);
-    let mut canvas = SvgCanvas::new(layout.width, layout.height, &figure.title, &described(figure));
+    let mut canvas =
+        SvgCanvas::new(layout.width, layout.height, &figure.title, &described(figure, values));
     painter::paint(figure, &layout, &mut canvas);
     canvas.finish()
 }
@@ -30,10 +40,10 @@ pub fn to_png(figure: &Figure) -> Vec<u8> {
 }
 
 /// A description of the plot for screen readers.
-fn described(figure: &Figure) -> String {
+fn described(figure: &Figure, values: &str) -> String {
     if figure.is_empty() {
         return figure.if_empty.clone();
     }
     let axes = format!("{} against {}", figure.y.label, figure.x.label);
-    format!("{axes}. The values are in {}.csv. {}", figure.name, figure.notes.join(" "))
+    format!("{axes}. {values}{}", figure.notes.join(" "))
 }

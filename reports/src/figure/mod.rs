@@ -3,6 +3,7 @@
 
 mod axis;
 mod csv;
+mod flat;
 mod style;
 
 pub use axis::{Axis, Projection, Scale, Tick, grouped};

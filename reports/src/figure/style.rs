@@ -1,5 +1,5 @@
-//! Curve styles. A name has the same style in every plot. Styles vary in dash pattern and marker as
-//! well as in colour.
+//! Curve styles. A name has the same style in every plot, unless another curve would look like it.
+//! Styles vary in dash pattern and marker as well as in colour.
 
 use std::collections::BTreeMap;
 
@@ -146,6 +146,26 @@ impl StyleMap {
             let slot = slot.unwrap_or(first);
             taken.push((own, slot));
             slots.insert(name.to_owned(), slot);
+        }
+        StyleMap { slots }
+    }
+
+    /// The styles for the curves of one plot. The first 8 names differ in colour, and the first 40
+    /// in colour or dash pattern. A name keeps its style unless another name looks like it.
+    #[must_use]
+    pub fn distinct(&self, names: &[&str]) -> StyleMap {
+        let mut slots: BTreeMap<String, usize> = BTreeMap::new();
+        let fixed = names.iter().filter(|name| fixed_slot(name).is_some());
+        for name in fixed.chain(names.iter().filter(|name| fixed_slot(name).is_none())) {
+            let looks = COLOURS.len() * if slots.len() < COLOURS.len() { 1 } else { DASHES.len() };
+            let is_free = |slot: &usize| slots.values().all(|taken| taken % looks != slot % looks);
+            let own = self.style(name).slot;
+            let same_dash = |slot: &usize| {
+                slots.values().filter(|taken| *taken % DASHES.len() == slot % DASHES.len()).count()
+            };
+            let other = (0..STYLE_COUNT).filter(is_free).min_by_key(same_dash);
+            let slot = Some(own).filter(is_free).or(other).unwrap_or(own);
+            slots.insert((*name).to_owned(), slot);
         }
         StyleMap { slots }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use seedbed_scenarios::format::{PlotSpec, Study};
+use seedbed_scenarios::sweep::Criteria;
 use seedbed_scenarios::text::pluralize;
 use serde_json::Value;
 
@@ -227,7 +228,7 @@ fn source_line(sources: &[Source], groups: &[&Group], label: &str) -> String {
 }
 
 /// `1 run`, `1,200 runs`.
-pub(super) fn count_of(count: u64, noun: &str) -> String {
+pub(crate) fn count_of(count: u64, noun: &str) -> String {
     format!("{} {}", grouped(count), pluralize(count, noun))
 }
 
@@ -284,6 +285,13 @@ impl<'a> PlotContext<'a> {
         let all = self.members.iter().flat_map(|member| member.group.quantities.keys());
         let unique: BTreeSet<&Quantity> = all.collect();
         unique.into_iter().cloned().collect()
+    }
+
+    /// The scenario's criteria, if the results have them.
+    pub(super) fn criteria(&self) -> Option<&'a Criteria> {
+        let group = self.members.first()?.group;
+        let mut all = self.sources[group.source].criteria.iter();
+        all.find(|(name, _)| *name == group.scenario).map(|(_, criteria)| criteria)
     }
 
     /// The plots that the study requests.

@@ -13,6 +13,9 @@ use super::unit::Unit;
 /// The marked quantiles, in thousandths, with their labels.
 const MARKED: [(u64, &str); 3] = [(500, "p50"), (900, "p90"), (990, "p99")];
 
+/// The name of the plot of first times.
+pub(crate) const CONVERGENCE: &str = "convergence";
+
 /// Horizontal lines at the marked quantiles.
 pub(super) fn guides() -> Vec<Guide> {
     let guide = |(thousandths, label): (u64, &str)| Guide {
@@ -63,31 +66,55 @@ pub(super) fn distribution(
     }
 }
 
-/// Plots all milestones of a single group: one figure for first times, one for times after heal.
+/// The milestones for the two convergence plots: those that the scenario names, or else all.
+fn chosen_milestones<'a>(
+    context: &PlotContext<'a>,
+    quantities: &'a [Quantity],
+) -> [Vec<&'a str>; 2] {
+    let (mut first, mut after_heal) = (Vec::new(), Vec::new());
+    for quantity in quantities {
+        match quantity {
+            Quantity::Milestone(name) => first.push(name.as_str()),
+            Quantity::AfterHeal(name) => after_heal.push(name.as_str()),
+            Quantity::Measure(_) => {}
+        }
+    }
+    if let Some(criteria) = context.criteria()
+        && let Some(checked) = &criteria.checked
+        && !criteria.milestones().is_empty()
+    {
+        first = criteria.milestones();
+        // Only a check requires that a milestone holds again.
+        after_heal.retain(|name| checked.iter().any(|other| other == name));
+    }
+    [first, after_heal]
+}
+
+/// Plots the milestones of a single group: one figure for first times, one for times after heal.
 pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Vec<Figure> {
     let [member] = context.members.as_slice() else { return Vec::new() };
-    let after_heal = |quantity: &&Quantity| matches!(quantity, Quantity::AfterHeal(_));
-    let first = |quantity: &&Quantity| matches!(quantity, Quantity::Milestone(_));
-    let figure = |name: &str, title: &str, label: &str, chosen: Vec<&Quantity>| {
-        let sampled: Vec<NamedSample<'_>> = chosen
-            .iter()
-            .filter_map(|quantity| {
-                let (Quantity::Milestone(name) | Quantity::AfterHeal(name)) = quantity else {
-                    return None;
-                };
-                let sample = member.group.quantities.get(quantity)?;
-                let style = context.milestones.style(name);
-                Some(NamedSample { name: name.clone(), style, sample, runs: member.group.runs })
-            })
-            .collect();
+    let [first, after_heal] = chosen_milestones(context, quantities);
+    let styles = context.milestones.distinct(&first);
+    let never = Sample::new(1);
+    let figure = |name, title: &str, label, chosen: &[&str], quantity: fn(String) -> Quantity| {
+        let sample_of = |name: &&str| {
+            let (style, name) = (styles.style(name), (*name).to_owned());
+            let sample = member.group.quantities.get(&quantity(name.clone())).unwrap_or(&never);
+            NamedSample { name, style, sample, runs: member.group.runs }
+        };
+        let mut sampled: Vec<NamedSample<'_>> = chosen.iter().map(sample_of).collect();
+        let notes = missing(&sampled);
+        sampled.retain(|one| one.sample.count() > 0);
         let unit = Unit::of_time(highest(&sampled));
         // Curves that are all zero would be invisible, so show a message instead.
         let is_at_once = !sampled.is_empty() && highest(&sampled) == 0.0;
         let names: Vec<&str> = sampled.iter().map(|one| one.name.as_str()).collect();
         let if_empty = if is_at_once {
             format!("Reached immediately, if at all: {}.", names.join(", "))
-        } else {
+        } else if chosen.is_empty() {
             "No run reached a milestone.".to_owned()
+        } else {
+            format!("No run reached {}.", chosen.join(" or "))
         };
         let curves = if is_at_once { Vec::new() } else { curves_of(&sampled, unit) };
         Figure {
@@ -99,22 +126,18 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
             lanes: Vec::new(),
             guides: guides(),
             moments: Vec::new(),
-            notes: missing(&sampled),
+            notes,
             source: context.source.clone(),
             if_empty,
         }
     };
-    let chosen: Vec<&Quantity> = quantities.iter().filter(first).collect();
-    let mut figures = vec![figure(
-        "convergence",
-        "Convergence: when milestones are first reached",
-        "time since start",
-        chosen,
-    )];
-    let chosen: Vec<&Quantity> = quantities.iter().filter(after_heal).collect();
-    if !chosen.is_empty() {
+    let title = "Convergence: when milestones are first reached";
+    let mut figures =
+        vec![figure(CONVERGENCE, title, "time since start", &first, Quantity::Milestone)];
+    if !after_heal.is_empty() {
         let title = "Convergence after heal: when milestones hold again";
-        figures.push(figure("convergence-after-heal", title, "time since heal", chosen));
+        let name = "convergence-after-heal";
+        figures.push(figure(name, title, "time since heal", &after_heal, Quantity::AfterHeal));
     }
     figures
 }

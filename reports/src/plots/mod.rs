@@ -14,10 +14,15 @@ mod titles;
 mod unit;
 mod violations;
 
+use std::collections::BTreeSet;
+
 use crate::figure::{Figure, grouped};
 use crate::results::{Group, Quantity, Results};
 
-use context::{PlotContext, count_of};
+use context::PlotContext;
+pub(crate) use context::count_of;
+pub(crate) use distribution::CONVERGENCE;
+pub(crate) use violations::seeds_to_violation;
 
 const WITHOUT_SERIES: &str = "sweep with --series to see messages, operations, latency and hosts \
                               over time";
@@ -29,26 +34,40 @@ const SCENARIOS_MAX: usize = 8;
 /// restricts the figures to those scenarios.
 #[must_use]
 pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String>) {
-    let mut figures = Vec::new();
+    let scenarios = by_scenario(results, wanted).into_iter();
+    let mut figures: Vec<Figure> = scenarios.flat_map(|(_, figures)| figures).collect();
     let mut hints = Vec::new();
-    let contexts = context::contexts(results, wanted);
-    if contexts.len() <= SCENARIOS_MAX || !wanted.is_empty() {
-        for context in &contexts {
-            add_figures(context, &mut figures);
-        }
-    } else {
-        let count = contexts.len();
+    let names: BTreeSet<&str> = results.groups.iter().map(|it| it.scenario.as_str()).collect();
+    if names.len() > SCENARIOS_MAX && wanted.is_empty() {
+        let count = names.len();
         hints.push(format!("{count} scenarios: add --scenario NAME to plot one of them"));
     }
-    figures.extend(violations::seeds_to_violation(results, wanted));
+    figures.extend(seeds_to_violation(results, wanted));
     let figures = deduplicate(figures);
     hints.extend(incomplete(results));
     hints.extend(without_series(results, wanted));
     (figures, hints)
 }
 
+/// The name and the figures of each wanted scenario. Empty if there are too many scenarios.
+pub(crate) fn by_scenario<'a>(
+    results: &'a Results,
+    wanted: &[String],
+) -> Vec<(&'a str, Vec<Figure>)> {
+    let contexts = context::contexts(results, wanted);
+    if contexts.len() > SCENARIOS_MAX && wanted.is_empty() {
+        return Vec::new();
+    }
+    let draw = |context: &PlotContext<'a>| {
+        let mut figures = Vec::new();
+        add_figures(context, &mut figures);
+        (context.members[0].group.scenario.as_str(), figures)
+    };
+    contexts.iter().map(draw).collect()
+}
+
 /// Suggests `--series` if some results have no time series. Studies are exempt.
-fn without_series(results: &Results, wanted: &[String]) -> Option<String> {
+pub(crate) fn without_series(results: &Results, wanted: &[String]) -> Option<String> {
     let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);
     let is_plain =
         |group: &&Group| group.series.is_none() && results.sources[group.source].study.is_none();

@@ -178,7 +178,7 @@ fn figure<'a>(
         };
         let runs = timed.first().map_or(0, |one| one.series.runs);
         notes.push(if runs > 1 {
-            format!("Shading marks active faults{of}; darker means more runs, in steps of 5 %.")
+            format!("Shading marks active faults{of}; stronger means more runs, in steps of 5 %.")
         } else {
             format!("Shading marks active faults{of}.")
         });
@@ -237,8 +237,10 @@ fn messages_by_kind<'a>(
     kinds.sort_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(other.0)));
     let kept = if kinds.len() > KINDS_MAX { KINDS_MAX - 1 } else { kinds.len() };
     let (kept, rest) = kinds.split_at(kept);
+    let names: Vec<&str> = kept.iter().map(|(kind, ..)| kind.as_str()).collect();
+    let styles = context.kinds.distinct(&names);
     for (kind, _, counts) in kept {
-        figure.curves.push(one.rate_curve((*kind).clone(), context.kinds.style(kind), counts));
+        figure.curves.push(one.rate_curve((*kind).clone(), styles.style(kind), counts));
     }
     if !rest.is_empty() {
         let counts = sum_of(rest.iter().map(|(_, _, counts)| *counts));

@@ -19,6 +19,8 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     let timed: Vec<_> = members.into_iter().filter(|member| series(member.group)).collect();
     let mut figures = Vec::new();
     if let [member] = timed.as_slice() {
+        let names = member.group.series.iter().flat_map(|series| series.reached.keys());
+        let styles = context.milestones.distinct(&names.map(String::as_str).collect::<Vec<_>>());
         let reached: Vec<ReachCurve> = member
             .group
             .series
@@ -27,7 +29,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
                 series.reached.iter().map(move |(name, reach)| (series, name, reach))
             })
             .map(|(series, name, reach)| {
-                ReachCurve::new(name.clone(), context.milestones.style(name), series, reach)
+                ReachCurve::new(name.clone(), styles.style(name), series, reach)
             })
             .collect();
         if !reached.is_empty() {

@@ -3,6 +3,7 @@
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
 use crate::results::{Group, Results};
 
+use super::SCENARIOS_MAX;
 use super::context::{contexts, count_of};
 use super::names::Names;
 use super::unit::value_text;
@@ -12,7 +13,7 @@ const ROWS_MAX: usize = 40;
 
 /// One figure for all wanted scenarios, with a row per group and violated property. A row shows the
 /// seeds until the first violation and the mean seeds per violation.
-pub(super) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option<Figure> {
+pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option<Figure> {
     let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);
     let groups: Vec<&Group> = results.groups.iter().filter(is_wanted).collect();
     let found: usize = groups.iter().map(|group| group.found.len()).sum();
@@ -49,7 +50,9 @@ pub(super) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
     }
     let mut violating = groups.iter().filter(|group| !group.found.is_empty());
     clean.retain(|name| violating.clone().all(|group| group.scenario != *name));
-    if !clean.is_empty() {
+    if clean.len() > SCENARIOS_MAX {
+        notes.push(format!("Without a violation: {} scenarios.", clean.len()));
+    } else if !clean.is_empty() {
         notes.push(format!("Without a violation: {}.", clean.join(", ")));
     }
     let runs: u64 = groups.iter().map(|group| group.runs).sum();

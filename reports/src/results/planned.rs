@@ -8,8 +8,9 @@ use super::read::HeaderLine;
 /// A scenario's entry in the header.
 #[derive(Debug, Deserialize)]
 pub(super) struct PlannedScenario {
+    pub name: String,
     protocols: Vec<String>,
-    standard: Criteria,
+    pub standard: Criteria,
 }
 
 /// The total over all scenarios, protocols and points. `None` if it is unknown or unbounded.

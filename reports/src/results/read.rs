@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::format::Study;
 use seedbed_scenarios::format::{open_regular, read_regular};
 use seedbed_scenarios::run::{Series, Verdict};
-use seedbed_scenarios::sweep::{Point, Spread};
+use seedbed_scenarios::sweep::{Criteria, Point, Spread};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -41,6 +41,10 @@ pub struct Source {
     pub planned: Option<u64>,
     /// Whether a truncated last line was ignored.
     pub is_cut: bool,
+    /// The name and the criteria of each scenario. A summary has none.
+    pub criteria: Vec<(String, Criteria)>,
+    /// The number of scenario files that the sweep could not read.
+    pub invalid_files: u64,
 }
 
 /// An error while reading results.
@@ -105,6 +109,8 @@ pub(super) struct SentMessages {
 pub(super) struct HeaderLine {
     format_version: u32,
     #[serde(default)]
+    invalid_files: u64,
+    #[serde(default)]
     pub grid: Grid,
     #[serde(default)]
     pub seeds: Option<Value>,
@@ -156,6 +162,8 @@ pub fn read(paths: &[PathBuf]) -> Result<Results, ReadError> {
             is_summary,
             planned: None,
             is_cut: false,
+            criteria: Vec::new(),
+            invalid_files: 0,
         };
         if is_summary {
             read_summary(&file, index, &mut source, &mut results.groups)?;
@@ -263,6 +271,9 @@ fn read_lines(
                 return Err(damaged(1, problem));
             }
             source.planned = planned::runs(&header);
+            source.invalid_files = header.invalid_files;
+            let scenarios = header.scenarios.into_iter().flatten();
+            source.criteria = scenarios.map(|it| (it.name, it.standard)).collect();
             (source.vary, source.study) = (header.grid.vary, header.study);
             continue;
         }

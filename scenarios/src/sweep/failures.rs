@@ -108,7 +108,7 @@ pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::R
 }
 
 /// Removes the page of a failure file that is about to be replaced. Most failures have none.
-fn remove_page(failure: &Path) {
+pub(super) fn remove_page(failure: &Path) {
     let _ = fs::remove_file(failure.with_extension("html"));
 }
 

@@ -1,12 +1,12 @@
 //! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
-use seedbed_sim::VecMap;
+use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally};
-use crate::format::{Chance, Expect, Measure, Scenario, Statistic};
+use crate::format::{Chance, Check, Expect, Measure, Scenario, Statistic};
 use crate::run::RUN_PANICKED;
 use crate::run::judge::describe_miss;
 use crate::text::count_of;
@@ -26,6 +26,12 @@ pub struct Criteria {
     pub measures: Vec<Measure>,
     /// Whether a bug is planted. If so, `sometimes` is not checked.
     pub planted: bool,
+    /// The milestones that `checks` names, for reports. `None` in older results.
+    #[serde(default)]
+    pub checked: Option<Vec<String>>,
+    /// The kinds of faults that the scenario names, for reports. Empty in older results.
+    #[serde(default)]
+    pub faults: Vec<String>,
 }
 
 /// The result of one unit of a sweep.
@@ -64,13 +70,33 @@ impl Criteria {
     /// The criteria of a scenario.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Criteria {
+        let checked = scenario.checks.iter().filter_map(|check| match check {
+            Check::Milestone(check) => Some(check.name.clone()),
+            Check::Checker(_) | Check::Without(_) => None,
+        });
         Criteria {
             seeds: scenario.seeds,
             expect: scenario.expect.clone(),
             sometimes: scenario.sometimes.clone(),
             measures: scenario.measures.clone(),
             planted: plants_bug(&scenario.params),
+            checked: Some(checked.collect()),
+            faults: scenario.fault_kinds().into_iter().map(str::to_owned).collect(),
         }
+    }
+
+    /// The milestones that `checks` and `sometimes` name, in alphabetical order.
+    #[must_use]
+    pub fn milestones(&self) -> Vec<&str> {
+        let names = self.checked.iter().flatten().chain(self.sometimes.keys());
+        names.map(String::as_str).collect::<VecSet<&str>>().into_iter().collect()
+    }
+
+    /// Whether a violation of `property` counts as expected. A planted bug can violate other
+    /// properties before the one that `expect` names.
+    #[must_use]
+    pub fn tolerates(&self, property: &str) -> bool {
+        self.expects_violation() && property != RUN_PANICKED
     }
 
     /// The default number of seeds.

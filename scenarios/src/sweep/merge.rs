@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::failures::ShortestFailures;
+use super::failures::{ShortestFailures, remove_page};
 use super::judge::Judgement;
 use super::outcome::{HostSummary, Summary, judge_all, write_summary};
 use super::plan::{Job, UnitInfo};
@@ -13,6 +13,7 @@ use super::seeds::Seeds;
 use super::store::{
     Header, Locator, PartStore, StoreError, holds_results, peek_header, results_of,
 };
+use super::tally::UnitTally;
 use super::workers::SweepState;
 use crate::failure::Failure;
 
@@ -23,6 +24,8 @@ pub struct MergeOutcome {
     pub summary: Summary,
     /// The result of each unit.
     pub judgements: Vec<Judgement>,
+    /// The counters of each unit.
+    pub tallies: Vec<UnitTally>,
     /// The failure files, the shortest run of each signature first.
     pub failures: Vec<PathBuf>,
     /// The number of missing runs, with the unit and seed of the first.
@@ -70,7 +73,15 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError>
     write_summary(out, &summary)?;
     let missing = missing(&slots, &seeds, &collected.known);
     let invalid_files = header.0["invalid_files"].as_u64().unwrap_or(0);
-    Ok(MergeOutcome { summary, invalid_files, judgements, failures, missing, without_file })
+    Ok(MergeOutcome {
+        summary,
+        invalid_files,
+        judgements,
+        tallies: collected.tally.units,
+        failures,
+        missing,
+        without_file,
+    })
 }
 
 /// The header that all shards must share.
@@ -126,11 +137,15 @@ fn copy_failures(
                     if folder != own {
                         fs::create_dir_all(&own)?;
                         fs::copy(&path, &copy)?;
+                        copy_page(&path, &copy);
                     }
                     found[place] = Some(copy);
                 }
                 // This file is from an earlier merge, and shorter failures have replaced it.
-                None if folder == own => fs::remove_file(&path)?,
+                None if folder == own => {
+                    remove_page(&path);
+                    fs::remove_file(&path)?;
+                }
                 _ => {}
             }
         }
@@ -138,6 +153,17 @@ fn copy_failures(
     let unfiled = wanted.iter().zip(&found).filter(|(_, path)| path.is_none());
     let unfiled = unfiled.map(|((slot, seed), _)| ((*slot).clone(), *seed)).collect();
     Ok((found.into_iter().flatten().collect(), unfiled))
+}
+
+/// Copies the page of a failure file, if it has one. Errors are ignored, because `report` can write
+/// the page again.
+fn copy_page(failure: &Path, copy: &Path) {
+    let page = failure.with_extension("html");
+    // A symbolic link could copy any file into published results.
+    let is_regular = page.symlink_metadata().is_ok_and(|it| it.is_file());
+    if is_regular && fs::copy(page, copy.with_extension("html")).is_err() {
+        remove_page(copy);
+    }
 }
 
 /// The number of missing runs, and the first of them. A sweep without a seed count misses none.

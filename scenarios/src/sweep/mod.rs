@@ -13,6 +13,7 @@
 //! judge.rs      `expect`, `sometimes` and `measures`
 //! outcome.rs    the entry point, and summary.json
 //! merge.rs      merging of shards
+//! overview.rs   the data for the page of a sweep
 //! spread.rs     the histograms of the summary
 //! over_time.rs, timeline.rs   aggregated time series
 //! ```
@@ -26,6 +27,7 @@ mod judge;
 mod merge;
 mod outcome;
 mod over_time;
+mod overview;
 mod plan;
 mod seeds;
 mod shard;
@@ -45,6 +47,7 @@ pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
 };
 pub use over_time::{OverTime, Reach};
+pub use overview::{Overview, recount};
 pub use plan::{Job, Runner, ScenarioGrid, SweepPlan, Unit, UnitInfo, plan_units};
 pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use shard::Shard;
@@ -54,7 +57,7 @@ pub use store::{
     read_rows,
 };
 pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
-pub use tally::{FaultTally, InconclusiveRun, Tally, Totals, UnitTally};
+pub use tally::{FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally};
 pub use timeline::Timeline;
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 

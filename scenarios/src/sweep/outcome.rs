@@ -19,7 +19,7 @@ use super::stopwatch::Stopwatch;
 use super::store::{
     Header, Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
 };
-use super::tally::{FaultTally, Tally, Totals, UnitTally};
+use super::tally::{FaultTally, Tally, UnitTally};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
 use crate::failure::Build;
@@ -32,7 +32,7 @@ pub struct SweepOutcome {
     /// The result of each unit.
     pub judgements: Vec<Judgement>,
     /// The counters of each unit.
-    pub totals: Vec<Totals>,
+    pub tallies: Vec<UnitTally>,
     /// The thread time of each unit, in seconds. Resumed runs do not count.
     pub seconds: Vec<f64>,
     /// The failure files.
@@ -123,8 +123,8 @@ pub fn run_sweep(
     if let Some(out) = &options.out {
         write_summary(out, &summary)?;
     }
-    let totals = tally.units.iter().map(|unit| unit.totals).collect();
-    Ok(SweepOutcome { summary, judgements, totals, seconds, written, broken, ended, digests })
+    let tallies = tally.units;
+    Ok(SweepOutcome { summary, judgements, tallies, seconds, written, broken, ended, digests })
 }
 
 /// Opens the results folder. Returns the failing runs that it already contains.

@@ -113,14 +113,8 @@ fn units_of(points: ScenarioGrid) -> Vec<Unit> {
     let mut units = Vec::new();
     for protocol in &protocols {
         for (point, scenario, json) in &points {
-            let mut file_stem = scenario.name.replace('/', "-");
-            if many_protocols {
-                file_stem = format!("{file_stem}-{protocol}");
-            }
-            if many_points {
-                let hash = canonical::hash_value(&Value::from_iter(point.clone())) >> 32;
-                file_stem = format!("{file_stem}-{hash:08x}");
-            }
+            let named = many_protocols.then_some(protocol.as_str());
+            let file_stem = file_stem(&scenario.name, named, many_points.then_some(point));
             units.push(Unit {
                 scenario: Arc::clone(scenario),
                 json: Arc::clone(json),
@@ -132,6 +126,19 @@ fn units_of(points: ScenarioGrid) -> Vec<Unit> {
         }
     }
     units
+}
+
+/// See [`Unit::file_stem`]. Pass the protocol or point only if the scenario has several.
+pub(super) fn file_stem(scenario: &str, protocol: Option<&str>, point: Option<&Point>) -> String {
+    let mut stem = scenario.to_owned();
+    if let Some(protocol) = protocol {
+        stem = format!("{stem}-{protocol}");
+    }
+    if let Some(point) = point {
+        let hash = canonical::hash_value(&Value::from_iter(point.clone())) >> 32;
+        stem = format!("{stem}-{hash:08x}");
+    }
+    stem.replace('/', "-")
 }
 
 impl SweepPlan {

@@ -43,6 +43,39 @@ pub struct UnitTally {
     pub spread: Spread,
     /// The values of each measure that is judged.
     pub values: VecMap<String, Vec<f64>>,
+    /// The counters of each fault kind.
+    pub faults: VecMap<String, FaultTally>,
+    /// The failing runs by signature.
+    pub failures: VecMap<String, FailureGroup>,
+}
+
+/// Failing runs with one signature.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FailureGroup {
+    /// The signature.
+    pub signature: String,
+    /// The violated property.
+    pub property: String,
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of events in the shortest run.
+    pub events: u64,
+    /// The seed of that run.
+    pub seed: u64,
+    /// The message of that run.
+    pub message: String,
+}
+
+impl FailureGroup {
+    /// Adds the runs of `other`. Returns whether it has the shortest run.
+    pub(super) fn merge(&mut self, other: &FailureGroup) -> bool {
+        let is_shorter = self.runs == 0 || (other.events, other.seed) < (self.events, self.seed);
+        self.runs += other.runs;
+        if is_shorter {
+            *self = FailureGroup { runs: self.runs, ..other.clone() };
+        }
+        is_shorter
+    }
 }
 
 /// Counters summed over runs.
@@ -170,14 +203,25 @@ impl Tally {
     /// Adds a run.
     pub fn add(&mut self, standard: &Criteria, job: Job, row: &Row) {
         let record = &row.record;
-        self.units[job.unit].add(standard, job.position, record);
+        let unit = &mut self.units[job.unit];
+        unit.add(standard, job.position, record);
         self.events = self.events.saturating_add(record.events);
         for (kind, count) in &record.faults {
-            let tally = self.faults.entry(kind.clone()).or_default();
-            tally.seeds += u64::from(*count > 0);
-            tally.times = tally.times.saturating_add(*count);
+            for faults in [&mut self.faults, &mut unit.faults] {
+                let tally = faults.entry(kind.clone()).or_default();
+                tally.seeds += u64::from(*count > 0);
+                tally.times = tally.times.saturating_add(*count);
+            }
         }
         let Some(signature) = &row.signature else { return };
+        unit.failures.entry(signature.clone()).or_default().merge(&FailureGroup {
+            signature: signature.clone(),
+            property: record.property.clone().unwrap_or_default(),
+            runs: 1,
+            events: record.events,
+            seed: record.seed,
+            message: record.message.clone().unwrap_or_default(),
+        });
         let entry = self.signatures.entry(signature.clone()).or_insert_with(|| SignatureSummary {
             property: record.property.clone().unwrap_or_default(),
             signature: signature.clone(),

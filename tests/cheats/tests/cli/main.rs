@@ -9,6 +9,7 @@ mod regressions;
 mod replays;
 mod series;
 mod shards;
+mod sweep_page;
 mod sweeps;
 mod untrusted;
 

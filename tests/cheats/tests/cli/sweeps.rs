@@ -20,7 +20,10 @@ pub(crate) fn contents(lab: &TestDir, folder: &str) -> BTreeMap<String, String> 
         for entry in entries {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-            all.insert(name, std::fs::read_to_string(path).unwrap());
+            // A page names the folder in which it was written.
+            if !name.ends_with(".html") {
+                all.insert(name, std::fs::read_to_string(path).unwrap());
+            }
         }
     }
     all

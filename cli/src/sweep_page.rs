@@ -1,0 +1,71 @@
+//! Writes the page of a sweep.
+
+use std::fs;
+use std::path::Path;
+
+use seedbed_reports::results::{self, Results};
+use seedbed_reports::sweep::{FailureLinks, page};
+use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::run::RUN_PANICKED;
+use seedbed_scenarios::sweep::Overview;
+
+use crate::files::write_file;
+use crate::text::{allow_inputs, shell_path};
+use crate::{CommandError, Console};
+
+/// Writes `index.html` beside the saved results in `out`, and prints its path. An error is
+/// reported, but does not change the verdict.
+pub fn write_index(console: &Console, out: &Path, overview: Overview<'_>) {
+    let file = out.join("index.html");
+    let results = results::read(&[out.to_owned()]).map_err(CommandError::from);
+    match results.and_then(|results| write(console, &file, &results, &[Some(overview)], &[])) {
+        Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
+        Err(error) => {
+            // The page of an earlier, partial sweep would show wrong verdicts.
+            let _ = fs::remove_file(&file);
+            if let CommandError::Other(_, why) = error {
+                console.print_stderr(&format!("warning: saved the results, but no page: {why}\n"));
+            }
+        }
+    }
+}
+
+/// Writes the page of `results` to `file`. See [`page`] for the other arguments.
+pub fn write(
+    console: &Console,
+    file: &Path,
+    results: &Results,
+    overviews: &[Option<Overview<'_>>],
+    wanted: &[String],
+) -> Result<(), CommandError> {
+    let folder = file.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new("."));
+    let folder = fs::create_dir_all(folder).and_then(|()| folder.canonicalize());
+    let folder = folder.map_err(CommandError::disk(file))?;
+    let links = |failure: &Path| links_of(&console.program, &folder, failure);
+    write_file(file, page(results, overviews, wanted, &links).as_bytes())
+}
+
+fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {
+    let failure = Failure::read(path).ok()?;
+    let arguments = shell_path(path) + &allow_inputs(&failure.scenario);
+    let mut commands = vec![("Replay", format!("{program} replay {arguments}"))];
+    let html = path.with_extension("html");
+    let page = html.canonicalize().ok().map(|page| relative_url(folder, &page));
+    if page.is_none() && failure.property != RUN_PANICKED {
+        let html = shell_path(&html);
+        commands.push(("Draw", format!("{program} report {arguments} --html {html}")));
+    }
+    Some(FailureLinks { page, commands })
+}
+
+/// The URL of `target` for a page in `folder`. Both paths must be canonical.
+fn relative_url(folder: &Path, target: &Path) -> String {
+    let shared = folder.iter().zip(target).take_while(|(one, other)| one == other).count();
+    let encode = |byte: &u8| match byte.is_ascii_alphanumeric() || b"-._".contains(byte) {
+        true => char::from(*byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    let down = target.iter().skip(shared);
+    let down = down.map(|name| name.as_encoded_bytes().iter().map(encode).collect());
+    "../".repeat(folder.iter().count() - shared) + &down.collect::<Vec<String>>().join("/")
+}

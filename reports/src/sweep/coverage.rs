@@ -1,0 +1,108 @@
+//! The faults that took effect and the milestones that were reached.
+
+use std::collections::BTreeMap;
+
+use seedbed_scenarios::sweep::Overview;
+
+use crate::canvas::escape_xml;
+use crate::figure::grouped;
+
+/// The runs with one fault or milestone.
+#[derive(Default)]
+struct Coverage {
+    runs: u64,
+    /// All runs of the units that name it or had it.
+    of: u64,
+    /// How often a fault took effect.
+    times: u64,
+    /// The lowest and highest share that `sometimes` requires of a milestone.
+    required: Option<(f64, f64)>,
+    /// Whether `checks` names the milestone.
+    is_checked: bool,
+}
+
+type CoverageMap<'a> = BTreeMap<&'a str, Coverage>;
+
+/// Counts the faults and the milestones.
+fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
+    let (mut faults, mut milestones) = (CoverageMap::new(), CoverageMap::new());
+    for (tally, judgement) in overview.tallies.iter().zip(overview.judgements) {
+        if tally.runs == 0 {
+            continue;
+        }
+        let standard = &judgement.slot.standard;
+        let idle = standard.faults.iter().filter(|kind| !tally.faults.contains_key(*kind));
+        for kind in tally.faults.keys().chain(idle) {
+            let effect = tally.faults.get(kind).copied().unwrap_or_default();
+            let entry = faults.entry(kind).or_default();
+            entry.runs += effect.seeds;
+            entry.of += tally.runs;
+            entry.times = entry.times.saturating_add(effect.times);
+        }
+        let missed = standard.milestones().into_iter().filter(|name| tally.reached(name) == 0);
+        for name in tally.spread.milestones.keys().map(String::as_str).chain(missed) {
+            let entry = milestones.entry(name).or_default();
+            entry.runs += tally.reached(name);
+            entry.of += tally.runs;
+            entry.is_checked |= standard.checked.iter().flatten().any(|other| other == name);
+            if let Some(share) = standard.sometimes.get(name).map(|chance| chance.ratio()) {
+                let (least, most) = entry.required.unwrap_or((share, share));
+                entry.required = Some((least.min(share), most.max(share)));
+            }
+        }
+    }
+    [faults, milestones]
+}
+
+/// Both tables, side by side.
+pub(super) fn tables(overview: Overview<'_>) -> String {
+    let [faults, milestones] = count(overview);
+    let faults = table(["fault", "took effect in", "per run"], &faults, |it| {
+        format!("{:.1}", it.times as f64 / it.of as f64)
+    });
+    let milestones = table(["milestone", "reached in", "required"], &milestones, |it| {
+        let percent = |share: f64| (share * 1000.0).round() / 10.0;
+        match it.required {
+            Some((least, most)) if least == most => format!("{} %", percent(least)),
+            Some((least, most)) => format!("{}–{} %", percent(least), percent(most)),
+            None if it.is_checked => "by a check".to_owned(),
+            None => String::new(),
+        }
+    });
+    let mut html = format!(
+        "<div class=columns>\n<section><h2>Faults</h2>\n{faults}</section>\n\
+         <section><h2>Milestones</h2>\n{milestones}</section>\n</div>\n"
+    );
+    if overview.tallies.len() > 1 {
+        html += "<p class=muted>A row counts only the scenarios that name the fault or milestone, \
+                 or in which it occurred.</p>\n";
+    }
+    html
+}
+
+fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String) -> String {
+    if rows.is_empty() {
+        return "<p>None.</p>\n".to_owned();
+    }
+    let [noun, verb, last] = heads;
+    let mut html = format!("<table><tr><th>{noun}<th colspan=2>{verb}<th>{last}\n");
+    for (name, row) in rows {
+        let bar = match (row.runs * 100).div_ceil(row.of) {
+            0 => "<b>never</b>".to_owned(),
+            percent => format!("<div class=bar style=\"--share:{percent}%\"></div>"),
+        };
+        let (name, runs, of) = (escape_xml(name), grouped(row.runs), grouped(row.of));
+        html += &format!("<tr><td>{name}<td>{bar}<td>{runs} of {of} runs<td>{}\n", note(row));
+    }
+    html + "</table>\n"
+}
+
+/// The same counts in two lines, which keeps hundreds of scenarios small.
+pub(super) fn lines(overview: Overview<'_>) -> String {
+    let line = |(noun, rows): (&str, CoverageMap<'_>)| {
+        let parts = rows.iter().map(|(name, row)| format!("{name} ({})", grouped(row.runs)));
+        let text = escape_xml(&parts.collect::<Vec<String>>().join(", "));
+        format!("<p><b>{noun} (runs):</b> {}</p>\n", if text.is_empty() { "none" } else { &text })
+    };
+    ["Faults", "Milestones"].into_iter().zip(count(overview)).map(line).collect()
+}

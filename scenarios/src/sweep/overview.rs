@@ -1,0 +1,79 @@
+//! The counts, verdicts and failure groups of a sweep, for its page.
+
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+
+use seedbed_sim::VecMap;
+
+use super::failures::failure_path;
+use super::judge::Judgement;
+use super::outcome::judge_all;
+use super::plan::{UnitInfo, file_stem};
+use super::seeds::Seeds;
+use super::store::{Locator, StoreError, peek_header, read_rows};
+use super::tally::{FailureGroup, Tally, UnitTally};
+
+/// The counts and verdicts of each unit. Invariant: both lists are in plan order.
+#[derive(Clone, Copy, Debug)]
+pub struct Overview<'a> {
+    /// The counts.
+    pub tallies: &'a [UnitTally],
+    /// The verdicts.
+    pub judgements: &'a [Judgement],
+}
+
+impl Overview<'_> {
+    /// The expected or the unexpected failures by signature, the most frequent first. Each group
+    /// comes with the index of the unit that has its shortest run.
+    #[must_use]
+    pub fn failure_groups(&self, expected: bool) -> Vec<(usize, FailureGroup)> {
+        let mut groups: VecMap<&str, (usize, FailureGroup)> = VecMap::new();
+        for (unit, (tally, judgement)) in self.tallies.iter().zip(self.judgements).enumerate() {
+            for (signature, new) in &tally.failures {
+                if judgement.slot.standard.tolerates(&new.property) == expected {
+                    let (shortest, group) = groups.entry(signature).or_default();
+                    if group.merge(new) {
+                        *shortest = unit;
+                    }
+                }
+            }
+        }
+        let mut groups: Vec<(usize, FailureGroup)> = groups.into_values().collect();
+        groups.sort_by_key(|(_, group)| Reverse(group.runs));
+        groups
+    }
+
+    /// The path that the failure file of a run has in the output folder `out`, if it was kept.
+    #[must_use]
+    pub fn failure_file(&self, out: &Path, unit: usize, seed: u64) -> PathBuf {
+        let UnitInfo { scenario, protocol, point, .. } = &self.judgements[unit].slot;
+        let same = self.judgements.iter().map(|it| &it.slot).filter(|it| it.scenario == *scenario);
+        let protocol = same.clone().any(|it| it.protocol != *protocol).then_some(protocol.as_str());
+        let point = same.clone().any(|it| it.point != *point).then_some(point);
+        failure_path(&out.join("failures"), &file_stem(scenario, protocol, point), seed)
+    }
+}
+
+/// Counts and judges the runs of a results file. Missing runs count as a sweep that stopped early.
+///
+/// # Errors
+/// Fails if the file is unreadable or invalid.
+pub fn recount(file: &Path) -> Result<(Vec<UnitTally>, Vec<Judgement>), StoreError> {
+    let plan = peek_header(file).and_then(|header| header.slots().zip(header.seeds()));
+    let (slots, seeds): (Vec<UnitInfo>, Seeds) = plan.ok_or_else(|| {
+        let file = file.display();
+        StoreError::Damaged(format!("{file}:1: the header does not list the scenarios and seeds"))
+    })?;
+    let locator = Locator::new(&slots, &seeds);
+    let mut tally = Tally::new(&slots);
+    read_rows(file, |row| {
+        let job = locator.find(&row).ok_or("this run is not part of the sweep")?;
+        tally.add(&slots[job.unit].standard, job, &row);
+        Ok(())
+    })?;
+    let stopped_early = slots.iter().enumerate().any(|(unit, slot)| {
+        seeds.count(unit, slot.standard.own_seeds()) != Some(tally.units[unit].runs)
+    });
+    let judgements = judge_all(&slots, &tally, true, stopped_early);
+    Ok((tally.units, judgements))
+}
