@@ -55,7 +55,7 @@ impl ReportArgs {
         }
         let problem = match &self.paths[..] {
             _ if self.plots.is_some() || !self.scenario.is_empty() => {
-                "--plots and --scenario need the results of a sweep; for a failure use --html or --svg"
+                "--plots and --scenario need results; for a failure use --html or --svg"
             }
             [path] if path.is_dir() => {
                 "--svg needs a failure file; for results use --html or --plots"
