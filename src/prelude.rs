@@ -5,7 +5,7 @@
 //! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message), [`journal`] |
 //! | its name, options and planted bugs | [`Protocol`], [`options!`], [`bugs!`] |
 //! | properties of every moment | [`invariant`], [`state_invariant`], [`View`] |
-//! | client operations | [`Service`], [`Tested`], [`WorkloadKind`] |
+//! | client operations | [`operations!`], [`Tested`], [`WorkloadKind`] |
 //! | properties of client histories | [`CheckKind`] |
 //! | states that a run should reach | [`Milestone`] |
 //! | tests | [`sweep`] |
@@ -16,7 +16,7 @@ pub use std::time::Duration;
 pub use seedbed_services::units::{self, Nanos};
 pub use seedbed_services::{
     Bug as BugInfo, Call, CheckKind, ClientState, OperationMix, Protocol, Rank, Schema, Selector,
-    Status, Tested, Tolerance, WorkloadKind, WorkloadPlan, bugs, journal, options,
+    Status, Tested, Tolerance, WorkloadKind, WorkloadPlan, bugs, journal, operations, options,
     workload_options,
 };
 #[doc(no_inline)]

@@ -15,6 +15,7 @@ mod panics;
 mod progress;
 mod regressions;
 mod signals;
+mod sweep_page;
 pub mod testing;
 mod text;
 

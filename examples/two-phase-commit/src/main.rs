@@ -10,7 +10,7 @@
 mod service;
 
 use seedbed::prelude::*;
-use service::{Op, Ret, Transactions};
+use service::{Op, Transactions};
 
 const LOG: &str = "log";
 const TIMEOUT: Duration = Duration::from_millis(200);
@@ -93,7 +93,7 @@ impl Node for Site {
             Op::Commit(_) => ctx.refuse(id, Some(ctx.members()[0])),
             // A prepared transaction blocks readers, because it may have committed.
             Op::List if self.all(State::Prepared).next().is_some() => ctx.refuse(id, None),
-            Op::List => ctx.reply(id, Ret::List(self.all(State::Committed).collect())),
+            Op::List => ctx.reply(id, self.all(State::Committed).collect()),
         }
     }
 
@@ -167,7 +167,7 @@ impl Site {
             ctx.sync();
         }
         ctx.broadcast(Msg::Decision { txn, state });
-        ctx.reply(client, Ret::Committed(state == State::Committed));
+        ctx.reply(client, VecSet::from_iter((state == State::Committed).then_some(txn)));
     }
 }
 

@@ -9,20 +9,8 @@ pub enum Op {
     List,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Ret {
-    Committed(bool),
-    List(VecSet<u64>),
-}
-
-pub struct Transactions;
-
-impl Service for Transactions {
-    const NAME: &'static str = "transactions";
-    type Op = Op;
-    type Ret = Ret;
-    type Item = Never;
-}
+// Both operations return committed transactions. `Commit` returns none if it aborts.
+operations!(pub Transactions = "transactions": Op => VecSet<u64>);
 
 impl Tested for Transactions {
     fn workloads() -> Vec<WorkloadKind<Self>> {
@@ -37,15 +25,13 @@ impl Tested for Transactions {
 
     fn checks() -> Vec<CheckKind<Self>> {
         vec![CheckKind::from_calls("outcomes-kept", "hosts keep what clients were told", |calls| {
-            for list in calls {
-                let Some(Ret::List(listed)) = list.ret() else { continue };
+            for list in calls.iter().filter(|call| call.is_final) {
+                let Some(listed) = list.ret() else { continue };
                 for call in calls.iter().filter(|call| call.precedes(list)) {
-                    if let (Op::Commit(txn), Some(Ret::Committed(told))) = (&call.op, call.ret()) {
-                        let wrong = || Broken::new(format!("a host has another outcome of {txn}"));
-                        ensure(listed.contains(txn) == *told, || {
-                            wrong().item(call.id).item(list.id)
-                        })?;
-                    }
+                    let (Op::Commit(txn), Some(told)) = (&call.op, call.ret()) else { continue };
+                    let wrong = || Broken::new(format!("a host has a different outcome for {txn}"));
+                    let is_kept = listed.contains(txn) == told.contains(txn);
+                    ensure(is_kept, || wrong().item(call.id).item(list.id))?;
                 }
             }
             Ok(())

@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::models::Step;
-use seedbed_checkers::{Budget, Explanation, History, Model, Verdict, linearizable};
+use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
 use seedbed_sim::{Check, HistoryEvent, OpId, Outcome, Service, SimTime, codec};
 use serde::Serialize;
 
 use crate::history::translated;
 use crate::service::{CheckKind, HistoryRecord};
+
+const LINEARIZABLE: &str = "linearizable";
 
 /// A client operation with its outcome. See [`CheckKind::from_calls`] for an example.
 pub struct Call<S: Service> {
@@ -94,17 +97,15 @@ impl<S: Service> CheckKind<S> {
         CheckKind::new(name, about, move |records| {
             let calls = calls::<S>(records);
             let Err(broken) = check(&calls) else { return require_success::<S>(name, records) };
-            let history = printable::<S>(records);
-            let cited = history.iter().zip(&calls);
-            let cited =
-                cited.filter(|(_, call)| broken.subject.items.contains(&call.id.to_string()));
-            let ids = cited.map(|((id, _), _)| id);
-            Verdict::Fail(Explanation::new(name, broken.message.clone(), &history, ids))
+            let is_cited = |id: OpId| broken.subject.items.contains(&id.to_string());
+            failure::<S>(name, broken.message.clone(), records, &is_cited)
         })
     }
 
     /// The checker `linearizable` (Herlihy and Wing 1990). `apply` is the specification: it
     /// executes one operation on a single copy of the state, and returns the correct result.
+    ///
+    /// A violation names the first impossible reply, and the last two updates before it.
     ///
     /// The verdict is unknown if no operation succeeded, or if the search runs out of budget. Many
     /// writes that timed out make the search expensive.
@@ -124,13 +125,27 @@ impl<S: Service> CheckKind<S> {
         initial: T,
         apply: fn(&mut T, &S::Op) -> S::Ret,
     ) -> Self {
-        let (name, model) = ("linearizable", Specification::<S, T> { initial, apply });
+        let model = Specification::<S, T> { initial, apply };
         let about = "each operation appears to take effect at one instant before its reply";
-        CheckKind::new(name, about, move |records| {
-            let verdict = linearizable(&model, &printable::<S>(records), Budget::default());
-            verdict.merge(require_success::<S>(name, records))
+        CheckKind::new(LINEARIZABLE, about, move |records| match model.accepts(records) {
+            Some(true) => require_success::<S>(LINEARIZABLE, records),
+            Some(false) => model.explain(records),
+            None => Verdict::out_of_budget(format!(
+                "{LINEARIZABLE}: the search ran out of budget; use fewer clients or shorter faults"
+            )),
         })
     }
+}
+
+fn failure<S: Service>(
+    name: &str,
+    message: String,
+    records: &[HistoryRecord<S>],
+    is_cited: &dyn Fn(OpId) -> bool,
+) -> Verdict {
+    let history = printable::<S>(records);
+    let cited = history.iter().zip(calls::<S>(records)).filter(|(_, call)| is_cited(call.id));
+    Verdict::Fail(Explanation::new(name, message, &history, cited.map(|((id, _), _)| id)))
 }
 
 /// A history in which nothing succeeded proves nothing.
@@ -182,6 +197,36 @@ struct Specification<S: Service, T> {
     apply: fn(&mut T, &S::Op) -> S::Ret,
 }
 
+impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Specification<S, T> {
+    fn accepts(&self, records: &[HistoryRecord<S>]) -> Option<bool> {
+        is_linearizable(self, &printable::<S>(records), Budget::default(), Rules::ALL).0
+    }
+
+    /// Finds the shortest prefix that is not linearizable. A closure gives no hints about its
+    /// operations, so a minimal proof would have to list most of that prefix.
+    fn explain(&self, records: &[HistoryRecord<S>]) -> Verdict {
+        let ends: Vec<usize> = (0..records.len()).collect();
+        let last = ends.partition_point(|end| self.accepts(&records[..=*end]) != Some(false));
+        let (calls, wrong) = (calls::<S>(records), records[last].op);
+        let call = |id| calls.iter().find(|call| call.id == id).expect("it was invoked");
+        let (mut state, mut updates) = (self.initial.clone(), Vec::new());
+        for record in records[..last].iter().filter(|it| matches!(it.event, HistoryEvent::Ok(_))) {
+            let before = state.clone();
+            (self.apply)(&mut state, &call(record.op).op);
+            updates.extend((state != before).then_some(record.op));
+        }
+        let op = &call(wrong).op;
+        let message = match call(wrong).ret() {
+            Some(ret) => {
+                format!("{op:?} returned {ret:?}, which no order of the operations explains")
+            }
+            None => format!("{op:?} was refused, but other operations saw its effect"),
+        };
+        let context = &updates[updates.len().saturating_sub(2)..];
+        failure::<S>(LINEARIZABLE, message, records, &|id| id == wrong || context.contains(&id))
+    }
+}
+
 impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Model for Specification<S, T> {
     type Op = Encoded<S::Op>;
     type Ret = Encoded<S::Ret>;
@@ -203,5 +248,56 @@ impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Model for Specification<S, T
 
     fn key(&self, _: &Self::Op) -> Option<()> {
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use seedbed_sim::{Broken, NodeId, Record, ensure};
+
+    use super::*;
+
+    crate::operations!(Sum = "sum": u64 => u64);
+
+    /// Operations that follow each other. Each adds a number and returns the sum.
+    fn history(calls: &[(u64, HistoryEvent<u64, u64>)]) -> Vec<HistoryRecord<Sum>> {
+        let mut records = Vec::new();
+        for (client, (op, end)) in (0..).zip(calls) {
+            for event in [HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO }, end.clone()] {
+                let time = SimTime::from_nanos(records.len() as u64);
+                let op = OpId { client: NodeId::client(client), number: 1 };
+                records.push(Record { time, op, generation: 0, last: false, event });
+            }
+        }
+        records
+    }
+
+    #[test]
+    fn a_specification_finds_the_first_impossible_reply() {
+        use HistoryEvent::{Fail, Info, Ok};
+        let check = CheckKind::<Sum>::linearizable(0, |sum, op| {
+            *sum += op;
+            *sum
+        });
+        let judge = |calls: &[_]| (check.judge)(&history(calls));
+        assert!(judge(&[(1, Ok(1)), (2, Info), (0, Ok(1)), (0, Ok(3))]).is_pass());
+        assert!(matches!(judge(&[(2, Fail), (0, Ok(2))]), Verdict::Fail(_)));
+        assert!(matches!(judge(&[(1, Info), (2, Fail)]), Verdict::Unknown(_)));
+        let stale = [(1, Ok(1)), (2, Ok(3)), (4, Ok(7)), (0, Ok(7)), (0, Ok(3)), (0, Ok(9))];
+        let Verdict::Fail(found) = judge(&stale) else { panic!("a stale read passed") };
+        assert!(found.summary.starts_with("0 returned 3"), "{found}");
+        assert!(found.operations.iter().map(|it| it.id.index()).eq([1, 2, 4]), "{found}");
+    }
+
+    #[test]
+    fn a_closure_cites_its_operations() {
+        let check = CheckKind::<Sum>::from_calls("ordered", "", |calls| {
+            ensure(calls[0].precedes(&calls[1]), || Broken::from("overlap").item(calls[1].id))
+        });
+        let judge = |first| (check.judge)(&history(&[(1, first), (1, HistoryEvent::Fail)]));
+        assert!(judge(HistoryEvent::Ok(1)).is_pass());
+        assert!(matches!(judge(HistoryEvent::Fail), Verdict::Unknown(_)));
+        let Verdict::Fail(found) = judge(HistoryEvent::Info) else { panic!("an overlap passed") };
+        assert!(found.operations.iter().map(|it| it.id.index()).eq([1]));
     }
 }

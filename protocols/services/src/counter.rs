@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use seedbed_checkers::{CounterOp, CounterRet, Explanation, Outcome, Verdict, scans};
-use seedbed_sim::{NodeId, OpId, Service, Target};
+use seedbed_sim::{NodeId, OpId, Target};
 use seedbed_terms::AnyService;
 use serde_json::Value;
 
@@ -18,16 +18,9 @@ use crate::service::{CheckKind, HistoryRecord, OptionsError, Tested, WorkloadKin
 use crate::units::Chance;
 use crate::workload_options;
 
-/// The `counter` service.
-#[derive(Debug)]
-pub enum Counter {}
-
-impl Service for Counter {
-    const NAME: &'static str = "counter";
-    type Op = CounterOp;
-    type Ret = CounterRet;
-    /// The host's new counter value, after each change.
-    type Item = i64;
+crate::operations! {
+    /// The `counter` service. A host delivers its new value after each change.
+    pub Counter = "counter": CounterOp => CounterRet, item = i64
 }
 
 impl Tested for Counter {

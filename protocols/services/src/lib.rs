@@ -50,6 +50,8 @@ pub use mix::{ClientState, OperationMix, client_config};
 pub use protocol::{
     Bug, CLIENTS_FINISHED, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };
+#[doc(hidden)]
+pub use seedbed_sim as sim;
 pub use seedbed_terms::{
     AnyProtocol, Content, FaultClass, InputFile, Rank, Status, Tolerance, units,
 };

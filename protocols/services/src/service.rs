@@ -14,6 +14,38 @@ use crate::measure::Measure;
 use crate::mix::{ClientState, OperationMix};
 use crate::options::{Options, Schema};
 
+/// Declares a [`Service`] by its name, its operations and their result. Both types need `Clone`,
+/// `Debug`, `Serialize` and `Deserialize`. Implement [`Tested`] next.
+///
+/// ```
+/// # use seedbed_services::operations;
+/// # use seedbed_sim::Retry;
+/// operations!(pub Echo = "echo": String => String);
+/// // Nodes pass a `u64` to `ctx.deliver`, and clients repeat a request that times out.
+/// operations!(pub Tickets = "tickets": () => u64, item = u64, retry = Retry::SameOperation);
+/// ```
+#[macro_export]
+macro_rules! operations {
+    (@item) => { $crate::sim::Never };
+    (@item $item:ty) => { $item };
+    (
+        $(#[$about:meta])* $vis:vis $service:ident = $name:literal: $op:ty => $ret:ty
+        $(, item = $item:ty)? $(, retry = $retry:expr)?
+    ) => {
+        $(#[$about])*
+        #[derive(Debug)]
+        $vis enum $service {}
+
+        impl $crate::sim::Service for $service {
+            const NAME: &'static str = $name;
+            type Op = $op;
+            type Ret = $ret;
+            type Item = $crate::operations!(@item $($item)?);
+            $(const RETRY: $crate::sim::Retry = $retry;)?
+        }
+    };
+}
+
 /// A service with the workloads and checks that scenarios need to test it.
 pub trait Tested: Service + Sized {
     /// A one-line description.

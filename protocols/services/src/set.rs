@@ -6,7 +6,7 @@
 //! whether it did.
 
 use seedbed_checkers::{SetOp, SetRet};
-use seedbed_sim::{NodeId, Service, Target};
+use seedbed_sim::{NodeId, Target};
 use seedbed_terms::AnyService;
 use serde_json::Value;
 
@@ -18,16 +18,9 @@ use crate::service::{
 use crate::units::Chance;
 use crate::workload_options;
 
-/// The `set` service.
-#[derive(Debug)]
-pub enum Set {}
-
-impl Service for Set {
-    const NAME: &'static str = "set";
-    type Op = SetOp<u64>;
-    type Ret = SetRet<u64>;
-    /// The new size of the host's set, after each change.
-    type Item = u64;
+crate::operations! {
+    /// The `set` service. A host delivers the new size of its set after each change.
+    pub Set = "set": SetOp<u64> => SetRet<u64>, item = u64
 }
 
 impl Tested for Set {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::causality::{CausalityOptions, MOMENTS_MAX, causality};
 use seedbed_scenarios::failure::{Build, FailureReport};
-use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
 use seedbed_scenarios::sweep::Runner;
 use serde_json::{Value, json};
@@ -97,12 +97,13 @@ fn causality_finds_the_point_of_no_return() {
         "end": { "heal_at": "2s", "settle": "2s" },
     });
     let unit = runner.prepare(&scenario, "tick").expect("a valid scenario");
-    let traced = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+
     let fails = |seed: &u64| {
         let record = runner.run(&unit, *seed, &RunOptions::default()).record;
         record.verdict == Verdict::Fail && record.messages.duplicated > 50
     };
-    let output = runner.run(&unit, (0..100).find(fails).expect("a failing seed"), &traced);
+    let seed = (0..100).find(fails).expect("a failing seed");
+    let output = seedbed_scenarios::explain::explain(&runner, &unit, seed).expect("a failure");
     let options = |jobs| CausalityOptions { futures: 40, jobs };
     let mut probes = 0;
     let decided = causality(&runner, &unit, &output, options(2), &mut || probes += 1);
@@ -113,7 +114,7 @@ fn causality_finds_the_point_of_no_return() {
     assert_eq!(shares.last(), Some(&40), "all late continuations must fail");
     let jump = decided.jump.expect("a point of no return");
     assert!((495..=510).contains(&(jump.at_ns / 1_000_000)), "{jump:?}");
-    assert!(!jump.lines.is_empty(), "{jump:?}");
+    assert!(!jump.events.is_empty(), "{jump:?}");
     let alone = causality(&runner, &unit, &output, options(1), &mut || ()).expect("a failure");
     assert_eq!(alone.failed, decided.failed, "the result must not depend on `jobs`");
 }

@@ -105,7 +105,7 @@ impl Tested for Numbers {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind { name: "few", about: "fewer than ten additions are answered", judge: few }]
+        vec![CheckKind::new("few", "fewer than ten additions are answered", few)]
     }
 
     fn parse_op(value: &Value) -> Result<u64, OptionsError> {

@@ -9,6 +9,7 @@ mod regressions;
 mod replays;
 mod series;
 mod shards;
+mod sweep_page;
 mod sweeps;
 mod untrusted;
 
@@ -152,5 +153,5 @@ pub(crate) fn first_failure(folder: &Path) -> String {
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
     names.sort();
-    names.into_iter().next().expect("there is a failure file")
+    names.into_iter().find(|name| name.ends_with(".json")).expect("there is a failure file")
 }
