@@ -8,6 +8,7 @@
 //! draw/      renders a figure on a canvas
 //! canvas/    SVG and PNG output
 //! failure/   the page and the picture of one failure
+//! export/    one run in the formats of other tools
 //! compare/   tests whether two results differ significantly
 //! ```
 
@@ -15,6 +16,7 @@ pub mod canvas;
 mod columns;
 pub mod compare;
 pub mod draw;
+pub mod export;
 pub mod failure;
 pub mod figure;
 mod files;

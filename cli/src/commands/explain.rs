@@ -8,7 +8,7 @@ use seedbed_scenarios::explain::{Explanation, explain};
 use seedbed_scenarios::format::Nodes;
 
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
-use seedbed_scenarios::sweep::Runner;
+use seedbed_scenarios::sweep::{Runner, Unit};
 use serde_json::{Value, json};
 
 use crate::progress::new_bar;
@@ -18,14 +18,34 @@ use crate::{CommandError, Console, Exit, Laboratory};
 use super::cores;
 use super::replay::read_failure;
 
-/// The arguments of `explain`.
+/// The arguments that name one run.
 #[derive(Debug, Args)]
-pub struct ExplainArgs {
+pub struct RunSource {
     /// A failure file, or a scenario with a seed.
     file: PathBuf,
     /// The seed to run, if FILE is a scenario.
     #[arg(long)]
     seed: Option<u64>,
+}
+
+impl RunSource {
+    /// The unit and the seed of the run.
+    pub fn load(&self, laboratory: &Laboratory) -> Result<(Unit, u64), CommandError> {
+        let path = &self.file;
+        let Some(seed) = self.seed else {
+            let failure = read_failure(path, "add --seed")?;
+            return Ok((laboratory.unit_of_failure(path, &failure)?, failure.seed));
+        };
+        let unit = laboratory.load_units(path, &[])?.into_iter().next();
+        Ok((unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?, seed))
+    }
+}
+
+/// The arguments of `explain`.
+#[derive(Debug, Args)]
+pub struct ExplainArgs {
+    #[command(flatten)]
+    run: RunSource,
     /// Finds the point of no return: continues the run from several points in time with N other
     /// seeds each (default 50), and counts how many still fail.
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
@@ -39,14 +59,7 @@ impl ExplainArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let path = &self.file;
-        let (unit, seed) = if let Some(seed) = self.seed {
-            let unit = laboratory.load_units(path, &[])?.into_iter().next();
-            (unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?, seed)
-        } else {
-            let failure = read_failure(path, "add --seed")?;
-            (laboratory.unit_of_failure(path, &failure)?, failure.seed)
-        };
+        let (unit, seed) = self.run.load(laboratory)?;
         let Some(explanation) = explain(laboratory, &unit, seed) else {
             let record = laboratory.run(&unit, seed, &RunOptions::default()).record;
             if record.violates(RUN_PANICKED) {

@@ -4,6 +4,7 @@ mod check;
 mod compare;
 mod determinism;
 mod explain;
+mod export;
 mod judge;
 mod judge_text;
 mod list;
@@ -70,6 +71,8 @@ pub enum Command {
     Replay(replay::ReplayArgs),
     /// Shows the events that led to a violation, and the faults needed to reproduce it.
     Explain(explain::ExplainArgs),
+    /// Writes a run for Perfetto, ShiViz or Mermaid, or as JSON Lines.
+    Export(export::ExportArgs),
     /// Finds the smallest scenario that still fails in the same way.
     Shrink(shrink::ShrinkArgs),
     /// Runs scenarios with many seeds.
@@ -102,6 +105,7 @@ impl Command {
             Command::Run(arguments) => arguments.execute(laboratory, console),
             Command::Replay(arguments) => arguments.execute(laboratory, console),
             Command::Explain(arguments) => arguments.execute(laboratory, console),
+            Command::Export(arguments) => arguments.execute(laboratory, console),
             Command::Shrink(arguments) => arguments.execute(laboratory, console),
             Command::Sweep(arguments) => arguments.execute(laboratory, console),
             Command::Merge(arguments) => arguments.execute(console),

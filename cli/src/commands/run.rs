@@ -113,8 +113,7 @@ impl RunArgs {
         let output = laboratory.run(unit, self.seed, &options);
         let record = &output.record;
         if let (Some(path), Some(recording)) = (trace, &output.recording) {
-            let lines = recording.lines.iter().map(|line| format!("{}\n", json!(line)));
-            write_file(&path, lines.collect::<String>().as_bytes())?;
+            write_file(&path, recording.to_json_lines().as_bytes())?;
         }
         if let (Some(path), Some(history)) = (history, &output.history) {
             write_file(&path, history.as_bytes())?;

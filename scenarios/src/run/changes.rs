@@ -16,7 +16,8 @@ pub(super) fn diff(path: &str, old: Option<&Value>, new: Option<&Value>, out: &m
         return;
     }
     let (before, after) = (old.and_then(leaf_text), new.and_then(leaf_text));
-    if before != after {
+    // Two long values may differ only in the part that their texts omit.
+    if before.is_some() || after.is_some() {
         out.push(Change { path: path.to_owned(), before, after });
     }
     let (old, new) = (children(old), children(new));
@@ -69,6 +70,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_change_in_the_middle_of_a_long_value_is_listed() {
+        let [old, new] = ["a", "b"].map(|middle| json!(format!("{middle:-^400}")));
+        let mut changes = Vec::new();
+        diff("data", Some(&old), Some(&new), &mut changes);
+        assert_eq!(changes.len(), 1);
+    }
 
     #[test]
     fn changed_added_and_removed_fields_are_listed() {

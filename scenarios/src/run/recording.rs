@@ -24,6 +24,14 @@ pub struct Recording {
     pub lines: Vec<TraceLine>,
 }
 
+impl Recording {
+    /// The trace as JSON Lines.
+    #[must_use]
+    pub fn to_json_lines(&self) -> String {
+        self.lines.iter().map(|line| serde_json::json!(line).to_string() + "\n").collect()
+    }
+}
+
 /// One line of `run --trace FILE`. `docs/reference/trace.md` describes the format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct TraceLine {

@@ -37,13 +37,18 @@ pub(crate) struct Recorder {
 struct NodeTrace {
     /// Its last event that ran a handler or crashed it.
     last_step: Option<u64>,
-    /// Its last event in which a sync failed.
-    failed_sync: Option<u64>,
+    /// Its last event that could release messages that waited for a sync.
+    last_release: Option<u64>,
+    /// The events of the failed syncs that the node has not been told of, in order.
+    failed_syncs: Vec<u64>,
+    /// The event that invoked each open operation.
+    operations: VecMap<u64, u64>,
     /// The event that set each timer.
     timers: VecMap<u64, u64>,
     /// The event that started each pending sync.
     syncs: VecMap<u64, u64>,
-    /// The event that produced each message that has not left.
+    /// The event that produced each message that has not left. Invariant: an entry counts only at
+    /// `last_release`, because a discarded message leaves its entry behind and ids are reused.
     queued: VecMap<u64, u64>,
     status: Option<Status>,
     /// A crash keeps this, so that the next boot shows the lost state as a difference.
@@ -139,7 +144,8 @@ impl Recorder {
         if let Some(host) = entry.host {
             self.link_locally(host, entry.what, &mut line);
             self.link_message(entry.what, &mut line);
-            if is_step || matches!(entry.what, E::Crash { .. } | E::Stopped | E::Invoke { .. }) {
+            self.link_operation(host, entry.what, &mut line);
+            if is_step || matches!(entry.what, E::Crash { .. } | E::Stopped) {
                 slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
                     Some(entry.event);
             }
@@ -157,6 +163,12 @@ impl Recorder {
         let node = slot_of(&mut self.nodes, host.number()).get_or_insert_default();
         // A step that takes time has its effects in a later event.
         let step = node.last_step.unwrap_or(line.event);
+        if let TraceEvent::Durable { .. } | TraceEvent::SyncFailed { .. } | TraceEvent::Resume =
+            what
+        {
+            node.last_release = Some(line.event);
+        }
+        let is_release = node.last_release == Some(line.event);
         let cause = match what {
             TraceEvent::Boot { incarnation } => {
                 line.incarnation = Some(incarnation);
@@ -165,14 +177,14 @@ impl Recorder {
             }
             TraceEvent::Queued { message_id } => {
                 // A message to oneself is queued a second time when its sync completes.
-                if step == line.event || !node.queued.contains_key(&message_id.into()) {
+                if !is_release || !node.queued.contains_key(&message_id.into()) {
                     node.queued.insert(message_id.into(), step);
                 }
                 None
             }
             TraceEvent::Sent { message_id, .. } => {
                 let producer = node.queued.remove(&message_id.into());
-                producer.filter(|_| step != line.event).or(Some(step))
+                producer.filter(|_| is_release).or(Some(step))
             }
             TraceEvent::Handled { from, message_id, .. } if from == host => {
                 node.queued.remove(&message_id.into())
@@ -188,16 +200,37 @@ impl Recorder {
             }
             TraceEvent::Durable { sync } => node.syncs.remove(&sync),
             TraceEvent::SyncFailed { sync } => {
-                node.failed_sync = Some(line.event);
+                node.failed_syncs.push(line.event);
                 node.syncs.get(&sync).copied()
             }
-            TraceEvent::DiskError => node.failed_sync,
-            TraceEvent::Invoke { operation } | TraceEvent::Ended { operation, .. } => {
-                line.operation = Some(operation.to_string());
-                Some(step)
+            TraceEvent::DiskError if !node.failed_syncs.is_empty() => {
+                Some(node.failed_syncs.remove(0))
             }
             TraceEvent::Note | TraceEvent::Delivered => Some(step),
             _ => None,
+        };
+        line.cause = cause.filter(|cause| *cause != line.event);
+    }
+
+    /// Links the requests and the end of an operation to its invocation. The client's previous
+    /// event may belong to another operation.
+    fn link_operation(&mut self, host: NodeId, what: TraceEvent<'_>, line: &mut TraceLine) {
+        let (TraceEvent::Invoke { operation }
+        | TraceEvent::Ended { operation, .. }
+        | TraceEvent::Sent { operation: Some(operation), .. }
+        | TraceEvent::Handled { operation: Some(operation), .. }) = what
+        else {
+            return;
+        };
+        line.operation = Some(operation.to_string());
+        let client = slot_of(&mut self.nodes, operation.client.number()).get_or_insert_default();
+        let (open, number) = (&mut client.operations, operation.number);
+        let cause = match what {
+            TraceEvent::Invoke { .. } => open.insert(number, line.event),
+            TraceEvent::Ended { .. } => open.remove(&number),
+            TraceEvent::Sent { .. } if host == operation.client => open.get(&number).copied(),
+            TraceEvent::Handled { from, .. } if from.is_operator() => open.get(&number).copied(),
+            _ => return,
         };
         line.cause = cause.filter(|cause| *cause != line.event);
     }
@@ -206,11 +239,10 @@ impl Recorder {
     fn link_message(&mut self, what: TraceEvent<'_>, line: &mut TraceLine) {
         let in_flight = &mut self.in_flight;
         match what {
-            TraceEvent::Sent { message_id, fate, operation, .. } => {
+            TraceEvent::Sent { message_id, fate, .. } => {
                 self.messages += 1;
                 line.message = Some(self.messages);
                 line.fate = Some(fate.to_owned());
-                line.operation = operation.map(|id| id.to_string());
                 *slot_of(in_flight, message_id) = Some((self.messages, line.event));
             }
             TraceEvent::Copied { message_id, copy } => {
@@ -222,8 +254,7 @@ impl Recorder {
             TraceEvent::Corrupted { message_id } | TraceEvent::Misdirected { message_id, .. } => {
                 line.message = slot_of(in_flight, message_id).map(|(number, _)| number);
             }
-            TraceEvent::Handled { from, message_id, operation, .. } => {
-                line.operation = operation.map(|id| id.to_string());
+            TraceEvent::Handled { from, message_id, .. } => {
                 // Messages from an operator or to oneself bypass the network.
                 if !from.is_operator() && line.cause.is_none() {
                     (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();

@@ -85,7 +85,7 @@ pub(super) fn bodies_of(kind: RandomKind, target: &FaultTarget, members: &[NodeI
 }
 
 /// The host that is an endpoint of all these links.
-pub(super) fn host_of(links: &Links, members: &[NodeId]) -> Option<NodeId> {
+fn host_of(links: &Links, members: &[NodeId]) -> Option<NodeId> {
     let is_in_all = |host: &NodeId| links.iter().all(|(from, to)| from == *host || to == *host);
     let (from, to) = links.iter().next()?;
     members.iter().copied().filter(|host| [from, to].contains(host)).find(is_in_all)

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use seedbed_sim::rng::Rng;
+use seedbed_sim::{Links, NodeId};
 
 use super::faults::FaultState;
-use super::holds::list;
+use super::holds::{hosts_of_links, list};
 use super::hosts::{once, step_clocks, target_pause, target_slow};
 use super::network::target_clog;
 use super::select::Resolver;
@@ -78,7 +79,7 @@ impl Director {
             }
             Fault::Unclog(f) => {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
-                return Some(repaired("unclog", &text, self.unclog(links, world), world));
+                return Some(self.fire_unclog(links, &text, world));
             }
             Fault::Clog(f) => {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
@@ -116,20 +117,33 @@ impl Director {
         Some(self.take(firing, target, world))
     }
 
+    fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {
+        let is_traced = world.fault_hosts.is_some();
+        let hosts = is_traced.then(|| hosts_of_links(&links, &self.topology.members));
+        repaired("unclog", &hosts.unwrap_or_default(), text, self.unclog(links, world), world)
+    }
+
     fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<FireResult> {
         let hosts = match &heal.select {
             Some(select) => Some(self.resolver(world, rng).targets(select)?),
             None => None,
         };
         let any = self.heal(hosts.as_deref(), &|kind| heal.ends(kind), world);
-        Some(repaired("heal", &hosts.map_or("all".to_owned(), |hosts| list(&hosts)), any, world))
+        let text = hosts.as_deref().map_or("all".to_owned(), list);
+        Some(repaired("heal", &hosts.unwrap_or_default(), &text, any, world))
     }
 }
 
-pub(super) fn repaired(kind: &str, text: &str, any: bool, world: &mut World) -> FireResult {
+pub(super) fn repaired(
+    kind: &str,
+    hosts: &[NodeId],
+    text: &str,
+    any: bool,
+    world: &mut World,
+) -> FireResult {
     if !any {
         return FireResult::Idle;
     }
-    world.trace_fault(kind, &[], &format!("{kind} {text}"));
+    world.trace_fault(kind, hosts, &format!("{kind} {text}"));
     FireResult::Effective
 }

@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 
 use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, SimTime};
 
-use super::decisions::host_of;
 use super::disks::operation_rate;
 use super::phases::Phases;
 use super::{Action, Director, FireResult, Firing};
@@ -17,6 +16,9 @@ use crate::run::world::World;
 
 /// A text names at most this many items of a list.
 const LISTED_MAX: usize = 32;
+
+/// A trace examines at most this many links to find the hosts of a fault.
+const EXAMINED_LINKS_MAX: usize = 1 << 18;
 
 /// Healing this kind of fault restarts hosts that are down, whatever stopped them.
 const CRASH: &str = "crash";
@@ -58,16 +60,16 @@ impl Hold {
         let mut groups = self.groups.clone();
         if let Some(largest) = (0..groups.len()).max_by_key(|index| groups[*index].len()) {
             groups.remove(largest);
+        }
+        // Groups omit clients, so a side may be empty.
+        if groups.iter().any(|group| !group.is_empty()) {
             return groups.concat();
         }
         let mut fault = self.fault.clone();
         if let Fault::Message(rule) = fault {
             return [rule.from, rule.to].concat();
         }
-        let Some(links) = fault.links_mut() else { return Vec::new() };
-        let sides = links.as_product().into_iter().flat_map(<[_; 2]>::from);
-        let smaller = sides.min_by_key(|side| side.len()).filter(|it| it.len() < members.len());
-        smaller.map_or_else(|| Vec::from_iter(host_of(links, members)), |side| side.to_vec())
+        fault.links_mut().map_or_else(Vec::new, |links| hosts_of_links(links, members))
     }
 
     /// Whether the hold is permanent disk damage, which a heal does not repair.
@@ -216,7 +218,9 @@ impl Director {
         if fired == FireResult::Open {
             self.open.extend(holds.iter().map(|(id, hold)| (*id, hold.host, *firing)));
         }
-        self.activate(firing.kind, target.text, holds, lasts, world);
+        let traced = holds.iter().filter(|_| world.fault_hosts.is_some());
+        let hosts = traced.flat_map(|(_, hold)| hold.hosts(&self.topology.members)).collect();
+        self.activate(firing.kind, target.text, &distinct(hosts), holds, lasts, world);
         if fired == FireResult::Pending {
             self.await_effect(firing, world);
         }
@@ -247,6 +251,7 @@ impl Director {
         &mut self,
         kind: &'static str,
         text: String,
+        hosts: &[NodeId],
         holds: Vec<(HoldId, Hold)>,
         lasts: Option<Nanos>,
         world: &mut World,
@@ -256,9 +261,7 @@ impl Director {
         if let Some(time) = lasts {
             let _ = write!(told, " for {}", time.approximate());
         }
-        let traced = holds.iter().filter(|_| world.fault_hosts.is_some());
-        let hosts = traced.flat_map(|(_, hold)| hold.hosts(&self.topology.members)).collect();
-        world.trace_fault(kind, &distinct(hosts), &told);
+        world.trace_fault(kind, hosts, &told);
         self.activated += 1;
         let active = self.activated;
         let span = self.spans.len();
@@ -281,6 +284,14 @@ impl Director {
     pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
         for span in &mut self.spans[first..] {
             span.source = self.faults[fault_id].entry().map(|entry| FaultSource { entry, draw });
+        }
+    }
+
+    /// Gives the latest span the source of the fault that it replaces.
+    pub(super) fn inherit_source(&mut self, replaced: &ActiveFault) {
+        let source = self.spans[replaced.span].source;
+        if let Some(span) = self.spans.last_mut() {
+            span.source = source;
         }
     }
 
@@ -458,6 +469,30 @@ impl Director {
         let away = (!away.is_empty()).then(|| format!("{} {verb} left", list(&away)));
         holding.chain(away).collect()
     }
+}
+
+/// The smaller side of one-way links, or else the hosts with the most links. Empty if all members
+/// are affected alike.
+pub(super) fn hosts_of_links(links: &Links, members: &[NodeId]) -> Vec<NodeId> {
+    let hosts = match links.as_product() {
+        Some((from, to)) => {
+            if to.len() < from.len() {
+                to.to_vec()
+            } else {
+                from.to_vec()
+            }
+        }
+        None if links.iter().nth(EXAMINED_LINKS_MAX).is_some() => Vec::new(),
+        None => {
+            let mut ends: Vec<NodeId> = links.iter().flat_map(<[_; 2]>::from).collect();
+            ends.sort_unstable();
+            let by_host = || ends.chunk_by(NodeId::eq);
+            let most = by_host().map(<[_]>::len).max();
+            by_host().filter(|ends| Some(ends.len()) == most).map(|ends| ends[0]).collect()
+        }
+    };
+    let affected = NodeSet::new(&hosts);
+    if members.iter().all(|host| affected.contains(host)) { Vec::new() } else { hosts }
 }
 
 /// The names of hosts: `n1 n2`. A long list ends in `and 968 more`.

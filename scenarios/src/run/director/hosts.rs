@@ -75,7 +75,7 @@ impl Director {
                 world.blank_disk(*host);
             }
         }
-        Some(repaired("restart", &text, self.restart_hosts(&hosts, world), world))
+        Some(repaired("restart", &hosts, &text, self.restart_hosts(&hosts, world), world))
     }
 
     /// Restarts the next host and schedules the rest. A host that is down only gets its new params.

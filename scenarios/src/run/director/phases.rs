@@ -86,7 +86,7 @@ impl Director {
         let text =
             format!("swizzle-clog {} for {}, first {first}", list(hosts), lasts.approximate());
         let at = world.now() + duration(steps[0].after);
-        self.activate("swizzle_clog", text, vec![hold], None, world);
+        self.activate("swizzle_clog", text, hosts, vec![hold], None, world);
         self.set_phases(Phases::Swizzle { steps, clogged }, at, world);
         FireResult::Effective
     }

@@ -58,7 +58,7 @@ impl Director {
         let last = describe_delay(&Distribution::Constant(last_ns));
         let text = format!("link priorities with delays of up to {last}");
         if !holds.is_empty() {
-            self.activate(KIND, text, holds, None, world);
+            self.activate(KIND, text, &[], holds, None, world);
             self.link_priorities = Some(self.activated);
             *self.effects.entry(KIND).or_default() += 1;
         }

@@ -149,6 +149,9 @@ impl Director {
             self.inject_random(&mut drawn, &firing, &pool, world).unwrap_or(FireResult::Idle);
         if fired == FireResult::Effective {
             self.count(&firing);
+            if firing.lasts.is_none() {
+                self.mark(firing.kind, world);
+            }
         }
         if fired != FireResult::Idle {
             if let Some(stable) = random.stable {

@@ -78,9 +78,7 @@ impl Director {
             return;
         };
         // A heal may already have ended the fault.
-        if self.forget(active, world.now()).is_none() {
-            return;
-        }
+        let Some(replaced) = self.forget(active, world.now()) else { return };
         world.release(hold);
         if !firing.is_drawn {
             return world.trace_fault(
@@ -92,6 +90,7 @@ impl Director {
         let target = target_crash(crashes.as_slice(), None);
         let text = target.text.clone();
         if self.take(&firing, target, world) == FireResult::Effective {
+            self.inherit_source(&replaced);
             self.count(&firing);
             self.report_random(&firing, &text, world);
         }

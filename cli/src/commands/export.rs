@@ -1,0 +1,76 @@
+//! `export`: writes a run in the format of another tool.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use seedbed_reports::export::{mermaid, perfetto, shiviz};
+use seedbed_scenarios::explain::{EventGraph, Story, explain};
+use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel};
+use seedbed_scenarios::sweep::Runner;
+
+use super::explain::RunSource;
+use crate::files::write_file;
+use crate::{CommandError, Console, Exit, Laboratory};
+
+/// The arguments of `export`.
+#[derive(Debug, Args)]
+pub struct ExportArgs {
+    #[command(flatten)]
+    run: RunSource,
+    /// The format to write.
+    #[arg(long, value_enum, value_name = "FORMAT")]
+    to: ExportFormat,
+    /// Writes to this file instead of stdout.
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum ExportFormat {
+    /// A timeline for ui.perfetto.dev, as Chrome trace JSON.
+    Perfetto,
+    /// A log with vector clocks.
+    Shiviz,
+    /// A sequence diagram of the steps that `explain` shows.
+    Mermaid,
+    /// The trace that `run --trace` writes.
+    Jsonl,
+}
+
+impl ExportArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
+        let (unit, seed) = self.run.load(laboratory)?;
+        let trace = |states| {
+            let options = RunOptions { trace: TraceLevel::Full, states, ..RunOptions::default() };
+            let output = laboratory.run(&unit, seed, &options);
+            if output.record.violates(RUN_PANICKED) {
+                let message = output.record.message.unwrap_or_default();
+                return Err(CommandError::new(Exit::Violated, format!("no trace: {message}")));
+            }
+            Ok(output)
+        };
+        let convert = |write: fn(&EventGraph, Option<&Story>) -> String| {
+            if let Some(explanation) = explain(laboratory, &unit, seed) {
+                return Ok(write(&explanation.graph, Some(&explanation.story)));
+            }
+            trace(0..0).map(|output| write(&EventGraph::new(&output, &unit.scenario.nodes), None))
+        };
+        let text = match self.to {
+            ExportFormat::Perfetto => convert(perfetto)?,
+            ExportFormat::Shiviz => convert(shiviz)?,
+            ExportFormat::Mermaid => convert(mermaid)?,
+            ExportFormat::Jsonl => {
+                trace(0..u64::MAX)?.recording.unwrap_or_default().to_json_lines()
+            }
+        };
+        match &self.output {
+            Some(path) => write_file(path, text.as_bytes())?,
+            None => console.print(&text),
+        }
+        Ok(Exit::Success)
+    }
+}

@@ -1,0 +1,153 @@
+//! A sequence diagram. Its arrows are horizontal, so each message is drawn where it arrives.
+
+use seedbed_scenarios::explain::{EventGraph, Fate, Message, Story, Trigger};
+use seedbed_scenarios::text::{abridge, count_of, seconds};
+
+use super::event_name;
+
+/// The maximum number of arrows and notes.
+const ROWS_MAX: usize = 100;
+/// The maximum size of all rows. Mermaid's `maxTextSize` is 50,000; participants need the rest.
+const BYTES_MAX: usize = 40_000;
+/// The maximum number of characters in a text.
+const TEXT_MAX: usize = 300;
+/// A line of this many characters fits a note across two lanes.
+const LINE_MAX: usize = 32;
+
+/// An arrow or a note.
+struct SequenceRow {
+    /// Empty for a note across all lanes; `text` is then only its content.
+    lanes: Vec<usize>,
+    text: String,
+}
+
+/// The story's steps, messages and faults. Without a story, the start of the run.
+#[must_use]
+pub fn mermaid(graph: &EventGraph, story: Option<&Story>) -> String {
+    let mut rows = rows(graph, story);
+    if let Some(story) = story {
+        rows.extend(story.waits.iter().map(|wait| note(graph, wait.from, &wait.text)));
+        rows.push(banner(&format!("VIOLATION at {}: {}", seconds(story.time_ns), story.title)));
+        // A long story keeps its end.
+        rows.reverse();
+        truncate(&mut rows, "earlier row");
+        rows.reverse();
+    } else {
+        truncate(&mut rows, "later row");
+    }
+    let is_used = |lane: &usize| rows.iter().any(|row| row.lanes.contains(lane));
+    let lanes = (0..graph.lanes.len()).filter(is_used);
+    let names: Vec<&str> = lanes.map(|lane| graph.lanes[lane].name.as_str()).collect();
+    let all = match names[..] {
+        [first, .., last] => format!("{first},{last}"),
+        [only] => only.to_owned(),
+        [] => "cluster".to_owned(),
+    };
+    let mut text = "sequenceDiagram\n".to_owned();
+    text.extend(names.iter().map(|name| format!("  participant {name}\n")));
+    for row in rows {
+        let start = if row.lanes.is_empty() { format!("Note over {all}: ") } else { String::new() };
+        text += &format!("  {start}{}\n", row.text);
+    }
+    text
+}
+
+fn rows(graph: &EventGraph, story: Option<&Story>) -> Vec<SequenceRow> {
+    let mut rows = Vec::new();
+    let is_told = |message: &usize| story.is_none_or(|story| story.messages.contains(message));
+    let told = (0..graph.messages.len()).filter(is_told).map(|it| &graph.messages[it]);
+    let mut unhandled = told.filter(|it| it.handled.is_none()).peekable();
+    let faults = graph.faults.iter().filter(|it| story.is_none() || it.is_needed == Some(true));
+    let mut faults = faults.peekable();
+    let mut add_faults = |rows: &mut Vec<SequenceRow>, until_ns: u64| {
+        while let Some(fault) = faults.next_if(|fault| fault.from_ns <= until_ns) {
+            rows.push(banner(&format!("Fault at {}: {}", seconds(fault.from_ns), fault.text)));
+        }
+    };
+    for (index, event) in graph.events.iter().enumerate() {
+        add_faults(&mut rows, event.time_ns);
+        rows.extend(event.received.filter(is_told).map(|it| arrow(graph, &graph.messages[it])));
+        let mut add_note = |text: &str| {
+            rows.push(note(graph, event.lane, &format!("{text} ({})", seconds(event.time_ns))));
+        };
+        if let Some(story) = story {
+            for (number, step) in (1..).zip(&story.steps).filter(|(_, it)| it.event == index) {
+                add_note(&format!("{number}. {}", step.text));
+            }
+        } else if let Some(status) = &event.status {
+            add_note(&status.to_string());
+        } else if matches!(event.trigger, Trigger::Crash | Trigger::Stop | Trigger::Restart) {
+            add_note(event_name(graph, event));
+        }
+        while let Some(message) = unhandled.next_if(|it| it.sent <= index) {
+            rows.push(arrow(graph, message));
+        }
+    }
+    add_faults(&mut rows, graph.end_ns);
+    rows
+}
+
+/// Keeps the first rows that fit, and counts the others in a note.
+fn truncate(rows: &mut Vec<SequenceRow>, noun: &str) {
+    let mut bytes = 0;
+    let fitting = rows.iter().take(ROWS_MAX).take_while(|row| {
+        bytes += row.text.len();
+        bytes <= BYTES_MAX
+    });
+    let kept = fitting.count();
+    let omitted = rows.drain(kept..).len();
+    if omitted > 0 {
+        rows.push(banner(&format!("{} omitted", count_of(omitted as u64, noun))));
+    }
+}
+
+fn arrow(graph: &EventGraph, message: &Message) -> SequenceRow {
+    let late = format!("sent at {}", seconds(graph.events[message.sent].time_ns));
+    let remarks = [
+        (true, message.kind.as_str()),
+        (message.is_copy, "duplicate"),
+        (message.is_damaged, "damaged"),
+        (message.is_late, &late),
+        (message.fate != Fate::Delivered, message.fate.phrase()),
+    ];
+    let label: Vec<&str> = remarks.iter().filter(|it| it.0).map(|it| it.1).collect();
+    let shape = match message.fate {
+        Fate::Delivered => "->>",
+        Fate::InFlight => "--)",
+        Fate::Lost | Fate::Cut | Fate::HostDown | Fate::Dropped => "--x",
+    };
+    let (from, to) = (&graph.lanes[message.from].name, &graph.lanes[message.to].name);
+    let text = format!("{from}{shape}{to}: {}", wrap(&label.join(", ")));
+    SequenceRow { lanes: vec![message.from, message.to], text }
+}
+
+fn note(graph: &EventGraph, lane: usize, text: &str) -> SequenceRow {
+    let text = format!("Note over {}: {}", graph.lanes[lane].name, wrap(text));
+    SequenceRow { lanes: vec![lane], text }
+}
+
+fn banner(text: &str) -> SequenceRow {
+    SequenceRow { lanes: Vec::new(), text: wrap(text) }
+}
+
+/// Shortens a text, breaks it into lines, and escapes everything that Mermaid could interpret.
+fn wrap(text: &str) -> String {
+    let (mut wrapped, mut column) = (String::new(), 0);
+    for word in abridge(text, TEXT_MAX).split_whitespace() {
+        if column > 0 && column + word.len() > LINE_MAX {
+            wrapped += "<br/>";
+            column = 0;
+        } else if column > 0 {
+            wrapped.push(' ');
+        }
+        column += word.len() + 1;
+        for letter in word.chars().filter(|letter| !letter.is_control()) {
+            if letter.is_ascii_alphanumeric() || ".,:'\"()[]{}|/+-_".contains(letter) {
+                wrapped.push(letter);
+            } else {
+                wrapped += &format!("#{};", u32::from(letter));
+            }
+        }
+    }
+    wrapped
+}

@@ -1,0 +1,88 @@
+//! One run in the formats of other tools. `docs/reference/trace.md` describes them.
+//!
+//! Each function takes the events of a run, and its story if the run failed.
+
+mod mermaid;
+mod perfetto;
+mod shiviz;
+
+use seedbed_scenarios::explain::{Event, EventGraph, Trigger};
+
+pub use self::mermaid::mermaid;
+pub use self::perfetto::perfetto;
+pub use self::shiviz::shiviz;
+
+/// A short name that similar events share.
+fn event_name<'a>(graph: &'a EventGraph, event: &Event) -> &'a str {
+    match event.trigger {
+        Trigger::Message => event.received.map_or("loopback", |it| &graph.messages[it].kind),
+        Trigger::Boot => "boot",
+        Trigger::Restart => "restart",
+        Trigger::Crash => "crash",
+        Trigger::Stop => "stop",
+        Trigger::Pause => "pause",
+        Trigger::Resume => "resume",
+        Trigger::Timer => "timer",
+        Trigger::Durable => "sync completes",
+        Trigger::DiskError => "disk error",
+        Trigger::Disconnect => "disconnect",
+        Trigger::Invoke => "invoke",
+        Trigger::Continue => "continue",
+    }
+}
+
+/// An event with its content and its effects.
+fn event_text(graph: &EventGraph, event: &Event) -> String {
+    let name = event_name(graph, event);
+    let mut parts = vec![match event.received.map(|it| &graph.messages[it]) {
+        Some(it) => format!("{name} from {}: {}", graph.lanes[it.from].name, it.text),
+        None if event.text.is_empty() => name.to_owned(),
+        None => format!("{name}: {}", event.text),
+    }];
+    parts.extend(event.status.iter().map(|status| format!("now {status}")));
+    parts.extend_from_slice(&event.notes);
+    if let Some(operation) = event.ended.map(|it| &graph.operations[it]) {
+        parts.push(format!("{} ends with {}", operation.id, operation.outcome));
+    }
+    // These messages have no arrival that could show them.
+    for message in event.produced.iter().map(|it| &graph.messages[*it]) {
+        if message.handled.is_none() {
+            let (to, fate) = (&graph.lanes[message.to].name, message.fate.phrase());
+            parts.push(format!("{} to {to} is {fate}", message.kind));
+        }
+    }
+    parts.join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use seedbed_scenarios::explain::{Lane, Step, Story};
+
+    use super::*;
+
+    /// A failure with one event, in which every text is `text`.
+    fn failure(text: &str, steps: usize) -> (EventGraph, Story) {
+        let lanes = vec![Lane { name: "n1".to_owned(), ..Lane::default() }];
+        let events = vec![Event { text: text.to_owned(), ..Event::default() }];
+        let step = Step { event: 0, text: text.to_owned(), details: Vec::new(), is_decisive: true };
+        let story = Story { title: text.to_owned(), steps: vec![step; steps], ..Story::default() };
+        (EventGraph { lanes, events, ..EventGraph::default() }, story)
+    }
+
+    #[test]
+    fn texts_cannot_add_lines_tags_or_directives() {
+        let (graph, story) = failure("a\nb\u{2028}<i>;#%%$`", 1);
+        let diagram = mermaid(&graph, Some(&story));
+        assert_eq!(diagram.matches("#60;i#62;#59;#35;#37;#37;#36;#96;").count(), 2, "{diagram}");
+        assert_eq!(diagram.lines().count(), 4);
+        assert!(shiviz(&graph, None).ends_with(" continue: a b \u{2039}i>;#%%$`\n"));
+    }
+
+    #[test]
+    fn a_long_story_keeps_its_end_within_the_limit_of_mermaid() {
+        let (graph, story) = failure(&"\u{1f600}".repeat(10_000), 90);
+        let diagram = mermaid(&graph, Some(&story));
+        assert!(diagram.len() < 50_000);
+        assert!(diagram.contains("earlier rows omitted") && diagram.contains(": 90."));
+    }
+}

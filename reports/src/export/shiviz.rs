@@ -1,0 +1,47 @@
+//! A log with vector clocks (Fidge 1988; Mattern 1989).
+
+use seedbed_scenarios::explain::{EventGraph, Story};
+use seedbed_scenarios::text::seconds;
+
+use super::event_text;
+
+/// The pattern of an event. The empty second line says that the file has only one execution.
+const HEADER: &str = "(?<host>\\S+) (?<clock>\\S+) (?<time>\\S+) (?<event>.*)\n\n";
+
+/// All events as a file that `ShiViz` can open.
+#[must_use]
+pub fn shiviz(graph: &EventGraph, story: Option<&Story>) -> String {
+    let mut log = HEADER.to_owned();
+    // Sparse, because most hosts of a large cluster have not heard of each other.
+    let mut clocks: Vec<Vec<(usize, usize)>> = Vec::with_capacity(graph.events.len());
+    for (index, event) in graph.events.iter().enumerate() {
+        let mut counts = vec![0; graph.lanes.len()];
+        for earlier in [event.previous, event.cause].into_iter().flatten() {
+            for &(lane, count) in &clocks[earlier] {
+                counts[lane] = counts[lane].max(count);
+            }
+        }
+        counts[event.lane] += 1;
+        clocks.push(counts.into_iter().enumerate().filter(|(_, count)| *count > 0).collect());
+        let entry =
+            |&(lane, count): &(usize, usize)| format!("\"{}\":{count}", graph.lanes[lane].name);
+        let clock = clocks[index].iter().map(entry).collect::<Vec<_>>().join(",");
+        let mut text = event_text(graph, event);
+        if let Some(story) = story.filter(|story| story.violation == Some(index)) {
+            text += &format!("; VIOLATION: {}", story.title);
+        }
+        log += &format!("{} {{{clock}}} {} ", graph.actor(index), seconds(event.time_ns));
+        log.extend(text.chars().map(sanitize));
+        log.push('\n');
+    }
+    log
+}
+
+/// The format has no escapes. A text must not start a line, or an HTML tag in the viewer.
+fn sanitize(letter: char) -> char {
+    match letter {
+        '<' => '\u{2039}',
+        _ if letter.is_control() || letter.is_whitespace() => ' ',
+        _ => letter,
+    }
+}
