@@ -9,6 +9,7 @@
 //! canvas/    SVG and PNG output
 //! failure/   the page and the picture of one failure
 //! sweep/     the page of a sweep
+//! export/    one run in the formats of other tools
 //! compare/   tests whether two results differ significantly
 //! ```
 
@@ -16,6 +17,7 @@ pub mod canvas;
 mod columns;
 pub mod compare;
 pub mod draw;
+pub mod export;
 pub mod failure;
 pub mod figure;
 mod files;
