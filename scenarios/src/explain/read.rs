@@ -139,6 +139,10 @@ impl GraphBuilder {
     }
 
     fn add_effect(&mut self, lane: usize, line: &TraceLine) {
+        // An operator may get its reply in the event of its request, but after the host's step.
+        if self.graph.lanes[lane].name == OPERATORS {
+            self.begin(lane, Trigger::Continue, line);
+        }
         let (current, producer) = self.current(lane, line);
         let operation = self.operation(line);
         let event = &mut self.graph.events[producer];

@@ -15,9 +15,12 @@ pub const FAILURES_PER_SIGNATURE: usize = 10;
 /// The shortest failures of each signature so far.
 #[derive(Debug, Default)]
 pub(super) struct ShortestFailures {
-    /// The inner key is `(events, seed, unit)`, so the shortest run comes first.
-    by_signature: BTreeMap<String, BTreeMap<(u64, u64, usize), Candidate>>,
+    by_signature: BTreeMap<String, BTreeMap<Priority, Candidate>>,
 }
+
+/// `(is_expected, events, seed, unit)`. Unexpected failures come first, so that planted bugs cannot
+/// displace them.
+type Priority = (bool, u64, u64, usize);
 
 /// A failing run. Resumed runs have no report yet.
 type Candidate = (Job, Option<Box<FailureReport>>);
@@ -49,9 +52,15 @@ pub fn trace_failure(
 
 impl ShortestFailures {
     /// Keeps a failure if it is among the shortest of its signature.
-    pub(super) fn offer(&mut self, signature: &str, events: u64, new: Candidate) {
+    pub(super) fn offer(
+        &mut self,
+        signature: &str,
+        is_expected: bool,
+        events: u64,
+        new: Candidate,
+    ) {
         let best = self.by_signature.entry(signature.to_owned()).or_default();
-        best.insert((events, new.0.seed, new.0.unit), new);
+        best.insert((is_expected, events, new.0.seed, new.0.unit), new);
         if best.len() > FAILURES_PER_SIGNATURE {
             best.pop_last();
         }

@@ -278,7 +278,12 @@ impl SweepState {
     ) {
         self.tally.add(standard, job, row);
         if let Some(signature) = &row.signature {
-            self.failures.offer(signature, row.record.events, (job, report));
+            self.failures.offer(
+                signature,
+                standard.expects_violation(),
+                row.record.events,
+                (job, report),
+            );
             // Expected violations do not count towards `--fail-fast`.
             self.failed += u64::from(!standard.expects_violation());
         }

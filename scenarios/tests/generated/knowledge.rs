@@ -118,7 +118,7 @@ impl<'s> Writer<'s> {
             wanted.retain(|key| *key != "priorities");
         }
         if place.owner == "NetworkSettings" && self.zones.is_empty() {
-            wanted.retain(|key| !["zones", "wan"].contains(key));
+            wanted.retain(|key| !["zones", "wan", "uplink"].contains(key));
         }
         self.choose_transport(wanted, place);
         // `kind` requires `"in": "send"`.
@@ -205,6 +205,7 @@ impl<'s> Writer<'s> {
     pub fn known_definition(&mut self, name: &str, place: WalkPosition<'s>) -> Option<Value> {
         Some(match name {
             "Nanos" => json!(self.time(place)),
+            "Size" if place.owner == "Limits" => json!("1GiB"),
             "Targets" if (place.owner, place.key) == ("ClientCut", "select") => {
                 json!(self.draw.one(&["clients", "c1"]))
             }
@@ -451,6 +452,7 @@ impl<'s> Writer<'s> {
                 let key = required(step).first().copied().unwrap_or_default();
                 match key {
                     "beside" if self.is_beside => false,
+                    "answered" => !self.submissions.is_empty(),
                     "finish" => self.has_beside_step && !self.is_beside,
                     _ => !OUTER_STEPS.contains(&key) || place.depth < 2,
                 }

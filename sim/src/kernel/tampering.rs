@@ -26,7 +26,11 @@ impl Kernel {
         let meant = self.core.messages.get(slot).link();
         let mut link = meant;
         if tampering.misdirected {
+            let was_cut = fate == Delivery::Cut;
             (link, fate) = self.misdirect(slot, fate, word);
+            if fate == Delivery::Cut && !was_cut {
+                return self.drop_arrival(Slot::Message(slot), "cut");
+            }
         }
         if let Delivery::Arrives(_) | Delivery::Clogged(_) | Delivery::Queued(_) = fate {
             let astray = self.core.messages.get(slot).to != meant.1;
