@@ -3,6 +3,14 @@
 use seedbed_services::{Protocol, entry};
 
 /// The protocols that scenarios can name in this binary.
+///
+/// ```
+/// # use seedbed::prelude::*;
+/// // Call this from `main` to get all commands of seedbed for your protocol.
+/// fn run<MyProtocol: Protocol>() -> std::process::ExitCode {
+///     seedbed::main(Registry::standard().with::<MyProtocol>())
+/// }
+/// ```
 #[derive(Clone, Debug, Default)]
 pub struct Registry(pub(crate) seedbed_scenarios::Registry);
 

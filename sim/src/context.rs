@@ -17,6 +17,9 @@ use crate::time::{LocalTime, SimTime};
 ///
 /// Every action except disk access is an *effect*, which the kernel applies when the handler
 /// returns. Outputs that follow [`Context::sync`] wait until the sync completes.
+///
+/// Examples: [messages and roles](Self::send), [timers](Self::set_timer), [disk](DiskHandle),
+/// [replies](Self::reply), [notes, milestones and buggify](Self::note), [random choices](Rng).
 #[derive(Debug)]
 pub struct Context<'a, N: Node> {
     pub(crate) me: NodeId,
@@ -140,6 +143,18 @@ impl<N: Node> Context<'_, N> {
     ///
     /// Panics if `to` is not a host of the run. If `to` could have come from a corrupted message,
     /// the message is dropped instead.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn spread<N: Node>(ctx: &mut Context<'_, N>, news: N::Message) {
+    ///     if ctx.role() == "relay" {
+    ///         return ctx.broadcast(news);
+    ///     }
+    ///     let zone = ctx.zone_of(ctx.me());
+    ///     let relay = ctx.peers().find(|&p| ctx.role_of(p) == "relay" && ctx.zone_of(p) == zone);
+    ///     ctx.send(relay.unwrap_or(ctx.members()[0]), news);
+    /// }
+    /// ```
     #[inline]
     pub fn send(&mut self, to: NodeId, message: N::Message) {
         // This also rejects clients, whose numbers exceed any host count.
@@ -165,6 +180,22 @@ impl<N: Node> Context<'_, N> {
     }
 
     /// Sets a timer on the monotonic clock; replaces one with the same tag.
+    ///
+    /// A timer fires once. For a periodic timer, set it again in [`Node::on_timer`].
+    ///
+    /// ```
+    /// # use {seedbed_sim::*, std::time::Duration};
+    /// # #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+    /// enum Timer { Election, Heartbeat, Compacted }
+    ///
+    /// fn lead<N: Node<Timer = Timer>>(ctx: &mut Context<'_, N>, lease_end: &mut Duration) {
+    ///     *lease_end = ctx.elapsed() + Duration::from_secs(1);
+    ///     ctx.cancel_timer(Timer::Election);
+    ///     ctx.set_timer(Timer::Heartbeat, Duration::from_millis(50));
+    ///     ctx.busy(Duration::from_millis(1)); // Blocks the host.
+    ///     ctx.work(Timer::Compacted, Duration::from_secs(2)); // Runs in the background.
+    /// }
+    /// ```
     pub fn set_timer(&mut self, timer: N::Timer, after: Duration) {
         let timer = self.effects.keep_timer(timer);
         self.effects.list.push(RawEffect::SetTimer { timer, digest: 0, after });
@@ -177,6 +208,32 @@ impl<N: Node> Context<'_, N> {
     }
 
     /// Tells the client that its operation took effect and returned `ret`.
+    ///
+    /// | the node calls | the client | [`Outcome`](crate::Outcome) |
+    /// |---|---|---|
+    /// | `reply` | records the result | `Ok` |
+    /// | `refuse` | tries again, unless its target is `Target::Host` | `Fail` if all refuse |
+    /// | `reject` | gives up | `Fail`, or `Info` if an earlier attempt is in doubt |
+    /// | nothing | times out, or follows its [`Retry`](crate::Retry) policy | `Info` on timeout |
+    ///
+    /// Checkers assume that `Fail` had no effect, and that `Info` may take effect at any time.
+    /// Never refuse or reject a request that may still take effect.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn sell<N>(ctx: &mut Context<'_, N>, id: OpId, leader: Option<NodeId>, stock: &mut Vec<u64>)
+    /// where N: Node<Service: Service<Ret = u64, Item = u64>> {
+    ///     if leader != Some(ctx.me()) {
+    ///         return ctx.refuse(id, leader);
+    ///     }
+    ///     let Some(ticket) = stock.pop() else { return ctx.reject(id) };
+    ///     ctx.deliver(ticket);
+    ///     ctx.reply(id, ticket);
+    /// }
+    /// fn step_down<N: Node>(ctx: &mut Context<'_, N>, uncommitted: OpId) {
+    ///     ctx.answer(uncommitted, Answer::Unknown);
+    /// }
+    /// ```
     pub fn reply(&mut self, id: OpId, ret: Ret<N>) {
         self.answer(id, Answer::Done(ret));
     }
@@ -224,6 +281,18 @@ impl<N: Node> Context<'_, N> {
     }
 
     /// Adds a note to the trace. `text` is called only if tracing is on.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn should_flush<N: Node>(ctx: &mut Context<'_, N>, batch: usize) -> bool {
+    ///     let (time, boot) = (ctx.now(), ctx.incarnation());
+    ///     ctx.note(|| format!("has {batch} entries at {time:?} in boot {boot}"));
+    ///     if batch >= 64 {
+    ///         ctx.reached("batch-full"); // Needs `Milestone::reported("batch-full", ..)`.
+    ///     }
+    ///     batch >= 64 || ctx.buggify("flush-early")
+    /// }
+    /// ```
     #[inline]
     pub fn note(&mut self, text: impl FnOnce() -> String) {
         if self.shared.tracing {
@@ -238,7 +307,10 @@ impl<N: Node> Context<'_, N> {
         self.effects.list.push(RawEffect::Note(text()));
     }
 
-    /// Reports that a milestone was reached. The protocol must have declared its name.
+    /// Reports that a milestone was reached. The run panics if its name is not declared.
+    ///
+    /// Return a [`Milestone::reported`](crate::Milestone::reported) with this name from
+    /// `Protocol::milestones`. See [`Context::note`] for an example.
     pub fn reached(&mut self, milestone: &'static str) {
         self.effects.list.push(RawEffect::Reached(milestone));
     }
@@ -261,6 +333,35 @@ impl<N: Node> Context<'_, N> {
 
 /// A handler's access to the disk. Writes reach the host's cache immediately, so later reads see
 /// them. Only [`Context::sync`] makes them durable.
+///
+/// For a log of typed records, use `journal` instead.
+///
+/// ```
+/// # use seedbed_sim::*;
+/// fn store<N: Node>(ctx: &mut Context<'_, N>, page: &[u8], to: NodeId, ack: N::Message) {
+///     if ctx.disk().write_at("pages", 4096, page).is_err() {
+///         return ctx.crash();
+///     }
+///     ctx.sync();
+///     ctx.send(to, ack); // Leaves the host when the page is durable.
+/// }
+/// fn rotate<N: Node>(ctx: &mut Context<'_, N>) -> DiskResult {
+///     ctx.disk().rename("wal/current", "wal/old")?;
+///     ctx.disk().append("wal/current", b"WAL1")?;
+///     ctx.sync_file("wal/current"); // The data.
+///     ctx.sync_dir("wal"); // The names.
+///     Ok(())
+/// }
+/// fn recover(disk: &mut DiskHandle<'_>) -> DiskResult<Vec<u8>> {
+///     disk.list("tmp/").iter().try_for_each(|path| disk.remove(path))?;
+///     if disk.exists("wal/current") && *disk.read_at("wal/current", 0, 4)? != *b"WAL1" {
+///         disk.remove("wal/current")?;
+///     }
+///     let Some(len) = disk.len("pages") else { return Ok(Vec::new()) };
+///     disk.truncate("pages", len - len % 4096)?; // Drops an incomplete page.
+///     Ok(disk.read("pages")?.into_owned())
+/// }
+/// ```
 pub struct DiskHandle<'a> {
     disk: &'a mut Disk,
     reads: &'a mut Reads,

@@ -15,7 +15,7 @@
 //! use seedbed_sim::{Config, Context, Message, Never, Node, NodeId, OpId, Sim, SimTime, Stop};
 //! use serde::{Deserialize, Serialize};
 //!
-//! /// TraceEvent the nodes say to each other.
+//! /// The messages that the nodes exchange.
 //! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 //! enum EchoMessage {
 //!     Ping,

@@ -52,6 +52,15 @@ fn indices<T, K: Ord>(
 }
 
 /// A map stored as a vector sorted by key.
+///
+/// Use it instead of `HashMap`, whose iteration order differs between runs.
+///
+/// ```
+/// # use seedbed_sim::*;
+/// let mut votes_by_term: VecMap<u64, VecSet<NodeId>> = VecMap::new();
+/// votes_by_term.entry(3).or_default().insert(NodeId::host(0));
+/// assert_eq!(votes_by_term.get(&3).map(|votes| votes.len()), Some(1));
+/// ```
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 
@@ -341,7 +350,7 @@ impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for V
     }
 }
 
-/// A set stored as a sorted vector.
+/// A set stored as a sorted vector. See [`VecMap`] for an example.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecSet<T>(Vec<T>);
 

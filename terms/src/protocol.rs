@@ -58,6 +58,12 @@ pub trait AnyProtocol: Sync {
 }
 
 /// The current role of a node. Diagrams show it in the host's band.
+///
+/// ```
+/// # use seedbed_terms::*;
+/// let status = Status { name: "leader".into(), epoch: Some(3), rank: Rank::Leading };
+/// assert_eq!(status.to_string(), "leader in term 3");
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Status {
     /// A word or two, such as `candidate`. If it is empty, diagrams show the role in the scenario.
@@ -69,7 +75,7 @@ pub struct Status {
     pub rank: Rank,
 }
 
-/// The importance of a [`Status`].
+/// The importance of a [`Status`]. See [`Status`] for an example.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rank {
@@ -109,6 +115,15 @@ pub struct Vocabulary {
 }
 
 /// A published bug that can be planted, to test that a check finds it.
+///
+/// The prelude calls it `BugInfo`. The macro `bugs!` creates the table `BUGS` of these:
+///
+/// ```
+/// # use seedbed_terms::Bug as BugInfo;
+/// fn is_tested(property: &str, bugs: &[BugInfo]) -> bool {
+///     bugs.iter().any(|bug| bug.property == property)
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bug {
     /// The value of `params.bug`.

@@ -2,6 +2,14 @@
 
 /// The faults that a protocol tolerates. Scenarios within the contract do not exceed them. The
 /// default tolerates none.
+///
+/// ```
+/// # use seedbed_terms::*;
+/// // A majority must stay up, and clocks do not affect safety.
+/// fn tolerance(_params: &(), hosts: usize) -> Tolerance {
+///     Tolerance { crashes: (hosts - 1) / 2, clocks: true, ..Tolerance::default() }
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tolerance {
     /// How many hosts may be down at once. If crashed hosts keep their disks, exceeding this

@@ -3,7 +3,7 @@
 //!
 //! Values are parsed to integers, so they are identical on all machines. Only probabilities are
 //! rounded, once, to a multiple of 2^-32. Formatting a value and parsing it again gives the same
-//! value.
+//! value. See [`Nanos`] for an example.
 
 mod bandwidth;
 mod throughput;
@@ -19,6 +19,13 @@ pub use self::bandwidth::Bandwidth;
 pub use self::throughput::Throughput;
 
 /// A duration or a point of virtual time, in nanoseconds. Written `"10ms"`; `"0"` needs no unit.
+///
+/// ```
+/// # use seedbed_terms::units::Nanos;
+/// let heartbeat = Nanos::from_millis(50);
+/// assert_eq!(Nanos::parse("50ms"), Ok(heartbeat));
+/// assert_eq!(heartbeat.duration().as_millis(), 50); // Timers take a `Duration`.
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Nanos(pub u64);
 

@@ -9,6 +9,20 @@
 //! Raft *chains* its records with [`encode_into`] and [`first`]: each checksum is the seed of the
 //! next, so a record is valid only after its original predecessor. The file functions use the same
 //! seed for all records. A crash may lose records at the end of a file, but only unsynced ones.
+//!
+//! ```
+//! # use {seedbed_services::*, seedbed_sim::*};
+//! fn next_term<N: Node>(ctx: &mut Context<'_, N>) -> DiskResult<u64> {
+//!     let term = journal::open::<u64>(&mut ctx.disk(), "terms")?.pop().unwrap_or(0) + 1;
+//!     journal::append(&mut ctx.disk(), "terms", &term)?;
+//!     ctx.sync(); // `append` does not sync.
+//!     Ok(term)
+//! }
+//! // For an invariant: the last term that is sure to survive a crash.
+//! fn durable_term<N: Node>(world: &View<'_, N>, host: NodeId) -> Option<u64> {
+//!     journal::inspect(&world.durable(host), "terms").pop()
+//! }
+//! ```
 
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, DiskView, codec};

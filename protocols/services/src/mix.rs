@@ -30,7 +30,7 @@ pub struct OperationMix<S: Service, K = u64> {
 /// Makes an operation, if it applies.
 type Choice<S, K> = Box<dyn Fn(&mut ClientState<'_, S, K>) -> Option<<S as Service>::Op>>;
 
-/// The state of a client when it chooses its next operation.
+/// The state of a client when it chooses its next operation. See [`OperationMix`] for an example.
 pub struct ClientState<'a, S: Service, K = u64> {
     /// The client's number, from 0.
     pub number: u32,
@@ -152,6 +152,7 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
 /// Like [`options!`](crate::options!), but adds the options `clients`, `rate` and `timeout`, and a
 /// method `plan` that runs an [`OperationMix`] with them. See
 /// [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
+/// See [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
 #[macro_export]
 macro_rules! workload_options {
     (

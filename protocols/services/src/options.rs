@@ -5,6 +5,7 @@ pub use seedbed_terms::ranges::Ranges;
 use serde_json::json;
 
 /// A JSON schema of options, made by [`options!`](crate::options!). The default allows anything.
+/// See [`options!`](crate::options!) for an example.
 pub type Schema = serde_json::Value;
 
 /// A struct that [`options!`](crate::options!) declared.

@@ -1,6 +1,23 @@
 //! The macro that declares a protocol's planted bugs.
 
 /// Generates the enum `Bug` and the table `BUGS` from one list.
+///
+/// Return `BUGS` from [`Protocol::bugs`](crate::Protocol::bugs), and add the option
+/// `bug: Option<Bug> = None`. A scenario then plants a bug with `"params": {"bug": "no-sync"}`.
+///
+/// ```
+/// # use {seedbed_services::*, seedbed_sim::*};
+/// bugs! {
+///     NoSync = "no-sync" breaks "acked-is-durable" {
+///         about: "A backup acknowledges a version before it is on disk.",
+///     }
+/// }
+/// fn persist<N: Node>(ctx: &mut Context<'_, N>, bug: Option<Bug>) {
+///     if bug != Some(Bug::NoSync) {
+///         ctx.sync();
+///     }
+/// }
+/// ```
 #[macro_export]
 macro_rules! bugs {
     ($($bug:ident = $name:literal breaks $property:literal {

@@ -13,6 +13,37 @@ pub use crate::options::Schema;
 use crate::service::Tested;
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
+///
+/// Only `NAME` is required. This protocol also declares roles. A scenario assigns them with
+/// `"nodes": {"relay": 1, "worker": 4}`. All hosts run the same type, which reads `ctx.role()`.
+///
+/// ```
+/// # use {seedbed_services::*, seedbed_sim::*};
+/// # #[derive(Clone, Debug, serde::Serialize, serde::Deserialize, Message)] enum Msg { Job }
+/// # #[derive(serde::Serialize)] struct Pool { jobs: u32 }
+/// # impl Node for Pool {
+/// #     type Service = (); type Message = Msg; type Timer = Never; type Params = ();
+/// #     fn boot(_: &mut Context<'_, Self>, _: &()) -> Self { Pool { jobs: 0 } }
+/// #     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Msg) {}
+/// # }
+/// impl Protocol for Pool {
+///     const NAME: &'static str = "pool";
+///
+///     fn roles() -> &'static [(&'static str, &'static str)] {
+///         &[("relay", "assigns jobs"), ("worker", "runs jobs")]
+///     }
+///     fn invariants(_: &()) -> Vec<Box<dyn Invariant<Self>>> {
+///         vec![state_invariant::<Self>("bounded", "at most 8 jobs per host", |host, node, _| {
+///             ensure(node.jobs <= 8, || format!("{host} has {} jobs", node.jobs))
+///         })]
+///     }
+///     fn selectors() -> Vec<Selector<Self>> {
+///         vec![Selector::<Self>::new("busy", "hosts with a job", |world| {
+///             world.nodes().filter(|(_, node)| node.jobs > 0).map(|(host, _)| host).collect()
+///         })]
+///     }
+/// }
+/// ```
 pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Tested> {
     /// The name in scenario files, in kebab case.
     const NAME: &'static str;
@@ -150,7 +181,7 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     }
 }
 
-/// A named rule that picks hosts by their state.
+/// A named rule that picks hosts by their state. See [`Protocol`] for an example.
 pub struct Selector<N: Node> {
     /// Its name in scenario files: `leader`.
     pub name: &'static str,

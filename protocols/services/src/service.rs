@@ -47,6 +47,26 @@ macro_rules! operations {
 }
 
 /// A service with the workloads and checks that scenarios need to test it.
+///
+/// Unlike an invariant, a checker runs only if the scenario names it. So does a workload. This
+/// example needs `"workloads": [{"swaps": {}}]` and `"checks": ["linearizable"]`.
+///
+/// ```
+/// # use {seedbed_services::*, seedbed_sim::*};
+/// operations!(pub Swap = "swap": u64 => u64);
+///
+/// impl Tested for Swap {
+///     fn workloads() -> Vec<WorkloadKind<Self>> {
+///         vec![WorkloadKind::from_fn("swaps", "new values", Target::Any, |c| c.unique())]
+///     }
+///     fn finals(_: &[NodeId]) -> Vec<(u64, Target)> {
+///         vec![(0, Target::Any)]
+///     }
+///     fn checks() -> Vec<CheckKind<Self>> {
+///         vec![CheckKind::linearizable(0, |value, new| std::mem::replace(value, *new))]
+///     }
+/// }
+/// ```
 pub trait Tested: Service + Sized {
     /// A one-line description.
     const ABOUT: &'static str = "";
@@ -126,7 +146,7 @@ impl Tested for () {
     }
 }
 
-/// A workload that scenario files can name.
+/// A workload that scenario files can name. See [`Tested`] for an example.
 pub struct WorkloadKind<S: Service> {
     /// Its name in scenario files.
     pub name: &'static str,
@@ -197,7 +217,7 @@ impl<S: Tested> WorkloadKind<S> {
     }
 }
 
-/// A group of clients that run the same program.
+/// A group of clients that run the same program. See [`WorkloadKind::new`] for an example.
 pub struct WorkloadPlan<S: Service> {
     /// The number of clients.
     pub clients: u32,
@@ -225,6 +245,8 @@ impl<S: Service> WorkloadPlan<S> {
 }
 
 /// A history checker that scenario files can name.
+///
+/// It runs only if the scenario's `checks` names it. See [`Tested`] for an example.
 pub struct CheckKind<S: Service> {
     /// Its name in scenario files.
     pub name: &'static str,
