@@ -8,6 +8,7 @@
 //! | client operations | [`operations!`], [`Tested`], [`WorkloadKind`] |
 //! | properties of client histories | [`CheckKind`] |
 //! | states that a run should reach | [`Milestone`] |
+//! | a standard service instead of your own | [`services`](crate::protocols::services) |
 //! | tests | [`sweep`] |
 
 #[doc(no_inline)]
@@ -15,9 +16,9 @@ pub use std::time::Duration;
 
 pub use seedbed_services::units::{self, Nanos};
 pub use seedbed_services::{
-    Bug as BugInfo, Call, CheckKind, ClientState, OperationMix, Protocol, Rank, Schema, Selector,
-    Status, Tested, Tolerance, WorkloadKind, WorkloadPlan, bugs, journal, operations, options,
-    workload_options,
+    Bug as BugInfo, Call, CheckKind, ClientState, FaultClass, Measure, OperationMix, OptionsError,
+    Protocol, Rank, Schema, Selector, Status, Tested, Tolerance, WorkloadKind, WorkloadPlan, bugs,
+    journal, operations, options, workload_options,
 };
 #[doc(no_inline)]
 pub use serde::{Deserialize, Serialize};
@@ -25,8 +26,9 @@ pub use serde::{Deserialize, Serialize};
 pub use serde_json::json;
 
 pub use crate::sim::{
-    Answer, Broken, Check, ClientView, Context, Invariant, Message, Milestone, Never, Next, Node,
-    NodeId, Observation, OpId, Outcome, Retry, Rng, Service, Target, VecMap, VecSet, View, Watch,
-    Workload, broken, ensure, invariant, state_invariant,
+    Answer, Broken, Chance, Check, ClientConfig, ClientView, Context, DiskError, DiskHandle,
+    DiskResult, DiskView, Hosted, HostedOutput, Hosts, Invariant, LocalTime, Message, Milestone,
+    Never, Next, Node, NodeId, Observation, OpId, Outcome, Retry, Rng, Service, SimTime, Target,
+    VecMap, VecSet, View, Watch, Workload, broken, ensure, invariant, lift, state_invariant,
 };
 pub use crate::{Registry, sweep};
