@@ -71,6 +71,9 @@ record! {
         checks: Vec<Check> = Vec::new() => omitted,
         /// Maps milestones to the minimum share of seeds that must reach them.
         sometimes: VecMap<String, Chance> = VecMap::new() => omitted,
+        /// Milestones and message kinds that this scenario need not reach. A sweep neither lists
+        /// nor requires a name if all its scenarios of the protocol have it here.
+        unreachable: Vec<String> = Vec::new() => omitted,
         /// Numbers to measure in each run. A sweep checks their bounds, if any.
         measures: Vec<Measure> = Vec::new() => omitted,
         /// How many seeds `sweep` runs by default.

@@ -17,6 +17,7 @@ use crate::format::{
 use crate::run::build::build;
 use crate::run::topology::NO_ROLE;
 use crate::run::{INVARIANTS, PROPERTIES, RunOptions, RunOutput, execute, measure_names};
+use crate::sweep::Reachable;
 
 type Protocol = &'static dyn AnyProtocol;
 
@@ -71,6 +72,12 @@ impl Registry {
     #[must_use]
     pub fn bugs(&self, protocol: &str) -> &'static [Bug] {
         self.known.get(protocol).map_or(&[], |known| known.bugs())
+    }
+
+    /// The names that a sweep of a protocol should reach. `None` for an unknown protocol.
+    #[must_use]
+    pub fn reachable(&self, protocol: &str) -> Option<Reachable> {
+        Some(Reachable::new(self.known.get(protocol)?.vocabulary()))
     }
 
     /// Everything that a scenario may name.

@@ -238,7 +238,8 @@ impl<N: Node> Context<'_, N> {
         self.effects.list.push(RawEffect::Note(text()));
     }
 
-    /// Reports that a milestone was reached. The protocol must have declared its name.
+    /// Marks this place in the code as reached. A sweep lists the places that no seed has reached.
+    /// Declare the name with [`Milestone::reported`](crate::Milestone::reported), or the run fails.
     pub fn reached(&mut self, milestone: &'static str) {
         self.effects.list.push(RawEffect::Reached(milestone));
     }

@@ -127,6 +127,7 @@ mod nodes;
 mod observer;
 mod payloads;
 mod queue;
+mod receipts;
 pub mod rng;
 mod shared;
 mod sim;

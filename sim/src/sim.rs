@@ -111,6 +111,12 @@ impl<N: Node> Sim<N> {
         self.kernel.keep_host_times(names);
     }
 
+    /// Records the status of each node just before it handles a message, for
+    /// [`Kernel::receivers`]. This does not change the run.
+    pub fn record_receivers(&mut self, status_of: fn(&N) -> &'static str) {
+        self.nodes_mut().status_of = Some(status_of);
+    }
+
     /// Adds a client that runs `program`, beginning at `start`.
     pub fn add_client(
         &mut self,

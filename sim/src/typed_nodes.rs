@@ -26,6 +26,8 @@ pub(crate) struct TypedNodes<N: Node> {
     effects: Effects<N>,
     pub(crate) invariants: Invariants<N>,
     pub(crate) milestones: Milestones<N>,
+    /// See [`crate::Sim::record_receivers`].
+    pub(crate) status_of: Option<fn(&N) -> &'static str>,
 }
 
 /// The part of a host that has the protocol's types.
@@ -57,6 +59,7 @@ impl<N: Node> TypedNodes<N> {
             effects: Effects::default(),
             invariants: Invariants::new(Vec::new()),
             milestones,
+            status_of: None,
         }
     }
 
@@ -219,6 +222,9 @@ impl<N: Node> Nodes for TypedNodes<N> {
 
     fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core) {
         let message = self.effects.payloads.take(payload);
+        if let (Some(status_of), Some(node)) = (self.status_of, &self.hosts[host.index()].node) {
+            core.receipts.record(message.kind(), core.shared.roles[host.index()], status_of(node));
+        }
         self.step(host, core, |node, ctx| node.on_message(ctx, from, message));
     }
 

@@ -61,6 +61,7 @@ pub trait AnyProtocol: Sync {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Status {
     /// A word or two, such as `candidate`. If it is empty, diagrams show the role in the scenario.
+    /// Sweeps list unreached messages by this name if it is a literal, and else by that role.
     pub name: Cow<'static, str>,
     /// The node's term (also called view or ballot), if the protocol has one. The script steps
     /// `expect_leader`, `expect_one_term` and `in_one_term` use it too.
@@ -104,6 +105,8 @@ pub struct Vocabulary {
     pub measures: Vec<NameAndAbout>,
     /// Message kinds.
     pub kinds: Vec<String>,
+    /// The message kinds that each role must receive in a sweep.
+    pub receives: &'static [(&'static str, &'static [&'static str])],
     /// Whether it reads a scenario's `inputs`.
     pub takes_inputs: bool,
 }

@@ -1,4 +1,4 @@
-//! Validates `checks`, `sometimes`, `measures` and `expect`.
+//! Validates `checks`, `sometimes`, `unreachable`, `measures` and `expect`.
 
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, Since};
@@ -18,6 +18,9 @@ pub(super) fn check(root: &Cursor<'_>) {
         let at = root.key("sometimes").key(name);
         at.require_key(NameKind::Milestone, name);
         at.error_if(share.parts == 0, "the share of seeds must be greater than 0");
+    }
+    for (name, at) in root.key("unreachable").each(&scenario.unreachable) {
+        at.require(NameKind::Reachable, name);
     }
     for (measure, at) in root.key("measures").each(&scenario.measures) {
         check_measure(measure, &at);

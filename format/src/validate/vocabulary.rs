@@ -21,6 +21,8 @@ pub(super) struct Vocabulary<'a> {
     pub(super) selectors: Vec<&'a str>,
     pub(super) milestones: Vec<&'a str>,
     pub(super) kinds: Vec<&'a str>,
+    /// The milestones and message kinds of any of the protocols.
+    reachable: Vec<&'a str>,
     pub(super) invariants: Vec<&'a str>,
     pub(super) measures: Vec<&'a str>,
     pub(super) checks: Vec<&'a Entry>,
@@ -69,6 +71,11 @@ impl<'a> Vocabulary<'a> {
         }
         let mut milestones = common(|entry| names(&entry.milestones));
         milestones.extend(scenario.network.is_stream().then_some(seedbed_sim::STREAM_BROKEN));
+        let mut reachable = Vec::new();
+        for (_, entry) in &protocols {
+            reachable.extend(names(&entry.milestones));
+            reachable.extend(entry.kinds.iter().map(String::as_str));
+        }
         let hosts = scenario.nodes.hosts().into_iter().map(|host| host.number);
         let clients = scenario.workloads.iter().map(|workload| workload.options.get("clients"));
         Vocabulary {
@@ -79,6 +86,7 @@ impl<'a> Vocabulary<'a> {
             selectors: common(|entry| names(&entry.selectors)),
             milestones,
             kinds,
+            reachable,
             invariants,
             measures: [own_measures, names(&catalog.measures)].concat(),
             checks,
@@ -100,6 +108,7 @@ impl<'a> Vocabulary<'a> {
         let (what, valid) = match sort {
             NameKind::Milestone => ("milestone", &self.milestones),
             NameKind::Kind => ("message kind", &self.kinds),
+            NameKind::Reachable => ("milestone or message kind", &self.reachable),
             NameKind::Invariant => ("invariant", &self.invariants),
             NameKind::Measure => ("measure", &self.measures),
             NameKind::Property => ("property", &self.properties),
@@ -129,6 +138,7 @@ impl<'a> Vocabulary<'a> {
 pub(crate) enum NameKind {
     Milestone,
     Kind,
+    Reachable,
     Invariant,
     Measure,
     Property,

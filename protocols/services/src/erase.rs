@@ -4,6 +4,7 @@
 //! small, and put code that needs no type parameter in the runner.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::marker::PhantomData;
 use std::rc::Rc;
@@ -68,6 +69,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         let mut words = Vocabulary {
             roles: P::roles().to_vec(),
             kinds: P::Message::kinds().into_iter().map(String::from).collect(),
+            receives: P::RECEIVES,
             takes_inputs: P::TAKES_INPUTS,
             ..Vocabulary::default()
         };
@@ -111,6 +113,11 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         }
         sim.set_invariants(invariants);
         sim.set_milestones(P::milestones());
+        sim.record_receivers(|node| match node.status().name {
+            Cow::Borrowed(name) => name,
+            // Computed names could make the record of a run grow without bound.
+            Cow::Owned(_) => "",
+        });
         Box::new(TypedRun { sim, selectors: P::selectors(), measures: taken })
     }
 

@@ -24,6 +24,10 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     const OPTIONS: fn() -> Schema = Schema::default;
     /// Whether a scenario may provide input files.
     const TAKES_INPUTS: bool = false;
+    /// The message kinds that a role must receive under `sweep --require-reached`, such as
+    /// `&[("candidate", &["vote", "vote-reply"])]`. A role is the name of a [`Protocol::status`] or
+    /// one of [`Protocol::roles`]. By default, any host may be the one that receives a kind.
+    const RECEIVES: &'static [(&'static str, &'static [&'static str])] = &[];
 
     /// The properties that must hold at all times. If one event violates several, they are reported
     /// in this order.
@@ -57,6 +61,7 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     }
 
     /// The node's current role and term. Traces record each change, and diagrams show it.
+    /// It is called before every message, so it should not allocate.
     fn status(&self) -> Status {
         Status::default()
     }

@@ -18,6 +18,7 @@ use super::driver::{Driver, RunEnd};
 use super::judge::{OPERATIONS_COMMITTED, judge, measures, open_operations};
 use super::ledger::{IN_ORDER, Ledger, attach_ledger};
 use super::meter::Meter;
+use super::received::received_in;
 use super::record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
 use super::recording::TraceLevel;
 use super::script::Script;
@@ -221,6 +222,7 @@ impl FinishedRun<'_> {
             milestones_after_heal: sim.milestones().filter_map(after_heal).collect(),
             measures,
             messages,
+            received: received_in(sim),
             operations,
             faults: effects.chain(buggified).collect(),
             swarm_off: director.swarm_off.iter().map(|kind| (*kind).to_owned()).collect(),

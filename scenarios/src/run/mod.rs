@@ -12,6 +12,7 @@ pub(crate) mod judge;
 mod ledger;
 mod meter;
 mod network;
+mod received;
 mod record;
 mod recording;
 mod script;
@@ -26,6 +27,8 @@ use seedbed_sim::Subject;
 
 pub use director::Decision;
 pub use judge::{OPERATIONS_COMMITTED, measure_names};
+pub(crate) use received::add_received;
+pub use received::{KindSet, Received};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
 pub use recording::{Change, FaultInterval, FaultSource, Recording, TraceLevel, TraceLine};
 pub use seedbed_terms::{CLIENTS_FINISHED, Rank, Status};

@@ -4,6 +4,7 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
+use super::received::Received;
 use super::series::Series;
 use crate::format::Reseed;
 
@@ -46,6 +47,9 @@ pub struct RunRecord {
     pub measures: VecMap<String, f64>,
     /// Message counters.
     pub messages: Messages,
+    /// The message kinds that hosts have handled, by role and status.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub received: Received,
     /// Operation counters.
     pub operations: Operations,
     /// How often each kind of fault took effect.

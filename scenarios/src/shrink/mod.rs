@@ -40,7 +40,7 @@ const LOWEST_MAX: u64 = 500;
 /// The order of fields in a written scenario.
 const ORDER: &str = "$schema format_version extends name about protocol params nodes spare zones \
                      hosts network boot_spread contract inputs workloads script faults end checks \
-                     sometimes measures limits swarm reseeds seeds expect";
+                     sometimes unreachable measures limits swarm reseeds seeds expect";
 
 /// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]
@@ -218,7 +218,8 @@ fn single_protocol(scenario: &Value, protocol: &str) -> Value {
 fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
     let mut bare = scenario.clone();
     if let Some(fields) = bare.as_object_mut() {
-        for name in ["$schema", "about", "sometimes", "measures", "seeds", "extends"] {
+        for name in ["$schema", "about", "sometimes", "unreachable", "measures", "seeds", "extends"]
+        {
             fields.remove(name);
         }
     }

@@ -19,6 +19,7 @@ use crate::kernel::{Limit, Stop, Violation, limits};
 use crate::network::{Links, Network, Shaping};
 use crate::observer::{Observer, ObserverEvent};
 use crate::queue::{Key, Queue};
+use crate::receipts::Receipts;
 use crate::rng::{Chance, Purpose};
 use crate::shared::Shared;
 use crate::slab::Slab;
@@ -199,6 +200,7 @@ pub(crate) struct Core {
     /// The effects of the handler that just returned.
     pub(crate) effects: Vec<RawEffect>,
     pub(crate) counts: MessageCounts,
+    pub(crate) receipts: Receipts,
     /// Messages held on clogged links, in order.
     pub(crate) clogged: ClogsByLink,
     pub(crate) watches: Vec<(u64, Condition)>,
@@ -281,6 +283,7 @@ impl Core {
             network: Network::new(config.network.clone(), hosts.len(), config.clients as usize),
             hosts,
             counts: MessageCounts { by_kind: vec![0; kinds.len()], ..MessageCounts::default() },
+            receipts: Receipts::new(kinds.len()),
             kinds,
             messages: Slab::default(),
             client_messages: Slab::default(),
@@ -384,7 +387,11 @@ impl Core {
     pub(crate) fn reach_by_name(&mut self, name: &str) {
         match self.milestones.iter().position(|milestone| milestone.name == name) {
             Some(index) => self.reach(index),
-            None => panic!("unknown milestone `{name}`: the protocol must declare it"),
+            None => panic!(
+                "unknown milestone `{name}`: add `Milestone::reported({name:?}, \"description\")` \
+                 to the list that `fn milestones() -> Vec<Milestone<Self>>` returns in your \
+                 `impl Protocol`"
+            ),
         }
     }
 

@@ -147,12 +147,12 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     }
 
     fn status(&self) -> Status {
-        let (name, rank) = match self.worker().map(|worker| worker.first_task()) {
-            None => ("coordinator".into(), Rank::Leading),
-            Some(None) => ("idle".into(), Rank::Idle),
-            Some(Some(task)) => (format!("busy with {task}").into(), Rank::Trying),
+        let (name, rank) = match self.worker().map(Worker::has_attempts) {
+            None => ("coordinator", Rank::Leading),
+            Some(false) => ("idle", Rank::Idle),
+            Some(true) => ("busy", Rank::Trying),
         };
-        Status { name, epoch: None, rank }
+        Status { name: name.into(), epoch: None, rank }
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {

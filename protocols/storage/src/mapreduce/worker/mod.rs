@@ -103,9 +103,8 @@ impl Worker {
         self.coordinator
     }
 
-    /// The task of the oldest running attempt.
-    pub(super) fn first_task(&self) -> Option<Task> {
-        self.runs.values().next().map(|attempt| attempt.task)
+    pub(super) fn has_attempts(&self) -> bool {
+        !self.runs.is_empty()
     }
 
     pub(super) fn moved(&self) -> BytesTransferred {

@@ -1,0 +1,42 @@
+//! Records which message kinds the hosts of each role have handled.
+
+use crate::kernel::Kernel;
+
+/// For each message kind, the index of each receiver's role and that receiver's status.
+pub(crate) struct Receipts(Vec<Vec<(u16, &'static str)>>);
+
+impl Receipts {
+    pub(crate) fn new(kinds: usize) -> Receipts {
+        Receipts(vec![Vec::new(); kinds])
+    }
+
+    #[inline]
+    pub(crate) fn record(&mut self, kind: usize, role: u16, status: &'static str) {
+        let Some(known) = self.0.get_mut(kind) else { return };
+        // Comparing addresses is faster than comparing texts. At worst it adds a duplicate.
+        if !known.iter().any(|it| std::ptr::eq(it.1, status) && it.0 == role) {
+            add(known, role, status);
+        }
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn add(known: &mut Vec<(u16, &'static str)>, role: u16, status: &'static str) {
+    known.push((role, status));
+}
+
+impl Kernel {
+    /// The distinct roles and statuses in which hosts have handled a message of this kind. Empty
+    /// without [`Sim::record_receivers`](crate::Sim::record_receivers).
+    pub fn receivers(&self, kind: usize) -> Vec<(&str, &'static str)> {
+        let mut distinct = Vec::new();
+        for &(role, status) in &self.core.receipts.0[kind] {
+            let receiver = (self.core.shared.role_names[usize::from(role)].as_str(), status);
+            if !distinct.contains(&receiver) {
+                distinct.push(receiver);
+            }
+        }
+        distinct
+    }
+}
