@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 
 use seedbed_reports::canvas::escape_xml;
 use seedbed_scenarios::format::Errors;
-use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan};
+use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan};
 
 use crate::Console;
 use crate::commands::unit_name;
@@ -45,13 +45,20 @@ pub fn junit(
     plan: &SweepPlan,
     outcome: &SweepOutcome,
     invalid: &[Errors],
+    unreached: &[Finding],
 ) -> String {
     let mut cases = String::new();
-    for report in invalid.iter().map(|errors| errors.list()[0].report()) {
-        let name = escape_xml(report.file.as_deref().unwrap_or("unreadable file"));
-        let error = format!("<error message=\"{}\"/>", escape_xml(&report.to_string()));
+    let mut add_error = |name: &str, message: &str| {
+        let name = escape_xml(name);
+        let error = format!("<error message=\"{}\"/>", escape_xml(message));
         cases +=
             &format!("    <testcase name=\"{name}\" classname=\"{name}\">{error}</testcase>\n");
+    };
+    for report in invalid.iter().map(|errors| errors.list()[0].report()) {
+        add_error(report.file.as_deref().unwrap_or("unreadable file"), &report.to_string());
+    }
+    for (index, finding) in unreached.iter().enumerate() {
+        add_error(&format!("require-reached {}", index + 1), &finding.text);
     }
     for (index, unit) in plan.units.iter().enumerate() {
         let (element, findings, replay) = result_of(index, console, outcome);

@@ -12,7 +12,7 @@ use seedbed_scenarios::format::{
 };
 use seedbed_scenarios::run::{RunOptions, RunOutput};
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
-use seedbed_scenarios::sweep::{Point, Runner, Unit, grid_points, plan_units};
+use seedbed_scenarios::sweep::{Point, Reachable, Runner, Unit, grid_points, plan_units};
 use seedbed_sim::panic_message;
 use serde_json::Value;
 
@@ -122,6 +122,10 @@ impl ScenarioLoader for Laboratory {
 impl Runner for Laboratory {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         without_panic_output(|| self.bench.run(unit, seed, options))
+    }
+
+    fn reachable(&self, protocol: &str) -> Option<Reachable> {
+        self.bench.reachable(protocol)
     }
 }
 

@@ -19,6 +19,9 @@ pub struct MergeArgs {
     /// would.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
+    /// Exits with 5 if no seed of any shard reached a milestone, marked place or message kind.
+    #[arg(long)]
+    require_reached: bool,
 }
 
 impl MergeArgs {
@@ -49,7 +52,11 @@ impl MergeArgs {
                 format!("the shards skipped invalid files ({count}); run `check` to list them");
             return Err(CommandError::new(Exit::BadFile, message));
         }
-        let exit = if merged.missing.is_some() { Exit::Unproven } else { Exit::Success };
+        let mut exit = if merged.missing.is_some() { Exit::Unproven } else { Exit::Success };
+        if self.require_reached {
+            let findings = merged.summary.require_reached();
+            exit = exit.or(sweep_text::report_unreached(console, &findings));
+        }
         Ok(exit.or(sweep_text::exit_of(&merged.judgements, &merged.summary)))
     }
 }

@@ -13,8 +13,8 @@ use seedbed_scenarios::format::{Errors, Nanos, Study};
 use seedbed_scenarios::run::SeriesOptions;
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{
-    NOVELTY_RUNS_MAX, NoveltySearch, Point, Row, Runner, ScenarioGrid, SeedRange, Seeds, Shard,
-    Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit, Vary,
+    Finding, NOVELTY_RUNS_MAX, NoveltySearch, Point, Row, Runner, ScenarioGrid, SeedRange, Seeds,
+    Shard, Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, Unit, Vary,
     first_seed_of, grid_points, header_of, peek_header, plan_units, read_header, read_rows,
     run_sweep,
 };
@@ -79,6 +79,10 @@ pub struct SweepArgs {
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
     fail_fast: Option<u64>,
+    /// Exits with 5 if a protocol has a milestone, marked place or message kind that no seed
+    /// reached. For shards, pass it to `merge`.
+    #[arg(long)]
+    require_reached: bool,
     /// Writes a JUnit file as well, in which each scenario is a test.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
@@ -131,10 +135,7 @@ impl SweepArgs {
         let asked = self.read_scenarios(laboratory, console)?;
         let (units, invalid) = asked.load_units(laboratory)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
-        let (shard, service) = self.shard.unwrap_or((Shard::WHOLE, None));
-        if let Some(service) = service {
-            console.print_stderr(&format!("shard {shard} (detected from {service})\n"));
-        }
+        let shard = self.announce_shard(console);
         let plan = SweepPlan::new(units, seeds, shard);
         if plan.total == Some(0) {
             return Err(CommandError::new(Exit::NothingRan, "no seeds to run"));
@@ -185,11 +186,22 @@ impl SweepArgs {
         if outcome.ended == SweepEnd::Interrupted {
             exit = exit.or(Exit::Interrupted);
         }
-        let copied = self.copy_results(console, &known, &plan, &outcome, &invalid);
+        let unreached = self.unreached(console, shard, &outcome);
+        exit = exit.or(sweep_text::report_unreached(console, &unreached));
+        let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
         if !invalid.is_empty() {
             exit = exit.or(CommandError::Scenarios(invalid).report(console));
         }
         Ok(exit.or(copied).or(sweep_text::exit_of(&outcome.judgements, &outcome.summary)))
+    }
+
+    /// Returns the shard, and prints it if it was detected.
+    fn announce_shard(&self, console: &Console) -> Shard {
+        let (shard, service) = self.shard.unwrap_or((Shard::WHOLE, None));
+        if let Some(service) = service {
+            console.print_stderr(&format!("shard {shard} (detected from {service})\n"));
+        }
+        shard
     }
 
     /// Resolves the paths to scenario files. A study must be the only path.
@@ -229,6 +241,19 @@ impl SweepArgs {
         Err(CommandError::new(Exit::CommandLine, message))
     }
 
+    /// The findings of `--require-reached`.
+    fn unreached(&self, console: &Console, shard: Shard, outcome: &SweepOutcome) -> Vec<Finding> {
+        if self.require_reached {
+            if shard.is_whole() {
+                return outcome.summary.require_reached();
+            }
+            console.print_stderr(
+                "hint: a shard has only some of the seeds; pass --require-reached to `merge`\n",
+            );
+        }
+        Vec::new()
+    }
+
     /// Writes new regressions, the JUnit file and the GitHub summary. Errors here are reported but
     /// do not discard the sweep's result.
     fn copy_results(
@@ -238,11 +263,13 @@ impl SweepArgs {
         plan: &SweepPlan,
         outcome: &SweepOutcome,
         invalid: &[Errors],
+        unreached: &[Finding],
     ) -> Exit {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
         let mut exit = kept.map_or_else(|error| error.report(console), |()| Exit::Success);
         if let Some(path) = &self.junit
-            && let Err(error) = fs::write(path, ci::junit(console, plan, outcome, invalid))
+            && let Err(error) =
+                fs::write(path, ci::junit(console, plan, outcome, invalid, unreached))
         {
             exit = exit.or(CommandError::disk(path)(error).report(console));
         }

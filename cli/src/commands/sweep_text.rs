@@ -8,8 +8,8 @@ use seedbed_reports::align_columns;
 use seedbed_scenarios::format::units::Chance;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::{
-    DigestMismatch, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome, SweepPlan,
-    Unit, UnitInfo, WrittenFailure,
+    DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
+    SweepPlan, Unit, UnitInfo, Unreached, UnreachedList, WrittenFailure,
 };
 use seedbed_scenarios::text::count_of;
 use serde_json::json;
@@ -19,6 +19,8 @@ use crate::{Console, Exit};
 
 /// How many failures are shown.
 const FAILURES_MAX: usize = 10;
+/// The width of a list of unreached names, without its indentation.
+const LIST_COLUMNS: usize = 96;
 
 /// The exit code for a sweep's findings.
 pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
@@ -71,7 +73,48 @@ pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> 
         + &counts(&outcome.summary)
         + &fault_table(plan, outcome)
         + &milestone_table(plan, outcome)
+        + &unreached_lists(&outcome.summary, !plan.shard.is_whole())
         + &uncovered_table(plan, outcome)
+}
+
+/// For each protocol, the milestones and messages that no seed has reached.
+fn unreached_lists(summary: &Summary, is_shard: bool) -> String {
+    let mut text = String::new();
+    let scope = if is_shard { " by this shard" } else { "" };
+    for (protocol, unreached) in &summary.unreached {
+        let lists = unreached.iter().flat_map(Unreached::lists);
+        let rows = lists.map(|list| vec![shortened(&list)]);
+        text += &titled(&format!("not reached in {protocol}{scope}"), rows.collect());
+    }
+    text
+}
+
+/// A list in one line: the names that fit, and the number of the others.
+fn shortened(list: &UnreachedList<'_>) -> String {
+    let line = |shown: usize| {
+        let start = format!("{}: {}", list.label, list.names[..shown].join(", "));
+        match list.names.len() - shown {
+            0 => start,
+            more => format!("{start} and {more} more"),
+        }
+    };
+    let mut lines = (1..=list.names.len().min(LIST_COLUMNS)).rev().map(line);
+    lines.find(|line| line.len() <= LIST_COLUMNS).unwrap_or_else(|| line(1))
+}
+
+/// Prints the findings of `--require-reached`, and returns their exit code.
+pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
+    if findings.is_empty() {
+        return Exit::Success;
+    }
+    for finding in findings {
+        console.print_stderr(&format!("error: {}\n", finding.text));
+    }
+    console.print_stderr(
+        "help: add seeds, faults or scenarios, or list the names under `unreachable` in each \
+         scenario\n",
+    );
+    Exit::Unproven
 }
 
 /// The seeds that a sweep has not run because it stopped early.
@@ -114,7 +157,7 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     if let Some(first) = merged.failures.first() {
         let _ = writeln!(text, "replay    {}", replay_command(console, first));
     }
-    text + &counts(&merged.summary)
+    text + &counts(&merged.summary) + &unreached_lists(&merged.summary, false)
 }
 
 /// Formats one line per judgement, followed by its unexpected findings and its example, if any.

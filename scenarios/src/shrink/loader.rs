@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::Registry;
 use crate::format::{Catalog, DiskFiles, Document, load_document};
 use crate::run::{RunOptions, RunOutput};
-use crate::sweep::{Point, Runner, Unit, plan_units};
+use crate::sweep::{Point, Reachable, Runner, Unit, plan_units};
 
 /// A runner that can also load scenarios from JSON values.
 pub trait ScenarioLoader: Runner {
@@ -38,6 +38,10 @@ impl Runner for RegistryRunner {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
         let output = self.registry.run(&unit.scenario, &unit.protocol, seed, options);
         output.expect("a validated scenario names only known protocols")
+    }
+
+    fn reachable(&self, protocol: &str) -> Option<Reachable> {
+        self.registry.reachable(protocol)
     }
 }
 

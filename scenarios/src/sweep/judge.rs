@@ -22,6 +22,9 @@ pub struct Criteria {
     pub expect: Expect,
     /// Milestones that must be reached in a share of the seeds.
     pub sometimes: VecMap<String, Chance>,
+    /// Milestones and message kinds that the scenario need not reach.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreachable: Vec<String>,
     /// Bounds on statistics of measures.
     pub measures: Vec<Measure>,
     /// Whether a bug is planted. If so, `sometimes` is not checked.
@@ -68,6 +71,7 @@ impl Criteria {
             seeds: scenario.seeds,
             expect: scenario.expect.clone(),
             sometimes: scenario.sometimes.clone(),
+            unreachable: scenario.unreachable.clone(),
             measures: scenario.measures.clone(),
             planted: plants_bug(&scenario.params),
         }

@@ -11,6 +11,7 @@
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
 //! judge.rs      `expect`, `sometimes` and `measures`
+//! unreached.rs  the milestones and message kinds that no run reached
 //! outcome.rs    the entry point, and summary.json
 //! merge.rs      merging of shards
 //! spread.rs     the histograms of the summary
@@ -35,6 +36,7 @@ mod store;
 mod strategy;
 mod tally;
 mod timeline;
+mod unreached;
 mod workers;
 
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
@@ -56,6 +58,7 @@ pub use store::{
 pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
 pub use tally::{FaultTally, InconclusiveRun, Tally, Totals, UnitTally};
 pub use timeline::Timeline;
+pub use unreached::{Reachable, Unreached, UnreachedList, unreached};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::Ordering;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -20,6 +20,7 @@ use super::store::{
     Header, Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
 };
 use super::tally::{FaultTally, Tally, Totals, UnitTally};
+use super::unreached::{Unreached, unreached};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
 use crate::failure::Build;
@@ -84,7 +85,11 @@ pub fn run_sweep(
     watch: &dyn SweepObserver,
     keep_digests: bool,
 ) -> Result<SweepOutcome, StoreError> {
-    let slots = plan.slots();
+    let mut slots = plan.slots();
+    for slot in &mut slots {
+        slot.reachable = runs.reachable(&slot.protocol).map(Arc::new);
+    }
+    let header = &header.with_reachable(&slots);
     let mut collected = SweepState::new(&slots);
     collected.digests = keep_digests.then(Vec::new);
     // The lock is held until the last file is written.
@@ -222,6 +227,10 @@ pub struct Summary {
     pub signatures: Vec<SignatureSummary>,
     /// The number of runs that reached each milestone of `sometimes`.
     pub sometimes: VecMap<String, u64>,
+    /// For each protocol, the parts that no run has reached. `None` if the protocol had no runs, or
+    /// if the results are from a version that did not record this.
+    #[serde(default)]
+    pub unreached: VecMap<String, Option<Unreached>>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
     /// The histograms of each unit, in the order of the results.
@@ -311,6 +320,7 @@ impl Summary {
             events: tally.events,
             signatures,
             sometimes,
+            unreached: unreached(&tally.units, judgements),
             faults: tally.faults.clone(),
             histograms: tally.units.iter().map(|unit| unit.spread.clone()).collect(),
             host,

@@ -9,6 +9,7 @@ use super::grid::Point;
 use super::judge::Criteria;
 use super::seeds::Seeds;
 use super::shard::Shard;
+use super::unreached::Reachable;
 use crate::canonical;
 use crate::format::Scenario;
 use crate::run::{RunOptions, RunOutput};
@@ -41,12 +42,19 @@ pub struct UnitInfo {
     pub point: Point,
     /// The pass criteria.
     pub standard: Arc<Criteria>,
+    /// The names that its protocol should reach. `None` before a sweep, and in older results.
+    pub reachable: Option<Arc<Reachable>>,
 }
 
 /// Executes runs. Tests substitute fake implementations.
 pub trait Runner: Sync {
     /// Runs a unit with a seed.
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput;
+
+    /// The names that a sweep of `protocol` should reach. A wrapper must forward this call.
+    fn reachable(&self, _protocol: &str) -> Option<Reachable> {
+        None
+    }
 }
 
 /// One run of the plan.
@@ -157,6 +165,7 @@ impl SweepPlan {
             protocol: unit.protocol.clone(),
             point: unit.point.clone(),
             standard: Arc::clone(&unit.standard),
+            reachable: None,
         };
         self.units.iter().map(slot_of).collect()
     }

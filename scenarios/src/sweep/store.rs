@@ -141,6 +141,17 @@ impl Header {
         canonical::line(&self.0)
     }
 
+    /// Adds the names that the protocol of each unit should reach.
+    pub(super) fn with_reachable(&self, slots: &[UnitInfo]) -> Header {
+        let mut header = self.0.clone();
+        for slot in slots {
+            if let Some(reachable) = slot.reachable.as_deref() {
+                header["reachable"][&slot.protocol] = plain(reachable);
+            }
+        }
+        Header(header)
+    }
+
     /// The study that the rows were made for.
     #[must_use]
     pub fn study(&self) -> Option<Study> {
@@ -161,11 +172,16 @@ impl Header {
             let standard: Arc<Criteria> = Arc::new(standard);
             for protocol in scenario.get("protocols")?.as_array()? {
                 let protocol = protocol.as_str()?.to_owned();
+                let reachable = match self.0["reachable"].get(&protocol) {
+                    Some(names) => Some(Arc::new(serde_json::from_value(names.clone()).ok()?)),
+                    None => None,
+                };
                 slots.extend(points.iter().map(|point| UnitInfo {
                     scenario: name.to_owned(),
                     protocol: protocol.clone(),
                     point: point.clone(),
                     standard: Arc::clone(&standard),
+                    reachable: reachable.clone(),
                 }));
             }
         }
@@ -185,6 +201,7 @@ impl Header {
             ("format_version", "another version of the results"),
             ("build", "another build of the program"),
             ("scenarios", "other scenarios, or the scenario files have changed since"),
+            ("reachable", "other milestones or message kinds"),
             ("seeds", "other seeds"),
             ("grid", "other values of --set or --vary"),
             ("series", "another --series or --bin"),

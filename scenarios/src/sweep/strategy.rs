@@ -16,6 +16,7 @@ use seedbed_sim::rng::mix;
 use serde_json::{Value, json};
 
 use super::plan::{Runner, Unit};
+use super::unreached::Reachable;
 use crate::format::{Nanos, Reseed, Scenario};
 use crate::run::{RunOptions, RunOutput, Situation, Verdict};
 
@@ -78,6 +79,10 @@ pub const NOVELTY_RUNS_MAX: u64 = 64;
 pub struct NoveltySearch<'a>(pub &'a dyn Runner);
 
 impl Runner for NoveltySearch<'_> {
+    fn reachable(&self, protocol: &str) -> Option<Reachable> {
+        self.0.reachable(protocol)
+    }
+
     /// Returns the first run with the worst verdict. Its record lists the reseeds that reproduce
     /// it.
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {

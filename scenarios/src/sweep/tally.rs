@@ -10,7 +10,7 @@ use super::spread::Spread;
 use super::store::Row;
 use crate::format::Expect;
 use crate::histogram::Histogram;
-use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, RunRecord, Verdict};
+use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, add_received};
 
 /// Counts over the runs of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -39,6 +39,8 @@ pub struct UnitTally {
     pub first_vacuous: Option<InconclusiveRun>,
     /// The summed counters.
     pub totals: Totals,
+    /// The message kinds that hosts have handled in any run.
+    pub received: Received,
     /// The histograms.
     pub spread: Spread,
     /// The values of each measure that is judged.
@@ -121,6 +123,7 @@ impl UnitTally {
             .operations
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         self.spread.add(position, record);
+        add_received(&mut self.received, &record.received);
         match record.verdict {
             Verdict::Pass => self.pass += 1,
             Verdict::Vacuous => {

@@ -102,7 +102,8 @@ impl Unreached {
         let (mut by_role, mut by_role_optional) = (VecMap::new(), VecMap::new());
         for (name, expected) in &reachable.receives {
             let is_named = |role: &str, status: &str| role == name || status == name;
-            let missing = select(expected, &|it| !kinds.contains(it) && !is_received(it, &is_named));
+            let missing =
+                select(expected, &|it| !kinds.contains(it) && !is_received(it, &is_named));
             by_role.insert(name.clone(), missing);
         }
         let statuses = received.values().flat_map(|statuses| statuses.keys());

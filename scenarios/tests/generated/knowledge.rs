@@ -254,6 +254,9 @@ impl<'s> Writer<'s> {
             (_, "kind") => json!(self.draw.one(&names.kinds)),
             ("Measure", "name") => json!(self.draw.one(&names.measures)),
             ("ExpectedViolation", "property") => json!(self.draw.one(&names.properties)),
+            (_, "unreachable") if schema["type"] == "string" => {
+                json!(self.draw.one(&names.milestones))
+            }
             (_, "without") if schema["type"] == "string" => json!(self.draw.one(&names.invariants)),
             (_, "name") => {
                 self.named += 1;

@@ -10,6 +10,7 @@ mod replays;
 mod series;
 mod shards;
 mod sweeps;
+mod unreached;
 mod untrusted;
 
 use std::fs;
