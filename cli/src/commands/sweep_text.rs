@@ -6,7 +6,6 @@ use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_scenarios::format::units::Chance;
-use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
     SweepPlan, Unit, UnitInfo, Unreached, UnreachedList, WrittenFailure,
@@ -34,8 +33,7 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
 }
 
 fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
-    !plan.units[written.job.unit].standard.expects_violation()
-        || written.report.failure.property == RUN_PANICKED
+    !plan.units[written.job.unit].standard.tolerates(&written.report.failure.property)
 }
 
 /// The failure that represents a signature: the shortest unexpected one, or else the shortest.
@@ -83,8 +81,12 @@ fn unreached_lists(summary: &Summary, is_shard: bool) -> String {
     let scope = if is_shard { " by this shard" } else { "" };
     for (protocol, unreached) in &summary.unreached {
         let lists = unreached.iter().flat_map(Unreached::lists);
-        let rows = lists.map(|list| vec![shortened(&list)]);
-        text += &titled(&format!("not reached in {protocol}{scope}"), rows.collect());
+        for (index, list) in lists.enumerate() {
+            if index == 0 {
+                let _ = writeln!(text, "  not reached in {protocol}{scope}");
+            }
+            let _ = writeln!(text, "    {}", shortened(&list));
+        }
     }
     text
 }
@@ -198,7 +200,7 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         rows.push(head.map(str::to_owned).to_vec());
     }
     for (index, unit) in plan.units.iter().enumerate() {
-        let (name, totals) = (unit_name(plan, unit), &outcome.totals[index]);
+        let (name, totals) = (unit_name(plan, unit), &outcome.tallies[index].totals);
         rows.push(match each_ran_once {
             false => {
                 vec![name, format!("{:>12}", count_of(outcome.judgements[index].runs, "seed"))]

@@ -33,6 +33,10 @@ fn unreached_names_are_listed_and_fail_only_on_request() {
     let junit = lab.read("junit.xml");
     assert!(junit.contains(finding) && junit.contains("errors=\"2\""), "{junit}");
     lab.expect_words(5, "merge out --out all --require-reached", finding);
+    lab.expect(0, "report out --html again.html");
+    for page in ["out/index.html", "all/index.html", "again.html"] {
+        assert!(lab.read(page).contains("<b>milestones:</b> rang"), "{page}");
+    }
 }
 
 #[test]
