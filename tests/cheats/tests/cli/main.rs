@@ -153,6 +153,7 @@ pub(crate) fn first_failure(folder: &Path) -> String {
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
+    names.retain(|name| name.ends_with(".json"));
     names.sort();
     names.into_iter().next().expect("there is a failure file")
 }

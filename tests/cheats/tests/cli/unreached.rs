@@ -64,7 +64,7 @@ fn a_name_is_exempt_only_if_all_scenarios_call_it_unreachable() {
 #[test]
 fn shards_and_resumed_runs_count_together() {
     let lab = lab(json!([["knock", "ring"], ["ring"]]));
-    let sweep = "sweep a.json --seeds 0..2 --require-reached";
+    let sweep = "sweep a.json --seeds 1..3 --require-reached";
     lab.expect(0, &format!("{sweep} --out whole"));
     for part in ["1", "2"] {
         let line = format!("{sweep} --shard {part}/2 --out {part}");
