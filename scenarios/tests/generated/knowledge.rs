@@ -215,6 +215,7 @@ impl<'s> Writer<'s> {
             "Transport" => json!(if self.is_stream { "stream" } else { "datagram" }),
             "CrashMoment" if self.crash_of_kind => json!("send"),
             "Drift" if place.key == "drift_bound" => json!("200ppm"),
+            "Size" if place.key == "memory" => json!("1GiB"),
             "SignedNanos" => json!(format!("-{}ms", self.draw.between(1, 20))),
             "Chance" if self.draw.once_in(2) => json!(format!("{}%", self.draw.between(1, 30))),
             "Chance" => json!(self.draw.between(1, 30) as f64 / 100.0),
