@@ -33,6 +33,7 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
         scenario: scenario.into(),
         settings: Vec::new(),
         seeds: None,
+        require_reached: false,
     })
 }
 
@@ -51,6 +52,13 @@ impl Sweep {
     /// Sets a field of the scenario, like `--set`: `.set("network.loss", "5%")`.
     pub fn set(mut self, path: &str, value: impl Display) -> Sweep {
         self.0.settings.push(format!("{path}={value}"));
+        self
+    }
+
+    /// Makes [`Sweep::assert_passes`] fail if no seed reaches one of the protocol's message kinds or
+    /// milestones, like `--require-reached`.
+    pub fn require_reached(mut self) -> Sweep {
+        self.0.require_reached = true;
         self
     }
 

@@ -68,6 +68,8 @@ pub struct TestSweep {
     pub settings: Vec<String>,
     /// The number of seeds, if it differs from the scenario's.
     pub seeds: Option<u64>,
+    /// Whether code that no seed reaches fails the test.
+    pub require_reached: bool,
 }
 
 impl TestSweep {
@@ -82,6 +84,9 @@ impl TestSweep {
         let mut text = String::new();
         for broken in &outcome.broken {
             text += &sweep_text::broken(&plan.units[broken.unit], broken);
+        }
+        if self.require_reached {
+            text.extend(outcome.summary.require_reached().into_iter().map(|it| it.text + "\n"));
         }
         if text.is_empty()
             && sweep_text::exit_of(&outcome.judgements, &outcome.summary) == Exit::Success

@@ -307,10 +307,9 @@ impl<N: Node> Context<'_, N> {
         self.effects.list.push(RawEffect::Note(text()));
     }
 
-    /// Reports that a milestone was reached. The run panics if its name is not declared.
-    ///
-    /// Return a [`Milestone::reported`](crate::Milestone::reported) with this name from
-    /// `Protocol::milestones`. See [`Context::note`] for an example.
+    /// Marks this place in the code as reached. A sweep lists the places that no seed has reached.
+    /// Declare the name with [`Milestone::reported`](crate::Milestone::reported), or the run fails.
+    /// See [`Context::note`] for an example.
     pub fn reached(&mut self, milestone: &'static str) {
         self.effects.list.push(RawEffect::Reached(milestone));
     }

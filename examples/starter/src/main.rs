@@ -12,7 +12,7 @@ fn main() -> std::process::ExitCode {
 
 #[test]
 fn survives_faults() {
-    sweep::<Replica>("scenarios/faults.json").assert_passes();
+    sweep::<Replica>("scenarios/faults.json").require_reached().assert_passes();
 }
 
 /// A check that cannot fail proves nothing, so each one has a planted bug.

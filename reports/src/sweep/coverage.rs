@@ -1,8 +1,8 @@
-//! The faults that took effect and the milestones that were reached.
+//! The faults that took effect, and the milestones and messages that were or were not reached.
 
 use std::collections::BTreeMap;
 
-use seedbed_scenarios::sweep::Overview;
+use seedbed_scenarios::sweep::{Overview, unreached};
 
 use crate::canvas::escape_xml;
 use crate::figure::grouped;
@@ -95,6 +95,33 @@ fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String
         html += &format!("<tr><td>{name}<td>{bar}<td>{runs} of {of} runs<td>{}\n", note(row));
     }
     html + "</table>\n"
+}
+
+/// For each protocol, the milestones and messages that no run has reached.
+pub(super) fn unreached_section(overview: Overview<'_>) -> String {
+    let mut cards = String::new();
+    for (protocol, unreached) in unreached(overview.tallies, overview.judgements) {
+        let Some(unreached) = unreached else { continue };
+        cards += &format!("<div class=card><h3>{}</h3>\n", escape_xml(&protocol));
+        let lists = unreached.lists();
+        if lists.is_empty() {
+            cards += "<p class=good>Nothing is missing.</p>\n";
+        }
+        for list in lists {
+            let class = if list.is_required { "" } else { " class=muted" };
+            let (label, names) = (escape_xml(&list.label), escape_xml(&list.names.join(", ")));
+            cards += &format!("<p{class}><b>{label}:</b> {names}</p>\n");
+        }
+        cards += "</div>\n";
+    }
+    if cards.is_empty() {
+        return cards;
+    }
+    format!(
+        "<h2>Not reached</h2>\n<p class=muted>No run reached these milestones or delivered these \
+         messages. <code>--require-reached</code> fails unless they are optional.</p>\n\
+         <div class=columns>\n{cards}</div>\n"
+    )
 }
 
 /// The same counts in two lines, which keeps hundreds of scenarios small.

@@ -51,6 +51,7 @@ pub fn page(
         };
         body += &verdicts::sections(source, *overview, links);
         body += &coverage::tables(*overview);
+        body += &coverage::unreached_section(*overview);
     }
     body += &plot_section(results, wanted);
     let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();

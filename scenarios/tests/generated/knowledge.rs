@@ -205,7 +205,6 @@ impl<'s> Writer<'s> {
     pub fn known_definition(&mut self, name: &str, place: WalkPosition<'s>) -> Option<Value> {
         Some(match name {
             "Nanos" => json!(self.time(place)),
-            "Size" if place.owner == "Limits" => json!("1GiB"),
             "Targets" if (place.owner, place.key) == ("ClientCut", "select") => {
                 json!(self.draw.one(&["clients", "c1"]))
             }
@@ -216,6 +215,7 @@ impl<'s> Writer<'s> {
             "Transport" => json!(if self.is_stream { "stream" } else { "datagram" }),
             "CrashMoment" if self.crash_of_kind => json!("send"),
             "Drift" if place.key == "drift_bound" => json!("200ppm"),
+            "Size" if place.key == "memory" => json!("1GiB"),
             "SignedNanos" => json!(format!("-{}ms", self.draw.between(1, 20))),
             "Chance" if self.draw.once_in(2) => json!(format!("{}%", self.draw.between(1, 30))),
             "Chance" => json!(self.draw.between(1, 30) as f64 / 100.0),
@@ -255,6 +255,9 @@ impl<'s> Writer<'s> {
             (_, "kind") => json!(self.draw.one(&names.kinds)),
             ("Measure", "name") => json!(self.draw.one(&names.measures)),
             ("ExpectedViolation", "property") => json!(self.draw.one(&names.properties)),
+            (_, "unreachable") if schema["type"] == "string" => {
+                json!(self.draw.one(&names.milestones))
+            }
             (_, "without") if schema["type"] == "string" => json!(self.draw.one(&names.invariants)),
             (_, "name") => {
                 self.named += 1;

@@ -11,6 +11,7 @@ mod series;
 mod shards;
 mod sweep_page;
 mod sweeps;
+mod unreached;
 mod untrusted;
 
 use std::fs;
@@ -152,6 +153,7 @@ pub(crate) fn first_failure(folder: &Path) -> String {
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
+    names.retain(|name| name.ends_with(".json"));
     names.sort();
     names.into_iter().find(|name| name.ends_with(".json")).expect("there is a failure file")
 }
