@@ -12,6 +12,7 @@
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
+use std::fmt;
 use std::time::Duration;
 
 use seedbed_sim::{Answer, Context, Invariant, Milestone, Node, NodeId, OpId, VecMap, View};
@@ -30,7 +31,7 @@ pub struct PrimaryBackup {
     #[serde(skip)]
     params: Params,
     /// The latest known epoch.
-    reign: Epoch,
+    epoch: Epoch,
     /// `None` until this host has a snapshot from the current epoch.
     store: Option<Store>,
     /// When each peer's last message arrived, and whether the peer had a store then.
@@ -67,10 +68,16 @@ options! {
 }
 
 /// One host's term as primary. The higher number wins, and the lower host id breaks a tie.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Epoch {
     number: u64,
     primary: Reverse<NodeId>,
+}
+
+impl fmt::Debug for Epoch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "epoch {} of {}", self.number, self.primary.0)
+    }
 }
 
 /// Messages between replicas.
@@ -105,7 +112,7 @@ impl Node for PrimaryBackup {
         let is_new = ctx.incarnation() == 1;
         let host = PrimaryBackup {
             params: params.clone(),
-            reign: Epoch { number: 0, primary: Reverse(ctx.members()[0]) },
+            epoch: Epoch { number: 0, primary: Reverse(ctx.members()[0]) },
             store: is_new.then(Store::default),
             // Assume that peers are alive and have a store until they report otherwise.
             heard: ctx.peers().map(|peer| (peer, (ctx.elapsed(), true))).collect(),
@@ -118,52 +125,52 @@ impl Node for PrimaryBackup {
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: BackupMessage) {
-        let reign = match &message {
-            BackupMessage::Alive(reign) => *reign,
-            BackupMessage::Change(reign, ..)
-            | BackupMessage::Have(reign, _)
-            | BackupMessage::Copy(reign, _)
-            | BackupMessage::MayRead(reign, _)
-            | BackupMessage::Read(reign, _) => Some(*reign),
+        let epoch = match &message {
+            BackupMessage::Alive(epoch) => *epoch,
+            BackupMessage::Change(epoch, ..)
+            | BackupMessage::Have(epoch, _)
+            | BackupMessage::Copy(epoch, _)
+            | BackupMessage::MayRead(epoch, _)
+            | BackupMessage::Read(epoch, _) => Some(*epoch),
         };
         // The message may be corrupted.
-        if reign.is_some_and(|reign| !ctx.members().contains(&reign.primary.0)) {
+        if epoch.is_some_and(|epoch| !ctx.members().contains(&epoch.primary.0)) {
             return;
         }
         let has_store =
             !matches!(message, BackupMessage::Alive(None) | BackupMessage::Have(_, None));
         self.heard.insert(from, (ctx.elapsed(), has_store));
-        if let Some(reign) = reign.filter(|reign| *reign > self.reign) {
-            self.follow(ctx, reign);
+        if let Some(epoch) = epoch.filter(|epoch| *epoch > self.epoch) {
+            self.follow(ctx, epoch);
         }
         match message {
-            BackupMessage::Change(reign, number, id, op) if reign == self.reign => {
+            BackupMessage::Change(epoch, number, id, op) if epoch == self.epoch => {
                 if let Some(store) = self.store.as_mut().filter(|it| it.applied + 1 == number) {
                     store.apply(id, &op, self.params.sessions);
                 }
                 self.send_ack(ctx);
             }
-            BackupMessage::Have(reign, Some(number)) if reign == self.reign => {
+            BackupMessage::Have(epoch, Some(number)) if epoch == self.epoch => {
                 self.held.insert(from, number);
                 self.answer_clients(ctx);
             }
-            BackupMessage::Have(reign, None) if reign == self.reign => {
+            BackupMessage::Have(epoch, None) if epoch == self.epoch => {
                 self.send_snapshot(ctx, from)
             }
-            BackupMessage::Copy(reign, store) if reign == self.reign => {
+            BackupMessage::Copy(epoch, store) if epoch == self.epoch => {
                 if self.store.as_ref().is_none_or(|own| own.applied < store.applied) {
                     self.store = Some(*store);
                 }
                 self.send_ack(ctx);
             }
-            BackupMessage::MayRead(reign, id)
-                if reign == self.reign && self.is_primary(ctx.me()) =>
+            BackupMessage::MayRead(epoch, id)
+                if epoch == self.epoch && self.is_primary(ctx.me()) =>
             {
                 let has = self.store.as_ref().map_or(0, |store| store.applied);
                 self.waiting.push_back((has, id, Waiter::Backup(from)));
                 self.answer_clients(ctx);
             }
-            BackupMessage::Read(reign, id) if reign == self.reign => {
+            BackupMessage::Read(epoch, id) if epoch == self.epoch => {
                 if let Some(answer) = self.reads.remove(&id) {
                     ctx.reply(id, answer);
                 }
@@ -185,25 +192,25 @@ impl Node for PrimaryBackup {
             let behind: Vec<NodeId> = self.live_peers(ctx).filter(lags).collect();
             behind.into_iter().for_each(|host| self.send_snapshot(ctx, host));
             self.answer_clients(ctx);
-        } else if !self.is_alive(ctx, self.reign.primary.0) {
+        } else if !self.is_alive(ctx, self.epoch.primary.0) {
             self.take_over(ctx);
         } else if self.store.is_none() {
             self.send_ack(ctx);
         }
-        ctx.broadcast(BackupMessage::Alive(self.store.is_some().then_some(self.reign)));
+        ctx.broadcast(BackupMessage::Alive(self.store.is_some().then_some(self.epoch)));
         self.schedule_heartbeat(ctx);
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
-        let (reign, remembers) = (self.reign, self.params.sessions);
+        let (epoch, remembers) = (self.epoch, self.params.sessions);
         let is_primary = self.is_primary(ctx.me());
         if let Some(store) = self.store.as_ref().filter(|_| op.is_read() && !is_primary) {
             // Read now: the confirmation does not cover changes that arrive later.
             self.reads.insert(id, store.keys.read(&op));
-            return ctx.send(reign.primary.0, BackupMessage::MayRead(reign, id));
+            return ctx.send(epoch.primary.0, BackupMessage::MayRead(epoch, id));
         }
         let Some(store) = self.store.as_mut().filter(|_| is_primary) else {
-            return ctx.refuse(id, Some(reign.primary.0));
+            return ctx.refuse(id, Some(epoch.primary.0));
         };
         let answer = if op.is_read() {
             Answer::Done(store.keys.read(&op))
@@ -213,7 +220,7 @@ impl Node for PrimaryBackup {
             return; // A late duplicate: the client has moved on.
         } else {
             let answer = store.apply(id, &op, remembers);
-            ctx.broadcast(BackupMessage::Change(reign, store.applied, id, op));
+            ctx.broadcast(BackupMessage::Change(epoch, store.applied, id, op));
             match answer {
                 // An earlier attempt of this same request may have changed the version.
                 KvRet::Refused | KvRet::NoKey if !remembers => Answer::Once(answer),
@@ -227,7 +234,7 @@ impl Node for PrimaryBackup {
 
 impl PrimaryBackup {
     fn is_primary(&self, me: NodeId) -> bool {
-        self.reign.primary.0 == me && self.store.is_some()
+        self.epoch.primary.0 == me && self.store.is_some()
     }
 
     fn schedule_heartbeat(&self, ctx: &mut Context<'_, Self>) {
@@ -237,7 +244,7 @@ impl PrimaryBackup {
     /// Whether a host seems alive. A primary that lost its store counts as dead.
     fn is_alive(&self, ctx: &Context<'_, Self>, host: NodeId) -> bool {
         self.heard.get(&host).is_some_and(|(at, has_store)| {
-            let forgot = host == self.reign.primary.0 && !has_store;
+            let forgot = host == self.epoch.primary.0 && !has_store;
             ctx.elapsed() - *at < self.params.timeout.duration() && !forgot
         })
     }
@@ -247,8 +254,8 @@ impl PrimaryBackup {
     }
 
     /// Enters a newer epoch as a backup and discards the local store.
-    fn follow(&mut self, ctx: &mut Context<'_, Self>, reign: Epoch) {
-        self.reign = reign;
+    fn follow(&mut self, ctx: &mut Context<'_, Self>, epoch: Epoch) {
+        self.epoch = epoch;
         self.store = None;
         self.held.clear();
         self.reads.clear();
@@ -268,7 +275,7 @@ impl PrimaryBackup {
         let is_first =
             |host: &NodeId| ctx.me() < *host || (self.store.is_some() && !self.heard[host].1);
         if (self.store.is_some() || !somebody_has) && others.iter().all(is_first) {
-            self.reign = Epoch { number: self.reign.number + 1, primary: Reverse(ctx.me()) };
+            self.epoch = Epoch { number: self.epoch.number + 1, primary: Reverse(ctx.me()) };
             self.store.get_or_insert_default();
             self.held.clear();
         }
@@ -276,12 +283,12 @@ impl PrimaryBackup {
 
     fn send_ack(&self, ctx: &mut Context<'_, Self>) {
         let has = self.store.as_ref().map(|store| store.applied);
-        ctx.send(self.reign.primary.0, BackupMessage::Have(self.reign, has));
+        ctx.send(self.epoch.primary.0, BackupMessage::Have(self.epoch, has));
     }
 
     fn send_snapshot(&self, ctx: &mut Context<'_, Self>, to: NodeId) {
         if let Some(store) = self.store.as_ref().filter(|_| self.is_primary(ctx.me())) {
-            ctx.send(to, BackupMessage::Copy(self.reign, Box::new(store.clone())));
+            ctx.send(to, BackupMessage::Copy(self.epoch, Box::new(store.clone())));
         }
     }
 
@@ -293,7 +300,7 @@ impl PrimaryBackup {
             match self.waiting.pop_front() {
                 Some((_, id, Waiter::Client(answer))) => ctx.answer(id, answer),
                 Some((_, id, Waiter::Backup(host))) => {
-                    ctx.send(host, BackupMessage::Read(self.reign, id));
+                    ctx.send(host, BackupMessage::Read(self.epoch, id));
                 }
                 None => return,
             }
@@ -318,7 +325,7 @@ impl Protocol for PrimaryBackup {
         let taken_over = Milestone::anywhere(
             "backup-took-over",
             "a backup has become the primary",
-            |_, host, node: &Self| node.reign.number > 0 && node.is_primary(host),
+            |_, host, node: &Self| node.epoch.number > 0 && node.is_primary(host),
         );
         let two = Milestone::anywhere(
             "two-primaries",
@@ -335,17 +342,17 @@ impl Protocol for PrimaryBackup {
         // `heard` has an entry for every host but this one.
         let (name, rank) = match self.store {
             None => ("recovering", Rank::Trying),
-            Some(_) if self.heard.contains_key(&self.reign.primary.0) => ("backup", Rank::Idle),
+            Some(_) if self.heard.contains_key(&self.epoch.primary.0) => ("backup", Rank::Idle),
             Some(_) => ("primary", Rank::Leading),
         };
-        Status { name: name.into(), epoch: Some(self.reign.number), rank }
+        Status { name: name.into(), epoch: Some(self.epoch.number), rank }
     }
 
     fn selectors() -> Vec<Selector<Self>> {
         let primaries = |world: &View<'_, Self>| {
             let primaries = world.nodes().filter(|(host, node)| node.is_primary(*host));
             let mut primaries: Vec<(Reverse<Epoch>, NodeId)> =
-                primaries.map(|(host, node)| (Reverse(node.reign), host)).collect();
+                primaries.map(|(host, node)| (Reverse(node.epoch), host)).collect();
             primaries.sort();
             primaries.into_iter().map(|(_, host)| host).collect()
         };

@@ -1,6 +1,6 @@
 //! Invariants of every replicated data type.
 
-use seedbed_sim::{Invariant, NodeId, Observation, VecMap, Watch, ensure, invariant};
+use seedbed_sim::{Broken, Invariant, NodeId, Observation, VecMap, Watch, ensure, invariant};
 
 use super::lattice::Crdt;
 use super::node::{Message, Replicated};
@@ -34,7 +34,13 @@ pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
             Observation::Handled { host, node } => {
                 let Some(expected) = expected.remove(&host) else { return Ok(()) };
                 ensure(expected == node.state, || {
-                    format!("the new state of {host} is not the join of the two merged states")
+                    let [found, join] = [&node.state, &expected].map(|it| format!("{it:?}"));
+                    let mut message =
+                        format!("the new state of {host} is not the join of the two merged states");
+                    if join.len() < 100 {
+                        message += &format!(": it is {found} instead of {join}");
+                    }
+                    Broken::new(message).hosts(&[host])
                 })
             }
             _ => Ok(()),

@@ -47,7 +47,7 @@ pub enum Message<C: Crdt> {
         /// The sequence number of the latest delta included.
         last: u64,
         /// The sender's incarnation.
-        life: u32,
+        incarnation: u32,
     },
     /// The deltas since the receiver's last acknowledgement.
     Changes {
@@ -56,14 +56,14 @@ pub enum Message<C: Crdt> {
         /// The sequence number of the latest delta included.
         last: u64,
         /// The sender's incarnation.
-        life: u32,
+        incarnation: u32,
     },
     /// Acknowledges all deltas up to `last`.
     Acknowledged {
         /// The sequence number of the latest delta received.
         last: u64,
         /// The incarnation that sent the deltas.
-        life: u32,
+        incarnation: u32,
     },
     /// The digest of the sender's state, sent when there are no new deltas.
     Digest(u64),
@@ -71,18 +71,18 @@ pub enum Message<C: Crdt> {
 
 /// The timer for contacting a random peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Talk;
+pub struct Gossip;
 
 impl<C: Crdt> Node for Replicated<C> {
     type Service = C::Service;
     type Message = Message<C>;
-    type Timer = Talk;
+    type Timer = Gossip;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let is_nameless = params.bug == Some(Bug::OneNameForAllLives);
-        let life = if is_nameless { 0 } else { ctx.incarnation() };
-        let me = Replica { host: ctx.me(), life };
+        let incarnation = if is_nameless { 0 } else { ctx.incarnation() };
+        let me = Replica { host: ctx.me(), incarnation };
         // Crash if the journal is unreadable: it may hold the only copy of an update.
         let changes = journal::open(&mut ctx.disk(), CHANGES).unwrap_or_else(|_| {
             ctx.crash();
@@ -90,8 +90,12 @@ impl<C: Crdt> Node for Replicated<C> {
         });
         let mut state = C::default();
         changes.iter().for_each(|change| state.merge(change));
+        if ctx.incarnation() > 1 {
+            ctx.note(|| format!("recovers {} updates from its disk", changes.len()));
+            ctx.note(|| format!("uses the replica id {me:?}"));
+        }
         let first = ctx.rng().duration(Duration::ZERO, params.every.duration());
-        ctx.set_timer(Talk, first);
+        ctx.set_timer(Gossip, first);
         let digest = codec::digest_of(&state);
         let (changes, acknowledged) = (VecDeque::new(), VecMap::new());
         Replicated { params: params.clone(), me, state, digest, changes, last: 0, acknowledged }
@@ -99,19 +103,19 @@ impl<C: Crdt> Node for Replicated<C> {
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message<C>) {
         match message {
-            Message::State { state, wants, last, life } => {
+            Message::State { state, wants, last, incarnation } => {
                 let is_same = state == self.state;
                 self.learn(ctx, state);
-                ctx.send(from, Message::Acknowledged { last, life });
+                ctx.send(from, Message::Acknowledged { last, incarnation });
                 if wants && !is_same {
                     self.send_state(ctx, from, false);
                 }
             }
-            Message::Changes { change, last, life } => {
+            Message::Changes { change, last, incarnation } => {
                 self.learn(ctx, change);
-                ctx.send(from, Message::Acknowledged { last, life });
+                ctx.send(from, Message::Acknowledged { last, incarnation });
             }
-            Message::Acknowledged { last, life } if life == ctx.incarnation() => {
+            Message::Acknowledged { last, incarnation } if incarnation == ctx.incarnation() => {
                 let known = self.acknowledged.entry(from).or_default();
                 *known = last.max(*known);
                 self.trim_deltas(ctx.members().len() - 1);
@@ -122,7 +126,7 @@ impl<C: Crdt> Node for Replicated<C> {
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: Talk) {
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: Gossip) {
         let peers: Vec<NodeId> = ctx.peers().collect();
         if let Some(peer) = ctx.rng().pick(&peers).copied() {
             match self.params.exchange {
@@ -130,7 +134,7 @@ impl<C: Crdt> Node for Replicated<C> {
                 Exchange::Deltas => self.send_changes(ctx, peer),
             }
         }
-        ctx.set_timer(Talk, self.params.every.duration());
+        ctx.set_timer(Gossip, self.params.every.duration());
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: Op<Self>) {
@@ -178,8 +182,8 @@ impl<C: Crdt> Replicated<C> {
     }
 
     fn send_state(&self, ctx: &mut Context<'_, Self>, to: NodeId, wants: bool) {
-        let (state, last, life) = (self.state.clone(), self.last, ctx.incarnation());
-        ctx.send(to, Message::State { state, wants, last, life });
+        let (state, last, incarnation) = (self.state.clone(), self.last, ctx.incarnation());
+        ctx.send(to, Message::State { state, wants, last, incarnation });
     }
 
     /// Sends the unacknowledged deltas, or the full state if some are no longer buffered.
@@ -192,8 +196,8 @@ impl<C: Crdt> Replicated<C> {
                 for (_, more) in self.changes.iter().filter(|(number, _)| *number > known) {
                     change.merge(more);
                 }
-                let (last, life) = (self.last, ctx.incarnation());
-                ctx.send(to, Message::Changes { change, last, life });
+                let (last, incarnation) = (self.last, ctx.incarnation());
+                ctx.send(to, Message::Changes { change, last, incarnation });
             }
             Some(_) | None => self.send_state(ctx, to, false),
         }

@@ -35,7 +35,7 @@ fn random_history<C: Crdt>(seed: u64, draw: fn(&mut Rng) -> OpOf<C>) -> (Vec<C>,
                 }
             }
             _ => {
-                let me = Replica { host: NodeId::host(at as u32), life: 1 };
+                let me = Replica { host: NodeId::host(at as u32), incarnation: 1 };
                 if let Some((_, Some(change))) = states[at].prepare(me, &draw(&mut rng)) {
                     states[at].merge(&change);
                     changes.push(change);
@@ -94,7 +94,7 @@ fn merging_is_a_join() {
 /// An add wins over a concurrent removal (Bieniusa et al. 2012, section 2).
 #[test]
 fn a_removal_takes_out_what_it_has_seen() {
-    let [one, other] = [0, 1].map(|host| Replica { host: NodeId::host(host), life: 1 });
+    let [one, other] = [0, 1].map(|host| Replica { host: NodeId::host(host), incarnation: 1 });
     let change = |state: &OrSet, me, op| state.prepare(me, &op).expect("valid").1.expect("some");
     let mut left = OrSet::default();
     left.merge(&change(&left.clone(), one, SetOp::Add(7)));
@@ -113,7 +113,7 @@ fn a_removal_takes_out_what_it_has_seen() {
 /// A write supersedes the writes that it has seen, regardless of replica ids.
 #[test]
 fn the_later_write_wins_by_logical_time() {
-    let [low, high] = [0, 9].map(|host| Replica { host: NodeId::host(host), life: 1 });
+    let [low, high] = [0, 9].map(|host| Replica { host: NodeId::host(host), incarnation: 1 });
     let put = |state: &LwwMap, me, value: &str| {
         let op = KvOp::Put("k".into(), value.into());
         joined(state, &state.prepare(me, &op).expect("valid").1.expect("some"))

@@ -78,15 +78,38 @@ pub enum JobRet {
 }
 
 /// A progress event, delivered by the host on which it happens.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum JobEvent {
     /// A task attempt starts. Each attempt has a unique number.
-    Begins(Task, u64),
+    Begins(Task, AttemptId),
     /// A task attempt has finished and its result is stored.
-    Ends(Task, u64),
+    Ends(Task, AttemptId),
     /// The result of this reduce attempt is now part of the output.
-    Committed(Task, u64),
+    Committed(Task, AttemptId),
+}
+
+/// The format in traces: `map 2 of job 0 as started (attempt 1.9)`.
+impl fmt::Debug for JobEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (task, attempt, stage) = match self {
+            JobEvent::Begins(task, attempt) => (task, attempt, "started"),
+            JobEvent::Ends(task, attempt) => (task, attempt, "finished"),
+            JobEvent::Committed(task, attempt) => (task, attempt, "committed"),
+        };
+        write!(f, "{task} as {stage} ({attempt:?})")
+    }
+}
+
+/// Identifies a task attempt: the coordinator's incarnation in the high 32 bits, then a counter.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct AttemptId(pub u64);
+
+impl fmt::Debug for AttemptId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "attempt {}.{}", self.0 >> 32, self.0 as u32)
+    }
 }
 
 /// A part of a job.

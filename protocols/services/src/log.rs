@@ -97,7 +97,7 @@ pub enum LogRet {
 
 /// A committed log entry. Protocols deliver these in index order, starting again at index 1 after a
 /// restart.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, PartialEq, Eq, Serialize)]
 pub struct Committed {
     /// The log index, from 1.
     pub index: u64,
@@ -105,6 +105,15 @@ pub struct Committed {
     pub term: u64,
     /// The command, or `None` for an internal entry such as a new leader's no-op.
     pub command: Option<Command>,
+}
+
+/// The format in traces: `index 3 as committed (term 1, command 7)`.
+impl fmt::Debug for Committed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "index {} as committed (term {}", self.index, self.term)?;
+        self.command.iter().try_for_each(|command| write!(f, ", command {command}"))?;
+        f.write_str(")")
+    }
 }
 
 impl Service for Log {

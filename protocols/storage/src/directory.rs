@@ -83,7 +83,7 @@ pub struct Directory {
     /// Forwarded requests that await a reply.
     asked: VecMap<OpId, FileOp>,
     /// The server's state. Only the first host has it.
-    shelf: Option<FileServer>,
+    store: Option<FileServer>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -107,8 +107,8 @@ impl Node for Directory {
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let has_it = ctx.me() == ctx.members()[0];
-        let shelf = has_it.then(|| match FileServer::open(ctx) {
-            Ok(shelf) => shelf,
+        let store = has_it.then(|| match FileServer::open(ctx) {
+            Ok(store) => store,
             Err(error) => {
                 // The disk may work again after a restart.
                 ctx.note(|| format!("cannot open the directory: {error}"));
@@ -116,21 +116,21 @@ impl Node for Directory {
                 FileServer::default()
             }
         });
-        Directory { params: params.clone(), asked: VecMap::new(), shelf }
+        Directory { params: params.clone(), asked: VecMap::new(), store }
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: DirectoryMessage) {
         match message {
             DirectoryMessage::Ask(id, op) => {
-                let Some(shelf) = &mut self.shelf else { return };
+                let Some(store) = &mut self.store else { return };
                 // After a disk error, send no reply: the caller will retry.
-                if let Err(error) = shelf.answer(ctx, from, id, &op) {
+                if let Err(error) = store.answer(ctx, from, id, &op) {
                     ctx.note(|| format!("{op} failed: {error}"));
                 }
             }
             DirectoryMessage::Durable(caller, id, ret) => {
-                let Some(shelf) = &mut self.shelf else { return };
-                if let Err(error) = shelf.complete(ctx, caller, id, ret) {
+                let Some(store) = &mut self.store else { return };
+                if let Err(error) = store.complete(ctx, caller, id, ret) {
                     ctx.note(|| format!("cannot record the completed request: {error}"));
                 }
             }
@@ -164,17 +164,17 @@ impl Directory {
 
 impl FileServer {
     fn open(ctx: &mut Context<'_, Directory>) -> DiskResult<FileServer> {
-        let mut shelf = FileServer::default();
+        let mut store = FileServer::default();
         let mut disk = ctx.disk();
         for path in disk.list(FILES) {
             let (extents, _) = Extents::open(&mut disk, &path)?;
-            shelf.serial = shelf.serial.max(extents.serial_last());
-            shelf.files.insert(path[FILES.len()..].to_owned(), extents);
+            store.serial = store.serial.max(extents.serial_last());
+            store.files.insert(path[FILES.len()..].to_owned(), extents);
         }
         for (id, ret) in journal::open(&mut disk, DONE)? {
-            shelf.remember(id, ret);
+            store.remember(id, ret);
         }
-        Ok(shelf)
+        Ok(store)
     }
 
     fn answer(

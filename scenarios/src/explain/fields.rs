@@ -38,17 +38,33 @@ pub(super) fn mentions(change: &Change, topic: &Topic) -> bool {
     topic.is_in(&change.path) || values(change).filter(|value| topic.is_in(value)).count() == 1
 }
 
-/// Whether a change shows only a time, a hash or an empty value.
-fn is_noise(change: &Change) -> bool {
+/// Whether a change shows only a time, a hash, an unrelated id or an empty value.
+fn is_noise(change: &Change, topic: &Topic) -> bool {
+    let is_large = |word: &str| word.parse::<u64>().is_ok_and(|it| it > 1 << 22);
     let is_opaque = |value: &String| {
         let first = words(value).next().unwrap_or_default();
         let is_time =
             value.trim_start_matches('[').split(' ').next().is_some_and(|it| it.ends_with('s'));
-        first.parse::<u64>().is_ok_and(|it| it > 1 << 22)
-            || (is_time && first.starts_with(char::is_numeric))
+        is_large(first) || (is_time && first.starts_with(char::is_numeric))
     };
     let is_empty = |value: &String| ["[]", "{}", "none", "0", "false"].contains(&value.as_str());
-    values(change).any(is_opaque) || values(change).all(is_empty)
+    (change.path.split('.').any(is_large) && !topic.is_in(&change.path))
+        || values(change).any(is_opaque)
+        || values(change).all(is_empty)
+}
+
+/// The end of a path. A compound key such as `{"host":"n1","step":2}` becomes `n1/2`.
+fn short_path(path: &str) -> String {
+    let parts: Vec<&str> = path.split('.').collect();
+    let last = parts.len().saturating_sub(4);
+    let named = parts[..=last].iter().rposition(|part| part.starts_with(char::is_alphabetic));
+    let parts = parts[named.unwrap_or(0)..].iter().map(|part| match part.starts_with('{') {
+        true => {
+            part.split(':').skip(1).filter_map(|it| words(it).next()).collect::<Vec<_>>().join("/")
+        }
+        false => (*part).to_owned(),
+    });
+    parts.collect::<Vec<String>>().join(".")
 }
 
 impl FieldRanking {
@@ -76,7 +92,7 @@ impl FieldRanking {
             let is_about_value = is_mentioned
                 && !topic.is_in(&change.path)
                 && !change.path.ends_with(char::is_numeric);
-            if (is_noise(change) && !is_about_value)
+            if (is_noise(change, topic) && !is_about_value)
                 || (is_incidental && !is_overwritten && !is_mentioned)
             {
                 continue;
@@ -90,19 +106,27 @@ impl FieldRanking {
             ranked.push((32 + cost - merit, index));
         }
         ranked.sort_unstable();
-        let close = ranked.iter().take_while(|(rank, _)| *rank < ranked[0].0 + 10);
-        close.take(CHANGES_MAX).map(|(_, index)| &event.changes[*index]).collect()
+        // The same change in each element of a list is told once.
+        let mut best: Vec<&Change> = Vec::new();
+        for (_, index) in ranked.iter().take_while(|(rank, _)| *rank < ranked[0].0 + 10) {
+            let change = &event.changes[*index];
+            let is_told = |it: &&Change| name(it) == name(change) && it.after == change.after;
+            if best.len() < CHANGES_MAX && !best.iter().any(is_told) {
+                best.push(change);
+            }
+        }
+        best
     }
 
     /// The most telling changes as text, such as `term 2 → 3, voted_for n1 → none`.
     pub(super) fn describe(&self, event: &Event, topic: &Topic) -> Option<String> {
         let texts = self.best(event, topic).into_iter().map(|Change { path, before, after }| {
-            let path = path.rmatch_indices('.').nth(3).map_or(&path[..], |(at, _)| &path[at + 1..]);
+            let path = short_path(path);
             let short = |value: &Option<String>| Some(abridge(value.as_ref()?.trim(), VALUE_MAX));
             match (short(before), short(after)) {
                 (Some(before), Some(after)) => format!("{path} {before} → {after}"),
                 (None, after) => format!("{path} = {}", after.unwrap_or_default()),
-                (Some(before), None) => format!("{path} {before} removed"),
+                (Some(before), None) => format!("{path} {before} → (removed)"),
             }
         });
         Some(texts.collect::<Vec<String>>().join(", ")).filter(|text| !text.is_empty())

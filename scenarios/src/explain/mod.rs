@@ -143,7 +143,7 @@ pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Ex
         let removal = without.iter().find(|removal| Some(removal.source) == fault.source);
         fault.is_needed = removal.map(|removal| removal.violated != output.record.property);
     }
-    let story = select::story(&graph, point, output.record.message.as_deref().unwrap_or_default());
+    let story = select::story(&graph, point, &output.record);
     Some(Explanation { output, graph, states, story, without })
 }
 

@@ -1,12 +1,38 @@
 //! Describes events, messages and faults in words.
 
 use super::graph::{Event, EventGraph, FaultSpan, Message, Operation, Trigger};
-use super::topic::Topic;
+use super::topic::{Topic, is_alike, words};
 use crate::run::Rank;
 use crate::text::{abridge, count_of, seconds};
 
 /// The maximum number of characters of a message or value in a sentence.
 const CONTENT_MAX: usize = 72;
+/// The start of a note that stands for a delivered item.
+pub(super) const REPORTS: &str = "reports ";
+
+impl Event {
+    /// The notes that the node wrote itself. They are rare, unlike delivered items.
+    pub(super) fn own_notes(&self) -> impl Iterator<Item = &String> {
+        self.notes.iter().filter(|note| !note.starts_with(REPORTS))
+    }
+
+    /// Up to two notes in order. Notes about the topic have priority, then the node's own.
+    pub(super) fn best_notes(&self, topic: &Topic) -> Vec<&String> {
+        let rank = |note: &String| (!topic.is_in(note), note.starts_with(REPORTS));
+        let mut best: Vec<&String> = Vec::new();
+        for wanted in [(false, false), (false, true), (true, false), (true, true)] {
+            for note in self.notes.iter().rev().filter(|note| rank(note) == wanted) {
+                let room = if wanted == (true, true) { 1 } else { 2 };
+                if best.len() < room && !best.iter().any(|it| is_alike(it, note)) {
+                    best.push(note);
+                }
+            }
+        }
+        let mut notes: Vec<&String> = self.notes.iter().filter(|it| best.contains(it)).collect();
+        notes.dedup();
+        notes
+    }
+}
 
 impl Message {
     /// The kind without the names of enclosing protocols.
@@ -32,9 +58,11 @@ impl Message {
     /// The kind and the content, such as `vote-reply (term: 2, granted: true)`.
     pub(super) fn phrase(&self, topic: &Topic) -> String {
         let (kind, content) = (self.short_kind(), excerpt(self.content(), topic));
-        match content.eq_ignore_ascii_case(&kind.replace('-', "")) {
-            true => kind.to_owned(),
-            false => format!("{kind} ({content})"),
+        let (head, rest) = content.split_once([' ', ',']).unwrap_or((&content, ""));
+        let repeats_kind = head.eq_ignore_ascii_case(&kind.replace('-', ""));
+        match if repeats_kind { rest.trim_start() } else { &content } {
+            "" => kind.to_owned(),
+            content => format!("{kind} ({content})"),
         }
     }
 }
@@ -83,6 +111,8 @@ fn shorten(text: &str, topic: &Topic, room: usize) -> String {
             left = left.saturating_sub(item.len() + 2);
         } else if kept.last().is_none_or(|last| last != "...") {
             kept.push("...".to_owned());
+            // In a long list, later short items would only scatter the gaps.
+            left *= usize::from(items.len() < 8);
         }
     }
     kept.join(", ")
@@ -132,9 +162,8 @@ impl EventGraph {
             (Some(status), _) => parts.push(format!("becomes {status}")),
             (None, _) => {}
         }
-        let has_mention = event.notes.iter().any(|note| topic.is_in(note));
-        let notes = event.notes.iter().filter(|note| !has_mention || topic.is_in(note));
-        parts.extend(notes.take(2).map(|note| shorten(note, topic, 2 * CONTENT_MAX)));
+        let notes = event.best_notes(topic).into_iter();
+        parts.extend(notes.map(|note| shorten(note, topic, 2 * CONTENT_MAX)));
         let departures = &self.messages[self.messages.partition_point(|it| it.sent < index)..];
         if let Some(first) =
             departures.first().filter(|it| it.sent == index && it.producer != index)
@@ -159,6 +188,10 @@ impl EventGraph {
         match event.trigger {
             Trigger::Boot => "boots".to_owned(),
             Trigger::Restart => "restarts".to_owned(),
+            // The text counts the lost writes.
+            Trigger::Crash if words(&text).all(|it| !matches!(it.parse(), Ok(1_u64..))) => {
+                "crashes".to_owned()
+            }
             Trigger::Crash => format!("crashes ({text})"),
             Trigger::Stop => "stops".to_owned(),
             Trigger::Pause => "is paused".to_owned(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
+use super::phrases::REPORTS;
 use crate::format::Nodes;
 use crate::run::{RunOutput, TraceLine};
 
@@ -144,7 +145,7 @@ impl GraphBuilder {
         let event = &mut self.graph.events[producer];
         match (line.what.as_str(), operation) {
             ("note", _) => event.notes.push(line.text.clone()),
-            ("delivered", _) => event.notes.push(format!("reports {}", line.text)),
+            ("delivered", _) => event.notes.push(format!("{REPORTS}{}", line.text)),
             ("status", _) => event.status.clone_from(&line.status),
             ("state", _) => event.changes.clone_from(&line.changed),
             ("ended", Some(index)) => {

@@ -3,11 +3,14 @@
 use super::fields::mentions;
 use super::graph::Trigger;
 use super::select::{Selection, Weight};
+use super::topic::is_alike;
 use crate::run::Rank;
 use crate::text::seconds;
 
 /// The maximum number of events in a chain of direct causes.
 const CHAIN_MAX: usize = 4;
+/// An outage is recent until its host has handled this many events.
+const RECENT_EVENTS: usize = 40;
 
 impl Selection<'_> {
     /// Shows how a host got its status: when it began to try, and which replies it counted.
@@ -15,7 +18,7 @@ impl Selection<'_> {
         let graph = self.graph;
         let Some((risen, status)) = graph.status(lane, self.last) else { return };
         let is_leading = status.rank == Rank::Leading;
-        self.propose(if is_leading { Weight::Essential } else { Weight::Helpful }, risen);
+        self.propose(if is_leading { Weight::Essential } else { Weight::Background }, risen);
         let before = graph.events[risen].previous.and_then(|it| graph.status(lane, it));
         // An election matters in detail only if the violation is itself a change of status.
         let matters = is_leading && graph.events[graph.handler(self.last)].status.is_some();
@@ -100,12 +103,28 @@ impl Selection<'_> {
         let weight = if accepted.len() > 1 { Weight::Essential } else { Weight::Helpful };
         accepted.iter().rev().take(3).for_each(|event| self.propose(weight, *event));
         if accepted.len() > 1 {
-            for lost in messages.filter(|it| it.fate.is_loss() && !graph.lanes[it.from].is_client) {
-                self.propose(Weight::Helpful, lost.producer);
+            // The first reply, or its loss, shows why the client retried.
+            for reply in messages
+                .filter(|it| it.from == graph.events[accepted[0]].lane && it.producer > accepted[0])
+                .take(1)
+            {
+                self.propose(Weight::Essential, reply.producer);
             }
             let (name, id, count) = (graph.actor(operation.invoked), &operation.id, accepted.len());
             self.findings
                 .push(format!("{name} retried {id}, and hosts accepted it {count} times."));
+        }
+    }
+
+    /// Adds the delayed messages between hosts, if the run has only a few.
+    pub(super) fn rare_delays(&mut self) {
+        let messages = self.graph.messages.iter().filter(|it| it.operation.is_none());
+        let delayed = messages.filter_map(|it| {
+            it.handled.filter(|event| self.time(*event) - self.time(it.sent) > self.slow_ns)
+        });
+        let delayed: Vec<usize> = delayed.collect();
+        if delayed.len() <= 2 {
+            delayed.into_iter().for_each(|event| self.propose(Weight::Essential, event));
         }
     }
 
@@ -124,6 +143,9 @@ impl Selection<'_> {
                 return;
             }
             self.propose(if depth == 0 { weight } else { Weight::Background }, cause);
+            if depth == 0 && graph.events[cause].own_notes().any(|it| self.topic.is_in(it)) {
+                self.examine_arrival(cause);
+            }
             if graph.events[event].trigger == Trigger::Timer {
                 return;
             }
@@ -147,34 +169,44 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds the last events that reported the topic, changed state about it, or sent or received it.
+    /// Adds the last events that noted the topic, changed state about it, or sent or received it.
     pub(super) fn mentions(&mut self, lanes: &[usize]) {
         let graph = self.graph;
-        let mut noted = vec![0; graph.lanes.len()];
+        let mut told: Vec<(usize, &String)> = Vec::new();
+        let mut trends = Vec::new();
         let mut room = [
-            (Weight::Essential, 5),
-            (Weight::Helpful, 3),
+            (Weight::Essential, 7),
+            (Weight::Helpful, 2),
             (Weight::Helpful, 2),
             (Weight::Helpful, 1),
-            (Weight::Background, 2),
+            (Weight::Background, 1),
         ];
         for (index, event) in graph.events[..self.last].iter().enumerate().rev() {
             let is_named = lanes.contains(&event.lane);
-            let is_noted = event.notes.iter().any(|note| self.topic.is_in(note));
-            let has_changed =
-                !event.is_snapshot && event.changes.iter().any(|it| mentions(it, &self.topic));
+            let note = event.notes.iter().rfind(|note| self.topic.is_in(note));
+            // One host must not use up the room of the other side. Bystanders add only decisions.
+            let is_new = note.is_some_and(|note| {
+                let own = told.iter().filter(|it| it.0 == event.lane || !is_named);
+                let alike = own.clone().filter(|it| is_alike(it.1, note)).count();
+                match is_named {
+                    true => own.count() < 4 && alike < 2,
+                    false => alike == 0 && event.own_notes().any(|it| it == note),
+                }
+            });
+            // A counter is told once when it rises, and once when it falls.
+            let best = (is_named && note.is_none()).then(|| self.fields.best(event, &self.topic));
+            let change = best.into_iter().flatten().find(|it| mentions(it, &self.topic));
+            let trend = change.map(|it| (&it.path, it.before < it.after));
+            let has_changed = trend.is_some_and(|it| !trends.contains(&it));
             let has_heard = graph.received(index).is_some_and(|it| self.topic.is_in(&it.text));
             let mut sent = event.produced.iter().map(|it| &graph.messages[*it]);
             let is_lost = sent.any(|it| {
                 it.fate.is_loss() && lanes.contains(&it.to) && self.topic.is_in(&it.text)
             });
-            // One host must not use up the room of the other side.
-            noted[event.lane] += usize::from(is_noted);
-            let is_noted = is_noted && noted[event.lane] <= if is_named { 3 } else { 2 };
             let rules = [
-                is_named && is_noted,
-                is_noted && self.story.past[index],
-                is_named && has_changed,
+                is_named && is_new,
+                is_new && self.story.past[index],
+                has_changed,
                 is_lost,
                 is_named && has_heard,
             ];
@@ -182,50 +214,64 @@ impl Selection<'_> {
                 rules.iter().position(|it| *it).map(|rule| &mut room[rule])
             {
                 *count -= 1;
+                trends.extend(trend);
+                told.extend(note.map(|note| (event.lane, note)));
                 self.propose(*weight, index);
             }
         }
     }
 
-    /// Adds the last crash, pause or disk error of each host that takes part.
-    pub(super) fn outages(&mut self, named: &[usize]) {
+    /// Adds a host's last decisions of different kinds since `start`, and returns the latest.
+    pub(super) fn last_notes(&mut self, lane: usize, start: usize) -> Option<usize> {
         let graph = self.graph;
-        let start = self.start(Weight::Helpful);
-        let heavy = self.proposals.iter().filter(|it| it.0 <= Weight::Essential);
-        let senders = heavy.filter_map(|it| Some(graph.received(it.1)?.from));
-        let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
-        let needed: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().collect();
-        let lanes: Vec<usize> = named.iter().copied().chain(senders).collect();
-        for lane in lanes.iter().chain(needed.iter().take(2)) {
-            let is_outage = |it: &usize| {
-                use Trigger::{Crash, DiskError, Pause, Restart, Resume, Stop};
-                matches!(
-                    graph.events[*it].trigger,
-                    Crash | DiskError | Pause | Restart | Resume | Stop
-                )
-            };
-            let events: Vec<usize> =
-                graph.history(*lane, self.last).filter(is_outage).take(2).collect();
-            let Some(&latest) = events.first() else { continue };
-            let weight = match (lanes.contains(lane), latest >= start, needed.contains(lane)) {
-                (true, true, _) => Weight::Essential,
-                // A restart can lose state, so it may matter long afterwards. If many faults are
-                // needed, most of them only shift the timing.
-                (true, false, true)
-                    if needed.len() <= 6 && graph.events[latest].trigger == Trigger::Restart =>
-                {
-                    Weight::Essential
-                }
-                (false, true, _) => Weight::Helpful,
-                _ => continue,
-            };
-            events.iter().for_each(|event| self.propose(weight, *event));
-            if weight == Weight::Essential && graph.events[latest].trigger == Trigger::Restart {
-                let lost = self.fields.describe(&graph.events[latest], &self.topic);
-                let lost = lost.map(|it| format!(", which changed {it}")).unwrap_or_default();
-                let (name, time) = (graph.actor(latest), seconds(self.time(latest)));
-                self.findings.push(format!("{name} restarted at {time}{lost}."));
+        let mut told: Vec<(usize, &String)> = Vec::new();
+        for index in graph.history(lane, self.last).take_while(|it| *it >= start) {
+            let event = &graph.events[index];
+            let Some(note) = event.own_notes().last() else { continue };
+            // Other rules tell the elections.
+            let is_rise = event.status.as_ref().is_some_and(|it| it.rank != Rank::Idle);
+            let is_topical = self.topic.is_in(note);
+            let mut alike = told.iter().filter(|it| is_alike(it.1, note));
+            if !is_rise && told.len() < 3 && !alike.any(|it| !is_topical || self.topic.is_in(it.1))
+            {
+                told.push((index, note));
+                self.propose(Weight::Helpful, index);
             }
+        }
+        told.first().map(|it| it.0)
+    }
+
+    /// Adds the last crash, pause or disk error of a host up to `until`, if it may matter.
+    pub(super) fn outage(&mut self, lane: usize, until: usize) {
+        use Trigger::{Crash, DiskError, Pause, Restart, Resume, Stop};
+        let graph = self.graph;
+        let trigger = |event: usize| graph.events[event].trigger;
+        let mut events = graph.history(lane, until).filter(|it| {
+            matches!(trigger(*it), Crash | DiskError | Pause | Restart | Resume | Stop)
+        });
+        let Some(latest) = events.next() else { return };
+        // A restart can lose state, so it may matter long afterwards. If many faults are needed,
+        // most of them only shift the timing. A host with terms catches up from its leader.
+        let mut needed: Vec<_> =
+            graph.faults.iter().filter(|it| it.is_needed == Some(true)).collect();
+        let is_victim = needed.iter().any(|fault| fault.lanes.contains(&lane));
+        needed.dedup_by_key(|fault| fault.source);
+        let is_late = self.time(latest) >= self.time(until) / 10 * 9;
+        let has_terms = graph.status(lane, until).is_some_and(|it| it.1.epoch.is_some());
+        let is_rare = needed.len() <= 2 && !has_terms;
+        let is_cause = is_victim && trigger(latest) == Restart && (is_late || is_rare);
+        let is_recent = graph.history(lane, until).take(RECENT_EVENTS).any(|it| it == latest);
+        if !is_cause && !is_recent {
+            return;
+        }
+        self.propose(Weight::Essential, latest);
+        if let (Restart | Resume, Some(began)) = (trigger(latest), events.next()) {
+            self.propose(Weight::Essential, began);
+        }
+        if trigger(latest) == Restart || (is_victim && trigger(latest) == DiskError) {
+            let (time, text) =
+                (seconds(self.time(latest)), graph.sentence_about(latest, &self.topic));
+            self.findings.push(format!("At {time}, {text}."));
         }
     }
 }

@@ -7,12 +7,13 @@ use seedbed_sim::NodeId;
 
 use super::fields::FieldRanking;
 use super::graph::{EventGraph, Message, Trigger};
-use super::phrases::join;
-use super::topic::Topic;
-use super::waits::{reply, stuck_operation, waits};
-use super::{Step, Story, Wait};
 
-use crate::run::{Rank, ViolationPoint};
+use super::phrases::join;
+use super::topic::{Topic, is_alike, words};
+use super::waits::{reply, stuck_operation, waits};
+use super::{Step, Story};
+
+use crate::run::{Rank, RunRecord, ViolationPoint};
 use crate::text::{abridge, count_of, seconds};
 
 /// The maximum number of steps.
@@ -33,6 +34,8 @@ pub(super) struct Selection<'a> {
     pub(super) graph: &'a EventGraph,
     /// No step comes after this event.
     pub(super) last: usize,
+    /// A message that takes longer than this is told as delayed.
+    pub(super) slow_ns: u64,
     pub(super) topic: Topic,
     pub(super) fields: FieldRanking,
     pub(super) proposals: Vec<(Weight, usize)>,
@@ -47,7 +50,7 @@ fn cited_operations(graph: &EventGraph, point: &ViolationPoint) -> Vec<usize> {
     (0..graph.operations.len()).filter(is_cited).collect()
 }
 
-/// The event that violated an invariant, or that ended the last operation of a wrong history.
+/// The event that violated an invariant, or that ended the newest operation of a wrong history.
 pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Option<usize> {
     if point.is_invariant {
         let first = graph.events.partition_point(|event| event.number < point.event);
@@ -56,7 +59,8 @@ pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Opt
         return same.find(|it| !graph.lanes[graph.events[*it].lane].is_client);
     }
     let cited = cited_operations(graph, point).into_iter().map(|it| &graph.operations[it]);
-    cited.map(|it| it.ended.filter(|_| it.outcome == "ok").unwrap_or(it.invoked)).max()
+    let last = cited.max_by_key(|it| it.invoked)?;
+    Some(last.ended.filter(|_| last.outcome == "ok").unwrap_or(last.invoked))
 }
 
 /// The first line of the message. A checker's long sentence is replaced by the last wrong operation.
@@ -77,8 +81,18 @@ fn title(graph: &EventGraph, point: &ViolationPoint, message: &str) -> String {
     }
 }
 
-/// Tells the story of the violation at `point`, which has this message.
-pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, message: &str) -> Story {
+fn median_latency(graph: &EventGraph) -> u64 {
+    let latency = |it: &Message| Some((it.arrived_ns? - graph.events[it.sent].time_ns) as usize);
+    let mut latencies: Vec<usize> = graph.messages.iter().filter_map(latency).collect();
+    // The requests of a script take no time.
+    latencies.retain(|it| *it > 0);
+    latencies.sort_unstable();
+    latencies.get(latencies.len() / 2).map_or(0, |it| *it as u64)
+}
+
+/// Tells the story of the violation at `point`.
+pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunRecord) -> Story {
+    let message = record.message.as_deref().unwrap_or_default();
     let violation = violating_event(graph, point);
     let time_ns = violation.map_or(point.time_ns, |event| graph.events[event].time_ns);
     let story = Story {
@@ -92,16 +106,24 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, message: &str) -
     };
     let Some(last) = violation.or(graph.events.len().checked_sub(1)) else { return story };
     let mut names: Vec<String> = point.subject.hosts.iter().map(NodeId::to_string).collect();
+    if names.is_empty() {
+        // Checkers and simple invariants name their hosts only in the message.
+        let is_host = |word: &&str| graph.lanes.iter().any(|it| !it.is_client && it.name == *word);
+        names.extend(words(&story.title).filter(is_host).map(str::to_owned));
+    }
     let lane_of = |name: &String| graph.lanes.iter().position(|lane| lane.name == *name);
     let mut lanes: Vec<usize> = names.iter().filter_map(lane_of).collect();
     // Hosts with a term are explained by their status, others by the news about each other.
     let has_terms =
         graph.events.iter().any(|it| it.status.as_ref().is_some_and(|it| it.epoch.is_some()));
-    names.retain(|name| !has_terms && point.subject.items.is_empty() && name != graph.actor(last));
+    let actor = graph.received(last).filter(|_| !point.is_invariant).map_or(last, |it| it.sent);
+    let has_items = point.is_invariant && !point.subject.items.is_empty();
+    names.retain(|name| !has_terms && !has_items && name != graph.actor(actor));
     let topic = Topic::new(&[&names[..], &point.subject.items].concat());
     let mut selection = Selection {
         graph,
         last,
+        slow_ns: 20 * median_latency(graph),
         topic,
         fields: FieldRanking::new(graph, message),
         proposals: Vec::new(),
@@ -114,9 +136,19 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, message: &str) -
             lanes.retain(|lane| *lane != graph.events[event].lane);
             lanes.insert(0, graph.events[event].lane);
             selection.invariant(&lanes);
+            // Decisions about other members say nothing about the named ones.
+            if names.is_empty() {
+                let start = if has_terms { selection.start(Weight::Helpful) } else { 0 };
+                for lane in lanes.iter().take(2) {
+                    selection.last_notes(*lane, start);
+                }
+            }
         }
-        Some(_) => selection.history(),
-        None => selection.liveness(),
+        Some(_) => selection.history(names, &lanes),
+        None if record.property.as_ref().is_some_and(|it| record.measures.contains_key(it)) => {
+            selection.measure()
+        }
+        None => selection.liveness(&lanes),
     }
     selection.finish(lanes)
 }
@@ -149,147 +181,201 @@ impl Selection<'_> {
         self.mentions(lanes);
         self.chain(Weight::Helpful, handler);
         self.last_writers(handler);
-        let answered = self.graph.events[handler]
-            .produced
-            .iter()
-            .filter_map(|it| self.graph.messages[*it].operation);
-        for operation in self.story.operations.clone().into_iter().chain(answered).take(2) {
+        for operation in self.story.operations.clone() {
             self.attempts(operation);
         }
-        self.outages(lanes);
+        self.rare_delays();
+        let sender = self.graph.received(handler).map(|it| it.from);
+        for lane in lanes.iter().copied().chain(sender) {
+            self.outage(lane, self.last);
+        }
+        self.summarize(handler);
+    }
+
+    /// Says what the violating event did, and names the last decision that led to it.
+    fn summarize(&mut self, handler: usize) {
+        let graph = self.graph;
+        if self.findings.is_empty() {
+            let sentence = graph.sentence_about(handler, &self.topic);
+            self.findings.push(format!("It happens when {sentence}."));
+        }
+        let is_topical = |note: &&String| self.topic.is_in(note);
+        let heavy = self.proposals.iter().filter(|it| it.0 <= Weight::Helpful && it.1 < handler);
+        let noted = heavy.filter(|it| graph.events[it.1].notes.iter().any(|it| is_topical(&it)));
+        if self.findings.len() < 2
+            && let Some(event) = noted.map(|it| it.1).max()
+            && let Some(note) = graph.events[event].own_notes().filter(is_topical).last()
+        {
+            self.cite(event, note);
+        }
+    }
+
+    fn cite(&mut self, event: usize, note: &str) {
+        let (time, name) = (seconds(self.time(event)), self.graph.actor(event));
+        self.propose(Weight::Decisive, event);
+        self.findings.push(format!("At {time}, {name} {note}."));
+    }
+
+    /// A measure sums up the whole run, so the story shows the host that noted the most.
+    fn measure(&mut self) {
+        let graph = self.graph;
+        self.findings.push(
+            "The measure covers the whole run, so no single event violates its bound.".to_owned(),
+        );
+        let is_noted = |event: &&usize| graph.events[**event].own_notes().next().is_some();
+        let count = |lane: &usize| graph.lanes[*lane].events.iter().filter(is_noted).count();
+        if let Some(lane) = (0..graph.lanes.len()).max_by_key(count) {
+            self.last_notes(lane, 0);
+            let name = &graph.lanes[lane].name;
+            let text = format!("The steps are a sample from {name}, which wrote the most notes.");
+            self.findings.extend(self.proposals.first().map(|_| text));
+        }
     }
 
     /// Starts from the operations that contradict each other, and adds the hosts that served them.
-    fn history(&mut self) {
+    fn history(&mut self, mut items: Vec<String>, named: &[usize]) {
         let graph = self.graph;
         self.proposals.push((Weight::Decisive, self.last));
-        let mut servers = Vec::new();
         let cited = self.story.operations.clone();
         // The written values are the topic. Short words would match terms, indices and hosts.
         let requests = cited.iter().map(|it| &graph.operations[*it].request);
         let values =
             requests.flat_map(|it| it.split(|it: char| !it.is_alphanumeric() && it != '-'));
-        let values = values.filter(|it| it.len() > 3 && it.contains(char::is_numeric));
-        self.topic = Topic::new(&values.map(str::to_owned).collect::<Vec<String>>());
-        for index in cited.into_iter().rev().take(6) {
+        let values =
+            values.filter(|it| (4..20).contains(&it.len()) && it.contains(char::is_numeric));
+        items.extend(values.map(str::to_owned));
+        self.topic = Topic::new(&items);
+        let mut answers = Vec::new();
+        for (age, index) in cited.into_iter().rev().take(6).enumerate() {
             let operation = &graph.operations[index];
+            let weight = if age < 3 { Weight::Essential } else { Weight::Helpful };
             let ended = operation.ended.filter(|it| *it <= self.last);
-            self.propose(Weight::Essential, ended.unwrap_or(operation.invoked));
+            self.propose(weight, ended.unwrap_or(operation.invoked));
             let answer = ended
                 .and_then(|it| graph.received(it).map(|it| it.producer).or(graph.events[it].cause));
-            let weight = if ended == Some(self.last) { Weight::Essential } else { Weight::Helpful };
             if let Some(answer) = answer {
                 self.propose(weight, answer);
-                self.examine_arrival(answer);
-                servers.push(graph.events[answer].lane);
+                self.stale_server(answer, graph.actor(operation.invoked));
+                answers.push((answer, operation));
             }
-            if let Some(answer) = answer.filter(|_| ended == Some(self.last)) {
-                self.describe_server(answer);
-                self.chain(Weight::Background, answer);
-            }
-            self.attempts(index);
-        }
-        let start = self.start(Weight::Essential);
-        for lane in &servers {
-            if let Some((event, _)) = graph.status(*lane, self.last).filter(|it| it.0 > start) {
-                self.propose(Weight::Essential, event);
+            if age < 2 && ended.is_some() && self.topic.is_in(&operation.request) {
+                self.attempts(index);
             }
         }
-        self.outages(&servers);
-        self.mentions(&servers[..servers.len().min(1)]);
+        let mut lanes = named.to_vec();
+        for (answer, _) in answers.iter().take(2).rev() {
+            lanes.push(graph.events[*answer].lane);
+            self.outage(graph.events[*answer].lane, *answer);
+        }
+        // A stale server explains the failure. Otherwise, the story follows the values.
+        if self.start(Weight::Decisive) < self.last {
+            return;
+        }
+        self.mentions(&lanes);
+        let served = answers.iter().take(2).rev().map(|(answer, operation)| {
+            let (host, client) = (graph.actor(*answer), graph.actor(operation.invoked));
+            let (request, time) = (abridge(&operation.request, 40), seconds(self.time(*answer)));
+            format!("{host} answered {client}'s {request} at {time}")
+        });
+        let served = served.collect::<Vec<String>>().join(", and ");
+        self.findings.extend(answers.first().map(|_| served + "."));
+        self.summarize(self.last);
     }
 
-    /// Says in which situation a host gave the wrong answer.
-    fn describe_server(&mut self, answer: usize) {
+    /// Reports a host that answered a client although another host had taken over.
+    fn stale_server(&mut self, answer: usize, client: &str) {
         let (graph, lane) = (self.graph, self.graph.events[answer].lane);
-        let mut text = format!("{} answered {}", graph.actor(answer), graph.actor(self.last));
-        if graph.received(answer).is_some_and(|request| request.operation.is_some()) {
-            text += " from its own state";
+        let Some((since, own)) = graph.status(lane, answer) else { return };
+        let is_local = graph.received(answer).is_some_and(|request| request.operation.is_some());
+        let others = (0..graph.lanes.len()).filter(|other| *other != lane && own.epoch.is_some());
+        let rival = others.filter_map(|other| graph.status(other, answer)).find(|(_, it)| {
+            it.rank == Rank::Leading
+                && (it.epoch > own.epoch || (is_local && it.epoch == own.epoch))
+        });
+        let manner = if is_local { " at once" } else { "" };
+        let text = format!("{} answered {client}{manner} as {own}", graph.actor(answer));
+        if let Some((event, status)) = rival {
+            self.propose(Weight::Essential, since);
+            self.propose(Weight::Decisive, event);
+            self.propose(Weight::Decisive, answer);
+            self.findings.insert(0, format!("{text}, while {} was {status}.", graph.actor(event)));
+        } else if is_local && own.epoch.is_some() {
+            self.findings.push(format!("{text}, without waiting for another host."));
         }
-        if let Some((_, own)) = graph.status(lane, answer) {
-            text += &format!(" as {own}");
-            let others = (0..graph.lanes.len()).filter(|other| *other != lane);
-            let mut statuses = others.filter_map(|other| graph.status(other, answer));
-            if let Some((event, status)) =
-                statuses.find(|(_, it)| it.rank == Rank::Leading && it.epoch >= own.epoch)
-            {
-                text += &format!(", while {} was {status}", graph.actor(event));
-            }
-        }
-        self.findings.push(text + ".");
     }
 
     /// Shows the last round of each wait, and how the hosts reached their final status.
-    fn liveness(&mut self) {
+    fn liveness(&mut self, named: &[usize]) {
         let graph = self.graph;
         self.story.operations = Vec::from_iter(stuck_operation(graph));
-        let mut lanes = Vec::new();
         let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
         let victims: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().take(2).collect();
         self.topic =
             Topic::new(&victims.iter().map(|it| graph.lanes[*it].name.clone()).collect::<Vec<_>>());
+        let mut lanes = [named, &victims].concat();
         for (wait, request) in waits(graph, &self.topic) {
             let Message { from, to, handled, producer, .. } = graph.messages[request];
-            let weight = if lanes.len() < 6 { Weight::Essential } else { Weight::Background };
-            self.propose(weight, handled.unwrap_or(producer));
+            self.propose(Weight::Essential, handled.unwrap_or(producer));
             self.story.messages.extend([request].into_iter().chain(reply(graph, request)));
             lanes.extend([to, from]);
             self.story.waits.push(wait);
         }
-        lanes.extend(victims.iter().copied().chain(0..graph.lanes.len().min(STEPS_MAX)));
-        let mut leaders = Vec::new();
-        for lane in &lanes {
-            let mut events = graph.history(*lane, self.last);
-            let Some(latest) = events.clone().next() else { continue };
-            if matches!(graph.events[latest].trigger, Trigger::Crash | Trigger::Stop) {
-                self.propose(Weight::Decisive, latest);
-                let since = seconds(self.time(latest));
-                self.findings.push(format!("{} has been down since {since}.", graph.actor(latest)));
-            } else if let Some((event, status)) = graph.status(*lane, self.last) {
-                let is_leading = status.rank == Rank::Leading;
-                self.propose(
-                    if is_leading { Weight::Essential } else { Weight::Background },
-                    event,
-                );
-                leaders.extend(status.epoch.map(|_| is_leading));
-            }
-            if let Some(event) = events.find(|it| !graph.events[*it].notes.is_empty()) {
-                self.propose(Weight::Background, event);
-            }
-        }
-        if !leaders.is_empty()
-            && !leaders.contains(&true)
-            && graph.lanes.iter().filter(|it| !it.is_client).count() <= STEPS_MAX
-        {
-            self.findings.push("No host is leading.".to_owned());
-        }
-        if let Some(Wait { from, to, .. }) =
-            self.story.waits.first().filter(|it| graph.lanes[it.from].is_client)
-        {
-            let names: Vec<String> = to.iter().map(|it| graph.lanes[*it].name.clone()).collect();
-            self.findings.push(format!("{} waits for {}.", graph.lanes[*from].name, join(&names)));
-        }
+        self.final_statuses(&lanes);
         let mut lasting = graph
             .faults
             .iter()
             .filter(|it| it.is_needed != Some(false) && it.until_ns == graph.end_ns);
-        if let Some(fault) = lasting.rfind(|fault| fault.from_ns < fault.until_ns) {
+        if let Some(fault) = lasting.rfind(|it| it.from_ns < it.until_ns && it.kind != "crash") {
             self.findings.push(format!("The fault `{}` is still active.", fault.text));
         }
-        let quiet = graph.messages.last().filter(|_| self.story.waits.is_empty());
-        if let Some(message) = quiet {
+        victims.iter().for_each(|lane| self.outage(*lane, self.last));
+        self.rare_delays();
+        let calm_ns = graph.faults.iter().rfind(|it| it.kind != "heal").map_or(0, |it| it.from_ns);
+        let notes = lanes.iter().filter_map(|lane| self.last_notes(*lane, 0));
+        if let Some(event) = notes.max().filter(|it| self.time(*it) >= calm_ns)
+            && let Some(note) = graph.events[event].own_notes().last()
+        {
+            self.cite(event, note);
+        }
+        if let Some(wait) = self.story.waits.first() {
+            let names: Vec<String> =
+                wait.to.iter().map(|it| graph.lanes[*it].name.clone()).collect();
+            let (from, to) = (&graph.lanes[wait.from].name, join(&names));
+            self.findings.push(format!("{from} keeps sending to {to} without progress."));
+        } else if let Some(message) = graph.messages.last() {
             self.propose(Weight::Essential, message.handled.unwrap_or(message.producer));
             let since = seconds(self.time(message.sent));
             self.findings.push(format!("The last message was sent at {since}."));
         }
-        lanes.retain(|lane| {
-            victims.contains(lane)
-                || graph
-                    .history(*lane, self.last)
-                    .take(1)
-                    .any(|it| self.proposals.contains(&(Weight::Decisive, it)))
-        });
-        self.outages(&lanes);
+    }
+
+    /// Reports the hosts that are down or leading at the end, and the status of the waiting ones.
+    fn final_statuses(&mut self, waiting: &[usize]) {
+        let graph = self.graph;
+        let (mut leaders, mut down) = (Vec::new(), Vec::new());
+        for lane in waiting.iter().copied().chain(0..graph.lanes.len()) {
+            let Some(latest) = graph.history(lane, self.last).next() else { continue };
+            if matches!(graph.events[latest].trigger, Trigger::Crash | Trigger::Stop) {
+                down.push(latest);
+            } else if let Some((event, status)) =
+                graph.status(lane, self.last).filter(|it| it.1.epoch.is_some())
+            {
+                leaders.push(status.rank == Rank::Leading);
+                match status.rank {
+                    Rank::Leading => self.propose(Weight::Essential, event),
+                    _ if waiting.contains(&lane) => self.propose(Weight::Background, event),
+                    _ => {}
+                }
+            }
+        }
+        if let Some(&crash) = down.first() {
+            self.propose(Weight::Decisive, crash);
+            let since = seconds(self.time(crash));
+            self.findings.push(format!("{} has been down since {since}.", graph.actor(crash)));
+        }
+        if !leaders.is_empty() && !leaders.contains(&true) {
+            self.findings.push("No host is leading.".to_owned());
+        }
     }
 
     fn step(&mut self, index: usize, chosen: &[usize]) -> Step {
@@ -316,8 +402,11 @@ impl Selection<'_> {
             .messages
             .extend(alike.iter().filter(|it| graph.messages[**it].fate.is_loss()).take(4));
         let invoked = event.ended.map(|it| self.time(graph.operations[it].invoked));
+        let slow =
+            graph.received(index).filter(|it| self.time(index) - self.time(it.sent) > self.slow_ns);
+        let delayed = slow.map(|it| format!("delayed: sent at {}", seconds(self.time(it.sent))));
         let details = [
-            invoked.map(|time| format!("invoked at {}", seconds(time))),
+            invoked.map(|time| format!("invoked at {}", seconds(time))).or(delayed),
             self.fields.describe(event, &self.topic),
             graph.sends(&alike, &self.topic),
         ];
@@ -333,7 +422,7 @@ impl Selection<'_> {
         let graph = self.graph;
         let mut chosen = Vec::new();
         for weight in [Weight::Decisive, Weight::Essential, Weight::Helpful, Weight::Background] {
-            let room = if weight == Weight::Background { STEPS_MAX * 2 / 3 } else { STEPS_MAX };
+            let room = if weight == Weight::Background { STEPS_MAX / 2 } else { STEPS_MAX };
             for (_, event) in self.proposals.iter().filter(|it| it.0 == weight) {
                 if chosen.len() < room && !chosen.contains(event) {
                     chosen.push(*event);
@@ -342,15 +431,11 @@ impl Selection<'_> {
         }
         chosen.sort_unstable();
         self.story.steps = chosen.iter().map(|event| self.step(*event, &chosen)).collect();
-        let Selection { mut story, mut findings, .. } = self;
-        if findings.is_empty() {
-            let handler = story.violation.map(|event| graph.handler(event));
-            let step = story.steps.iter().find(|step| Some(step.event) == handler);
-            findings.extend(step.map(|step| format!("It happens when {}.", step.text)));
-            let repeats = "The hosts still exchange messages, but do not reach the required state.";
-            findings.extend(story.waits.first().map(|_| repeats.to_owned()));
-        }
-        let distinct = findings.iter().enumerate().filter(|(at, it)| !findings[..*at].contains(it));
+        let Selection { mut story, findings, .. } = self;
+        let distinct = findings
+            .iter()
+            .enumerate()
+            .filter(|(at, it)| !findings[..*at].iter().any(|other| is_alike(other, it)));
         story.how = distinct.take(2).map(|it| it.1.as_str()).collect::<Vec<_>>().join(" ");
         let messages = story.messages.iter().map(|index| &graph.messages[*index]);
         lanes.extend(messages.clone().flat_map(|message| [message.from, message.to]));

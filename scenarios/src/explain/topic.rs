@@ -31,6 +31,12 @@ fn starts_with(text: &str, item: &[String]) -> bool {
     rest.is_some()
 }
 
+/// Whether two texts differ only in their numbers and hosts.
+pub(super) fn is_alike(one: &str, other: &str) -> bool {
+    let plain = |text| words(text).filter(|word| !word.contains(char::is_numeric));
+    plain(one).eq(plain(other))
+}
+
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty())
 }

@@ -7,7 +7,7 @@ use super::topic::Topic;
 use crate::text::{count_of, seconds};
 
 /// The maximum number of waits in a story.
-const WAITS_MAX: usize = 6;
+const WAITS_MAX: usize = 4;
 /// The number of final messages that are examined.
 const MESSAGES_MAX: usize = 2000;
 
@@ -25,7 +25,7 @@ pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
 /// The waits at the end of a run, each with its last request that arrived.
 ///
 /// Requests are grouped by sender and kind. One stuck client comes first, then the hosts that it
-/// asks, then the hosts that those ask. Each kind appears at most twice.
+/// asks, then the hosts that those ask. Each kind appears once.
 pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
     let groups = final_requests(graph);
     let first = |group: &[usize]| &graph.messages[group[0]];
@@ -40,9 +40,9 @@ pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
         }
         let Some(lane) = lanes.get(position).copied() else { break };
         for group in groups.iter().filter(|group| first(group).from == lane) {
-            let alike = found.iter().filter(|it| graph.messages[it.1].kind == first(group).kind);
+            let is_told = found.iter().any(|it| graph.messages[it.1].kind == first(group).kind);
             let is_repeated = group.len() > 1 || graph.lanes[lane].is_client;
-            if is_repeated && alike.count() < 2 && found.len() < WAITS_MAX {
+            if is_repeated && !is_told && found.len() < WAITS_MAX {
                 let (wait, last) = describe(graph, group, topic);
                 lanes.extend(wait.to.iter().filter(|to| !lanes.contains(to)).collect::<Vec<_>>());
                 found.push((wait, last));
@@ -122,11 +122,13 @@ fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usi
     let mut text = format!(
         "{} has sent {} {} since {}.",
         graph.lanes[message.from].name,
-        message.phrase(topic),
+        message.short_kind(),
         count_of(requests.len() as u64, "time"),
         seconds(graph.events[graph.messages[requests[0]].sent].time_ns),
     );
-    for (outcome, names, _) in outcomes.iter().take(3) {
+    let (unusual, usual): (Vec<_>, Vec<_>) = outcomes.iter().partition(|it| it.2 == last);
+    let usual = usual.into_iter().max_by_key(|it| it.1.len());
+    for (outcome, names, _) in unusual.into_iter().chain(usual.filter(|_| outcomes.len() <= 3)) {
         text += &format!(" {}: {outcome}.", join(names));
     }
     (Wait { from: message.from, to, text }, last)

@@ -23,6 +23,7 @@ mod scripts;
 mod series;
 mod shrinking;
 mod stores;
+mod stories;
 mod tick;
 mod tracing;
 mod vacuity;

@@ -79,10 +79,18 @@ impl Certificates {
         active.map(|(value, _)| *value)
     }
 
-    /// Drops expired certificates, or makes them dormant if this host is a keeper.
-    pub fn expire(&mut self, params: &Params, me: NodeId, members: &[NodeId], now: Duration) {
+    /// Drops expired certificates, or makes them dormant if this host is a keeper. Returns the
+    /// values of the dropped ones.
+    pub fn expire(
+        &mut self,
+        params: &Params,
+        me: NodeId,
+        members: &[NodeId],
+        now: Duration,
+    ) -> Vec<u64> {
+        let mut dropped = Vec::new();
         if self.0.is_empty() {
-            return;
+            return dropped;
         }
         let rules = params.withdrawals;
         let keepers = match params.bug {
@@ -91,14 +99,20 @@ impl Certificates {
         };
         self.0.retain(|value, certificate| {
             let age = now.saturating_sub(certificate.since);
-            if certificate.is_dormant {
-                return age < rules.keep_for.duration() + rules.dormant_for.duration();
+            let is_kept = if certificate.is_dormant {
+                age < rules.keep_for.duration() + rules.dormant_for.duration()
+            } else {
+                certificate.is_dormant = age >= rules.keep_for.duration();
+                !certificate.is_dormant
+                    || (keepers > 0 && certificate.is_own)
+                    || is_keeper(*value, me, members, keepers)
+            };
+            if !is_kept {
+                dropped.push(*value);
             }
-            certificate.is_dormant = age >= rules.keep_for.duration();
-            !certificate.is_dormant
-                || (keepers > 0 && certificate.is_own)
-                || is_keeper(*value, me, members, keepers)
+            is_kept
         });
+        dropped
     }
 }
 

@@ -69,6 +69,7 @@ fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
         let remembers = world.node(host).is_some_and(|node| node.has_certificate(*value));
         ensure(!remembers, || {
             Broken::new(format!("{host} accepted {value}, which it knows was withdrawn"))
+                .hosts(&[host])
                 .item(value.to_string())
         })
     })

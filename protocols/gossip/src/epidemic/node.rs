@@ -1,5 +1,6 @@
 //! The node and its messages.
 
+use std::fmt;
 use std::time::Duration;
 
 use seedbed_sim::{Chance, Context, Node, NodeId, OpId, codec};
@@ -32,12 +33,22 @@ pub struct Epidemic {
 }
 
 /// A published or withdrawn value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Update {
     /// The value.
     pub value: u64,
     /// Nanoseconds since the withdrawal, or `None` if the value is live.
     pub withdrawn_ns: Option<u64>,
+}
+
+/// The format in traces: `7` or `7 withdrawn 1.5s ago`.
+impl fmt::Debug for Update {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.withdrawn_ns.map(Duration::from_nanos) {
+            Some(age) => write!(f, "{} withdrawn {age:.1?} ago", self.value),
+            None => write!(f, "{}", self.value),
+        }
+    }
 }
 
 impl Update {
@@ -283,6 +294,7 @@ impl Epidemic {
         if self.certificates.has(value) && self.params.bug != Some(Bug::LearnsWithdrawn) {
             // The sender missed the withdrawal.
             if self.certificates.reactivate(value, ctx.elapsed()) {
+                ctx.note(|| format!("reactivates its death certificate for {value}"));
                 self.make_hot(ctx, value);
             }
             return;
@@ -300,6 +312,7 @@ impl Epidemic {
 
     /// Forgets a value that was withdrawn.
     fn forget(&mut self, ctx: &mut Context<'_, Self>, value: u64, is_hot: bool) {
+        ctx.note(|| format!("stores a death certificate for {value}"));
         if let Ok(place) = self.known.binary_search_by_key(&value, |(known, _)| *known) {
             self.known.remove(place);
             self.digest ^= codec::digest_of(&value);
@@ -326,8 +339,11 @@ impl Epidemic {
         Update { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
     }
 
-    fn expire_certificates(&mut self, ctx: &Context<'_, Self>) {
-        self.certificates.expire(&self.params, ctx.me(), ctx.members(), ctx.elapsed());
+    fn expire_certificates(&mut self, ctx: &mut Context<'_, Self>) {
+        let (me, now) = (ctx.me(), ctx.elapsed());
+        for value in self.certificates.expire(&self.params, me, ctx.members(), now) {
+            ctx.note(|| format!("drops its expired death certificate for {value}"));
+        }
     }
 
     /// Picks a random peer.

@@ -233,6 +233,7 @@ impl Plumtree {
     /// Requests a missing value from the earliest peer that announced it, and grafts that link.
     fn request_missing(&mut self, ctx: &mut Context<'_, Self>, value: u64) {
         let Some(announced_by) = self.missing.get_mut(&value) else { return };
+        ctx.note(|| format!("still lacks the announced value {value}"));
         if self.params.bug == Some(Bug::NeverGrafts) {
             return;
         }

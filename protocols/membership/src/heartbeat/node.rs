@@ -1,5 +1,6 @@
 //! The node and its messages.
 
+use std::fmt;
 use std::time::Duration;
 
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap};
@@ -29,17 +30,26 @@ pub struct Heartbeat {
 struct Peer {
     count: u64,
     standing: MemberStatus,
-    rhythm: ArrivalWindow,
+    #[serde(skip)]
+    arrivals: ArrivalWindow,
     /// When the member left or was declared dead.
     gone: Duration,
 }
 
 /// A member's heartbeat counter, and whether the member has left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Beat {
     member: NodeId,
     count: u64,
     has_left: bool,
+}
+
+/// The format in traces: `n2 at count 7`.
+impl fmt::Debug for Beat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at count {}", self.member, self.count)?;
+        if self.has_left { f.write_str(" (left)") } else { Ok(()) }
+    }
 }
 
 /// Messages between members.
@@ -202,6 +212,11 @@ impl Heartbeat {
         let Beat { member, count, has_left } = beat;
         if member == ctx.me() {
             // Skip past the count from before the restart.
+            if count > self.count {
+                ctx.note(|| {
+                    format!("finds {member} listed at count {count}, above its {}", self.count)
+                });
+            }
             if count > self.count && self.params.bug != Some(Bug::CountsFromZero) {
                 self.count = count.saturating_add(1);
             }
@@ -214,15 +229,15 @@ impl Heartbeat {
             Some(other) => {
                 other.count = count;
                 if other.standing.takes_part() {
-                    other.rhythm.on_heartbeat(now);
+                    other.arrivals.on_heartbeat(now);
                 } else {
-                    other.rhythm = ArrivalWindow::new(now, usual);
+                    other.arrivals = ArrivalWindow::new(now, usual);
                 }
                 Some(std::mem::replace(&mut other.standing, standing))
             }
             None => {
-                let rhythm = ArrivalWindow::new(now, usual);
-                self.others.insert(member, Peer { count, standing, rhythm, gone: now });
+                let arrivals = ArrivalWindow::new(now, usual);
+                self.others.insert(member, Peer { count, standing, arrivals, gone: now });
                 None
             }
         };
@@ -241,7 +256,7 @@ impl Heartbeat {
         let mut changed = Vec::new();
         self.others.retain(|member, other| {
             let before = other.standing;
-            if before.takes_part() && other.rhythm.has_timed_out(now, detector) {
+            if before.takes_part() && other.arrivals.has_timed_out(now, detector) {
                 other.standing = MemberStatus::Dead;
                 other.gone = now;
                 changed.push((*member, before, MemberStatus::Dead, other.count));

@@ -39,11 +39,11 @@ fn updates<'a>(
 ) -> impl Iterator<Item = Update> + 'a {
     let own = Update { member: from, claim: Claim::alive(message.incarnation), by: from };
     let of_you = message.about_you.map(|claim| Update { member: to, claim, by: from });
-    let roll = match &message.body {
-        Body::Compare { roll, .. } => roll.as_slice(),
+    let table = match &message.body {
+        Body::Compare { table, .. } => table.as_slice(),
         _ => &[],
     };
-    [own].into_iter().chain(of_you).chain(message.news.iter().chain(roll).copied())
+    [own].into_iter().chain(of_you).chain(message.news.iter().chain(table).copied())
 }
 
 /// Checks that only a member itself raises its incarnation or announces its leave (section 4.2).
@@ -72,8 +72,10 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
                 Broken::new(message).hosts(&[from, member])
             })?;
             ensure(!leaves || left.get(member).is_some_and(|left| *left >= incarnation), || {
-                let message =
-                    format!("{from} reports that {member} left, which it never announced");
+                let message = format!(
+                    "{from} reports that {member} left in incarnation {incarnation}, which \
+                     {member} never announced"
+                );
                 Broken::new(message).hosts(&[from, member])
             })?;
         }
@@ -153,12 +155,12 @@ impl Evidence {
             let Some(claim) = self.heard.get(host).and_then(|heard| heard.get(member)) else {
                 continue;
             };
-            let known = node.roll.get(member);
+            let known = node.table.get(member);
             ensure(known.is_some_and(|known| known >= *claim), || {
                 let known = known.map_or("unknown".to_owned(), |known| known.to_string());
                 let message =
                     format!("{host} was told that {member} is {claim}, but lists it as {known}");
-                Broken::new(message).hosts(&[host, member]).item(format!("{member} is {claim}"))
+                Broken::new(message).hosts(&[host, member])
             })?;
         }
         Ok(())
@@ -190,9 +192,7 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
                             "{from} has gossiped {} times that {member} is {claim}",
                             told.2
                         );
-                        Broken::new(message)
-                            .hosts(&[from, member])
-                            .item(format!("{member} is {claim}"))
+                        Broken::new(message).hosts(&[from, member])
                     })?;
                 }
             }
@@ -227,7 +227,7 @@ fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
     let mut since: VecMap<(NodeId, u64), Duration> = VecMap::new();
     let about = "a member has time to refute a suspicion before it is declared dead";
     invariant::<Swim>("verdict-after-suspicion", about, Watch::DELIVERED, move |seen, world| {
-        let Observation::Delivered { item: &MemberUpdate { member, standing, version }, .. } =
+        let Observation::Delivered { host, item: &MemberUpdate { member, standing, version } } =
             *seen
         else {
             return Ok(());
@@ -250,7 +250,7 @@ fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
                 "{member} was declared dead in incarnation {version} before it had time to \
                  refute a suspicion"
             );
-            Broken::new(message).item(format!("{member} is {}", MemberStatus::Suspect))
+            Broken::new(message).hosts(&[host, member])
         })
     })
 }
@@ -271,7 +271,7 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     invariant::<Swim>("accusation-after-help", about, watches, move |seen, world| {
         match *seen {
             Observation::Left { from, message: SwimMessage { body, .. }, .. } => {
-                let has_others = || world.node(from).is_some_and(|node| node.roll.present() > 2);
+                let has_others = || world.node(from).is_some_and(|node| node.table.present() > 2);
                 match body {
                     Body::PingRequest { target, .. } => {
                         asked.insert(from, *target);
@@ -283,7 +283,7 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
                     _ => {}
                 }
             }
-            Observation::Handled { host, node } if node.roll.present() <= 2 => {
+            Observation::Handled { host, node } if node.table.present() <= 2 => {
                 alone.insert(host);
             }
             Observation::Delivered { host, item } if item.standing == MemberStatus::Suspect => {

@@ -121,9 +121,9 @@ const DRAWS: usize = 8;
 
 impl ProbeOrder {
     /// Creates an order over all live members except `me`.
-    pub fn of(roll: &MemberTable, me: NodeId) -> ProbeOrder {
+    pub fn of(table: &MemberTable, me: NodeId) -> ProbeOrder {
         let others =
-            roll.claims().filter(|(member, claim)| *member != me && claim.standing.takes_part());
+            table.claims().filter(|(member, claim)| *member != me && claim.standing.takes_part());
         let order: Vec<NodeId> = others.map(|(member, _)| member).collect();
         // The first list is shuffled when it is first needed.
         ProbeOrder { next: order.len(), order }
@@ -140,15 +140,15 @@ impl ProbeOrder {
     }
 
     /// Advances to the next live member.
-    pub fn take(&mut self, roll: &MemberTable, rng: &mut Rng) -> Option<NodeId> {
+    pub fn take(&mut self, table: &MemberTable, rng: &mut Rng) -> Option<NodeId> {
         for _ in 0..2 {
             while let Some(member) = self.order.get(self.next) {
                 self.next += 1;
-                if roll.has(*member) {
+                if table.has(*member) {
                     return Some(*member);
                 }
             }
-            self.order.retain(|member| roll.has(*member));
+            self.order.retain(|member| table.has(*member));
             rng.shuffle(&mut self.order);
             self.next = 0;
         }
@@ -156,8 +156,8 @@ impl ProbeOrder {
     }
 
     /// Picks a random live member that is not in `but`.
-    pub fn random(&self, roll: &MemberTable, but: &[NodeId], rng: &mut Rng) -> Option<NodeId> {
-        let will_do = |member: &NodeId| roll.has(*member) && !but.contains(member);
+    pub fn random(&self, table: &MemberTable, but: &[NodeId], rng: &mut Rng) -> Option<NodeId> {
+        let will_do = |member: &NodeId| table.has(*member) && !but.contains(member);
         for _ in 0..DRAWS {
             let drawn = rng.pick(&self.order)?;
             if will_do(drawn) {
@@ -169,9 +169,9 @@ impl ProbeOrder {
     }
 
     /// Appends up to `count` distinct random live members to `chosen`.
-    pub fn add(&self, count: u32, roll: &MemberTable, chosen: &mut Vec<NodeId>, rng: &mut Rng) {
+    pub fn add(&self, count: u32, table: &MemberTable, chosen: &mut Vec<NodeId>, rng: &mut Rng) {
         for _ in 0..count {
-            match self.random(roll, chosen, rng) {
+            match self.random(table, chosen, rng) {
                 Some(member) => chosen.push(member),
                 None => return,
             }
@@ -182,12 +182,12 @@ impl ProbeOrder {
     pub fn sample(
         &self,
         count: u32,
-        roll: &MemberTable,
+        table: &MemberTable,
         but: NodeId,
         rng: &mut Rng,
     ) -> Vec<NodeId> {
         let mut chosen = vec![but];
-        self.add(count, roll, &mut chosen, rng);
+        self.add(count, table, &mut chosen, rng);
         chosen.split_off(1)
     }
 }
@@ -214,14 +214,14 @@ mod tests {
     #[test]
     fn every_member_is_probed_within_two_rounds() {
         let members: Vec<NodeId> = (0..8).map(NodeId::host).collect();
-        let (me, roll) = (members[3], MemberTable::of(&members));
+        let (me, table) = (members[3], MemberTable::of(&members));
         let mut rng = Streams::new(5).open(Purpose::Host, 3);
-        let mut turn = ProbeOrder::of(&roll, me);
+        let mut turn = ProbeOrder::of(&table, me);
         let others = members.len() - 1;
         let mut last = vec![0; members.len()];
         let mut longest = 0;
         for period in 1..20_000 {
-            let member = turn.take(&roll, &mut rng).expect("a live member");
+            let member = turn.take(&table, &mut rng).expect("a live member");
             assert_ne!(member, me);
             let waited = period - std::mem::replace(&mut last[member.index()], period);
             longest = longest.max(waited);
@@ -232,18 +232,18 @@ mod tests {
     #[test]
     fn the_table_keeps_its_count_and_digest() {
         let members: Vec<NodeId> = (0..4).map(NodeId::host).collect();
-        let mut roll = MemberTable::of(&members);
-        let all = roll.digest();
+        let mut table = MemberTable::of(&members);
+        let all = table.digest();
         let dead = Claim { incarnation: 0, standing: MemberStatus::Dead };
-        roll.set(members[1], Some(dead.with_status(MemberStatus::Suspect)));
-        assert_eq!((roll.present(), roll.digest()), (4, all), "a suspect is live");
-        roll.set(members[1], Some(dead));
+        table.set(members[1], Some(dead.with_status(MemberStatus::Suspect)));
+        assert_eq!((table.present(), table.digest()), (4, all), "a suspect is live");
+        table.set(members[1], Some(dead));
         let rest = [0, 2, 3].map(|index| members[index]);
-        assert_eq!(roll.digest(), MemberTable::digest_of(rest.into_iter()));
-        assert_eq!(roll.present(), 3);
-        roll.set(members[1], None);
-        assert_eq!((roll.present(), roll.get(members[1])), (3, None));
-        roll.set(members[1], Some(Claim::alive(1)));
-        assert_eq!((roll.present(), roll.digest()), (4, all));
+        assert_eq!(table.digest(), MemberTable::digest_of(rest.into_iter()));
+        assert_eq!(table.present(), 3);
+        table.set(members[1], None);
+        assert_eq!((table.present(), table.get(members[1])), (3, None));
+        table.set(members[1], Some(Claim::alive(1)));
+        assert_eq!((table.present(), table.digest()), (4, all));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use seedbed_services::MemberStatus;
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +58,7 @@ pub enum Body {
     /// A full state exchange.
     Compare {
         /// The sender's member list.
-        roll: Vec<Update>,
+        table: Vec<Update>,
         /// Whether the receiver should reply with its own list.
         wants: bool,
     },
@@ -74,7 +75,7 @@ pub struct Update {
     pub by: NodeId,
 }
 
-/// The format in traces: `Ping 33 in incarnation 2: n5 is dead in incarnation 1 (n3)`.
+/// The format in traces: `Ping 33 in incarnation 2, n5 is dead in incarnation 1`.
 impl fmt::Debug for SwimMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.body)?;
@@ -82,13 +83,9 @@ impl fmt::Debug for SwimMessage {
             write!(f, " in incarnation {}", self.incarnation)?;
         }
         if let Some(claim) = self.about_you {
-            write!(f, ": you are {claim}")?;
+            write!(f, ", you are {claim}")?;
         }
-        for (place, update) in self.news.iter().enumerate() {
-            let is_first = place == 0 && self.about_you.is_none();
-            write!(f, "{} {update:?}", if is_first { ":" } else { "," })?;
-        }
-        Ok(())
+        self.news.iter().try_for_each(|update| write!(f, ", {update:?}"))
     }
 }
 
@@ -103,7 +100,7 @@ impl fmt::Debug for Body {
             }
             Body::Gossip => return f.write_str("Gossip"),
             Body::Digest(digest) => return write!(f, "Digest {digest:x}"),
-            Body::Compare { roll, .. } => return write!(f, "Compare {roll:?}"),
+            Body::Compare { table, .. } => return write!(f, "Compare {table:?}"),
         };
         write!(f, "{name} {sequence}")?;
         relay.map_or(Ok(()), |relay| write!(f, " for {relay}"))
@@ -113,6 +110,10 @@ impl fmt::Debug for Body {
 impl fmt::Debug for Update {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is {}", self.member, self.claim)?;
-        if self.by == self.member { Ok(()) } else { write!(f, " ({})", self.by) }
+        // The origin matters only for a suspicion, where it counts as a confirmation.
+        match self.claim.standing == MemberStatus::Suspect {
+            true => write!(f, " by {}", self.by),
+            false => Ok(()),
+        }
     }
 }

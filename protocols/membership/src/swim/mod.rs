@@ -88,7 +88,7 @@ impl Swim {
     }
 
     fn remembers_dead(&self) -> bool {
-        self.roll.claims().any(|(_, claim)| claim.standing == MemberStatus::Dead)
+        self.table.claims().any(|(_, claim)| claim.standing == MemberStatus::Dead)
     }
 }
 
@@ -104,7 +104,7 @@ impl Protocol for Swim {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn standing(&self) -> Vec<u64> {
-        vec![self.roll.present() as u64, self.suspicions.count() as u64]
+        vec![self.table.present() as u64, self.suspicions.count() as u64]
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
@@ -123,7 +123,7 @@ impl Protocol for Swim {
                 "every live member lists exactly the live members",
                 |member: &Self| match member.is_gone {
                     true => HostValue::Absent,
-                    false => HostValue::Digest(member.roll.digest_of_present()),
+                    false => HostValue::Digest(member.table.digest_of_present()),
                 },
                 matches_live_members,
             ),

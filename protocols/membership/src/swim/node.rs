@@ -25,15 +25,17 @@ const HEALTH_MULTIPLIER_MAX: u32 = 8;
 pub struct Swim {
     #[serde(skip)]
     pub(super) params: Params,
-    pub(super) roll: MemberTable,
-    turn: ProbeOrder,
+    pub(super) table: MemberTable,
+    #[serde(skip)]
+    probe_order: ProbeOrder,
     news: UpdateQueue,
     pub(super) suspicions: Suspicions,
-    graves: Tombstones,
+    tombstones: Tombstones,
     probe: Option<Probe>,
+    #[serde(skip)]
     probes: u32,
     /// Lifeguard's local health multiplier. 0 means healthy; higher values extend the timeouts.
-    doubt: u32,
+    health_multiplier: u32,
     /// Whether this member has left the group.
     pub(super) is_gone: bool,
     /// How many probes have failed, and the last one's target.
@@ -55,11 +57,11 @@ pub enum SwimTimer {
     /// A period begins.
     Period,
     /// The direct ping timed out.
-    Late,
+    PingTimeout,
     /// The indirect ping for this requester and sequence number timed out.
     Help(NodeId, u32),
     /// A suspicion expired.
-    Verdict,
+    SuspicionTimeout,
     /// Gossip the pending updates.
     Gossip,
     /// Compare member lists with a random peer.
@@ -80,8 +82,8 @@ impl Node for Swim {
         let is_first = ctx.incarnation() == 1 && ctx.members().contains(&me);
         let mut member = Swim::new(params, me);
         if params.know_all && is_first {
-            member.roll = MemberTable::of(ctx.members());
-            member.turn = ProbeOrder::of(&member.roll, me);
+            member.table = MemberTable::of(ctx.members());
+            member.probe_order = ProbeOrder::of(&member.table, me);
             member.news = UpdateQueue::default();
         }
         member.start(ctx);
@@ -124,10 +126,10 @@ impl Node for Swim {
                 }
             }
             Body::Gossip => {}
-            Body::Digest(digest) if digest == self.roll.digest() => {}
+            Body::Digest(digest) if digest == self.table.digest() => {}
             Body::Digest(_) => self.send_members(ctx, from, true),
-            Body::Compare { roll, wants } => {
-                self.on_compare(ctx, from, roll, was_alone);
+            Body::Compare { table, wants } => {
+                self.on_compare(ctx, from, table, was_alone);
                 if wants {
                     self.send_members(ctx, from, false);
                 }
@@ -141,15 +143,15 @@ impl Node for Swim {
         }
         match timer {
             SwimTimer::Period => self.begin_period(ctx),
-            SwimTimer::Late => self.probe_indirectly(ctx),
+            SwimTimer::PingTimeout => self.probe_indirectly(ctx),
             SwimTimer::Help(asker, sequence) => self.send(ctx, asker, Body::Nack { sequence }),
-            SwimTimer::Verdict => self.expire_suspicions(ctx),
+            SwimTimer::SuspicionTimeout => self.expire_suspicions(ctx),
             SwimTimer::Gossip => self.gossip(ctx),
             SwimTimer::Compare => {
                 if let Some(every) = self.params.compare {
                     let me = ctx.me();
-                    if let Some(other) = self.turn.random(&self.roll, &[me], ctx.rng()) {
-                        self.send(ctx, other, Body::Digest(self.roll.digest()));
+                    if let Some(other) = self.probe_order.random(&self.table, &[me], ctx.rng()) {
+                        self.send(ctx, other, Body::Digest(self.table.digest()));
                     }
                     ctx.set_timer(SwimTimer::Compare, every.duration());
                 }
@@ -193,14 +195,14 @@ impl Swim {
         news.add(me);
         Swim {
             params: params.clone(),
-            roll: MemberTable::of(&[me]),
-            turn: ProbeOrder::default(),
+            table: MemberTable::of(&[me]),
+            probe_order: ProbeOrder::default(),
             news,
             suspicions: Suspicions::default(),
-            graves: Tombstones::default(),
+            tombstones: Tombstones::default(),
             probe: None,
             probes: 0,
-            doubt: 0,
+            health_multiplier: 0,
             is_gone: false,
             failed: (0, None),
         }
@@ -231,17 +233,17 @@ impl Swim {
     }
 
     fn is_alone(&self) -> bool {
-        self.roll.present() <= 1
+        self.table.present() <= 1
     }
 
     /// Announces the leave to a few random peers, then stops sending.
     fn leave(&mut self, ctx: &mut Context<'_, Self>) {
         let me = ctx.me();
         let claim = self.own_claim(me).with_status(MemberStatus::Left);
-        self.roll.set(me, Some(claim));
+        self.table.set(me, Some(claim));
         self.news.add(me);
         let count = self.retransmit_limit() as u32;
-        for other in self.turn.sample(count, &self.roll, me, ctx.rng()) {
+        for other in self.probe_order.sample(count, &self.table, me, ctx.rng()) {
             self.send(ctx, other, Body::Gossip);
         }
         self.is_gone = true;
@@ -254,7 +256,7 @@ impl Swim {
         let me = ctx.me();
         let claim = Claim::alive(self.own_claim(me).incarnation.saturating_add(1));
         *self = Swim::new(&self.params, me);
-        self.roll.set(me, Some(claim));
+        self.table.set(me, Some(claim));
         let version = u64::from(claim.incarnation);
         ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
         self.start(ctx);
@@ -263,14 +265,14 @@ impl Swim {
     /// Contacts a configured host that is not a live member. A member without peers joins by
     /// requesting the full member list.
     fn reconnect(&mut self, ctx: &mut Context<'_, Self>) {
-        if self.roll.present() >= ctx.members().len() {
+        if self.table.present() >= ctx.members().len() {
             return;
         }
         let has_left = |member: NodeId| {
-            self.roll.get(member).is_some_and(|claim| claim.standing == MemberStatus::Left)
+            self.table.get(member).is_some_and(|claim| claim.standing == MemberStatus::Left)
         };
         let absent: Vec<NodeId> =
-            ctx.peers().filter(|peer| !self.roll.has(*peer) && !has_left(*peer)).collect();
+            ctx.peers().filter(|peer| !self.table.has(*peer) && !has_left(*peer)).collect();
         let Some(&host) = ctx.rng().pick(&absent) else { return };
         if self.is_alone() {
             self.send_members(ctx, host, true);
@@ -284,28 +286,31 @@ impl Swim {
 impl Swim {
     /// The ping timeout, scaled by local health.
     fn ping_timeout(&self) -> Duration {
-        self.params.ping_timeout.duration() * (1 + self.doubt)
+        self.params.ping_timeout.duration() * (1 + self.health_multiplier)
     }
 
     fn begin_period(&mut self, ctx: &mut Context<'_, Self>) {
         self.end_probe(ctx);
         self.expire_tombstones(ctx);
-        ctx.set_timer(SwimTimer::Period, self.params.period.duration() * (1 + self.doubt));
+        ctx.set_timer(
+            SwimTimer::Period,
+            self.params.period.duration() * (1 + self.health_multiplier),
+        );
         if self.is_alone() {
             return self.reconnect(ctx);
         }
         let me = ctx.me();
         let target = if self.params.round_robin {
-            self.turn.take(&self.roll, ctx.rng())
+            self.probe_order.take(&self.table, ctx.rng())
         } else {
-            self.turn.random(&self.roll, &[me], ctx.rng())
+            self.probe_order.random(&self.table, &[me], ctx.rng())
         };
         if let Some(target) = target {
             self.probes = self.probes.wrapping_add(1).max(1);
             let sequence = self.probes;
             self.probe = Some(Probe { target, sequence, is_answered: false, silent_helpers: 0 });
             self.send(ctx, target, Body::Ping { sequence, relay: None });
-            ctx.set_timer(SwimTimer::Late, self.ping_timeout());
+            ctx.set_timer(SwimTimer::PingTimeout, self.ping_timeout());
         }
     }
 
@@ -315,7 +320,7 @@ impl Swim {
             && !probe.is_answered
         {
             probe.is_answered = true;
-            ctx.cancel_timer(SwimTimer::Late);
+            ctx.cancel_timer(SwimTimer::PingTimeout);
         }
     }
 
@@ -326,7 +331,7 @@ impl Swim {
         }
         let (me, helpers) = (ctx.me(), self.params.helpers);
         let mut chosen = vec![me, target];
-        self.turn.add(helpers, &self.roll, &mut chosen, ctx.rng());
+        self.probe_order.add(helpers, &self.table, &mut chosen, ctx.rng());
         for helper in &chosen[2..] {
             self.send(ctx, *helper, Body::PingRequest { target, sequence });
         }
@@ -339,23 +344,27 @@ impl Swim {
     fn end_probe(&mut self, ctx: &mut Context<'_, Self>) {
         let Some(probe) = self.probe.take() else { return };
         if probe.is_answered {
-            self.doubt = self.doubt.saturating_sub(1);
+            self.health_multiplier = self.health_multiplier.saturating_sub(1);
             return;
         }
         // A missing nack suggests that the problem is local (Lifeguard, section IV-A).
         self.degrade_health(1 + u32::from(probe.silent_helpers > 0));
         self.failed = (self.failed.0 + 1, Some(probe.target));
+        ctx.note(|| format!("ends its probe of {} without an ack", probe.target));
+        if self.params.lifeguard.probe {
+            ctx.note(|| format!("has a local health multiplier of {}", self.health_multiplier));
+        }
         self.accuse(ctx, probe.target);
     }
 
     fn degrade_health(&mut self, more: u32) {
         if self.params.lifeguard.probe && self.params.bug != Some(Bug::NoSelfDoubt) {
-            self.doubt = (self.doubt + more).min(HEALTH_MULTIPLIER_MAX);
+            self.health_multiplier = (self.health_multiplier + more).min(HEALTH_MULTIPLIER_MAX);
         }
     }
 
     fn accuse(&mut self, ctx: &mut Context<'_, Self>, member: NodeId) {
-        let Some(claim) = self.roll.get(member).filter(|claim| claim.standing.takes_part()) else {
+        let Some(claim) = self.table.get(member).filter(|claim| claim.standing.takes_part()) else {
             return;
         };
         let is_sure = self.params.suspicion.is_none() || self.params.bug == Some(Bug::OneWitness);
@@ -367,19 +376,19 @@ impl Swim {
 /// Membership updates (sections 4.1 and 4.2).
 impl Swim {
     fn own_claim(&self, me: NodeId) -> Claim {
-        self.roll.get(me).expect("a member lists itself")
+        self.table.get(me).expect("a member lists itself")
     }
 
     /// How many times each update is sent.
     fn retransmit_limit(&self) -> u64 {
-        u64::from(self.params.retransmit.get()) * logarithm::rounds(self.roll.present())
+        u64::from(self.params.retransmit.get()) * logarithm::rounds(self.table.present())
     }
 
     fn update(&self, to: NodeId, member: NodeId, me: NodeId) -> Option<Update> {
         if member == to && self.params.bug == Some(Bug::AccusationsNotTold) {
             return None;
         }
-        let claim = self.roll.get(member)?;
+        let claim = self.table.get(member)?;
         Some(Update { member, claim, by: self.suspicions.witness(member).unwrap_or(me) })
     }
 
@@ -401,7 +410,7 @@ impl Swim {
             }
             MemberStatus::Alive | MemberStatus::Forgotten => false,
         };
-        let about_you = self.roll.get(to).filter(is_told);
+        let about_you = self.table.get(to).filter(is_told);
         let incarnation = self.own_claim(me).incarnation;
         ctx.send(to, SwimMessage { body, incarnation, about_you, news });
     }
@@ -411,7 +420,7 @@ impl Swim {
         if member == ctx.me() {
             return self.refute(ctx, claim);
         }
-        let known = self.roll.get(member);
+        let known = self.table.get(member);
         match known {
             Some(known) if self.ignores(known, claim) => {}
             Some(known) if known == claim => self.on_duplicate(ctx, update),
@@ -451,7 +460,7 @@ impl Swim {
         let Update { member, claim, by } = update;
         match claim.standing {
             MemberStatus::Suspect => {
-                let span = self.timeout_bounds();
+                let (span, before) = (self.timeout_bounds(), self.suspicions.deadline(member));
                 if self.params.bug == Some(Bug::SuspicionRestarts) {
                     self.suspicions.restart(member, ctx.elapsed(), span);
                 }
@@ -461,6 +470,13 @@ impl Swim {
                     self.news.add(member);
                 }
                 self.set_suspicion_timer(ctx);
+                if let Some((old, new)) = before.zip(self.suspicions.deadline(member))
+                    && old != new
+                {
+                    ctx.note(|| {
+                        format!("moves {member}'s suspicion timeout {old:.1?} → {new:.1?}")
+                    });
+                }
             }
             MemberStatus::Left if self.params.bug == Some(Bug::LeaveRebroadcast) => {
                 self.news.add(member)
@@ -474,14 +490,14 @@ impl Swim {
 
     /// Stores a claim and queues it for gossip.
     fn accept(&mut self, ctx: &mut Context<'_, Self>, member: NodeId, mut claim: Claim) {
-        let before = self.roll.get(member);
+        let before = self.table.get(member);
         let was_there = before.is_some_and(|before| before.standing.takes_part());
         if self.params.bug == Some(Bug::JoinKeepsLeft)
             && before.is_some_and(|before| before.standing == MemberStatus::Left)
         {
             claim.standing = MemberStatus::Left;
         }
-        self.roll.set(member, Some(claim));
+        self.table.set(member, Some(claim));
         if self.params.bug != Some(Bug::WordNotSpread) || claim.standing != MemberStatus::Alive {
             self.news.add(member);
         }
@@ -496,12 +512,12 @@ impl Swim {
             }
             MemberStatus::Dead | MemberStatus::Left => {
                 self.suspicions.end(member);
-                self.graves.insert(member, ctx.elapsed());
+                self.tombstones.insert(member, ctx.elapsed());
             }
         }
         if claim.standing.takes_part() && !was_there {
-            self.graves.remove(member);
-            self.turn.admit(member, ctx.rng());
+            self.tombstones.remove(member);
+            self.probe_order.admit(member, ctx.rng());
         }
         if self.params.bug == Some(Bug::NoTombstones) && claim.standing == MemberStatus::Dead {
             self.forget(ctx, member);
@@ -511,13 +527,17 @@ impl Swim {
     /// Refutes a claim about this member by moving to a higher incarnation.
     fn refute(&mut self, ctx: &mut Context<'_, Self>, claim: Claim) {
         let me = ctx.me();
-        if claim <= self.own_claim(me) || self.params.bug == Some(Bug::NoRefutation) {
+        if claim <= self.own_claim(me) {
+            return;
+        }
+        ctx.note(|| format!("learns that others list it as {claim}"));
+        if self.params.bug == Some(Bug::NoRefutation) {
             return;
         }
         // This member may have left in the claimed incarnation and forgotten that in a restart.
         // Only the next incarnation is sure to be new.
         let claim = Claim::alive(claim.incarnation.saturating_add(1));
-        self.roll.set(me, Some(claim));
+        self.table.set(me, Some(claim));
         self.degrade_health(1);
         if self.params.bug != Some(Bug::WordNotSpread) {
             self.news.add(me);
@@ -531,7 +551,7 @@ impl Swim {
 impl Swim {
     fn timeout_bounds(&self) -> TimeoutBounds {
         let period = self.params.period.duration();
-        let patience = self.params.suspicion.map(|it| it.time(period, self.roll.present()));
+        let patience = self.params.suspicion.map(|it| it.time(period, self.table.present()));
         let shortest = patience.unwrap_or_default();
         let times = self.params.lifeguard.suspicion.map_or(1, |beta| beta.get());
         TimeoutBounds { shortest, longest: shortest * times }
@@ -539,13 +559,13 @@ impl Swim {
 
     fn set_suspicion_timer(&mut self, ctx: &mut Context<'_, Self>) {
         if let Some(end) = self.suspicions.next_end() {
-            ctx.set_timer(SwimTimer::Verdict, end.saturating_sub(ctx.elapsed()));
+            ctx.set_timer(SwimTimer::SuspicionTimeout, end.saturating_sub(ctx.elapsed()));
         }
     }
 
     fn expire_suspicions(&mut self, ctx: &mut Context<'_, Self>) {
         while let Some(member) = self.suspicions.take_due(ctx.elapsed()) {
-            let claim = self.roll.get(member).filter(|claim| claim.standing.takes_part());
+            let claim = self.table.get(member).filter(|claim| claim.standing.takes_part());
             if let Some(claim) = claim {
                 let (claim, by) = (claim.with_status(MemberStatus::Dead), ctx.me());
                 self.on_update(ctx, Update { member, claim, by });
@@ -556,15 +576,15 @@ impl Swim {
 
     fn expire_tombstones(&mut self, ctx: &mut Context<'_, Self>) {
         let then = ctx.elapsed().checked_sub(self.params.forget_after.duration());
-        while let Some(member) = self.graves.take_older(then) {
+        while let Some(member) = self.tombstones.take_older(then) {
             self.forget(ctx, member);
         }
     }
 
     fn forget(&mut self, ctx: &mut Context<'_, Self>, member: NodeId) {
-        if let Some(claim) = self.roll.get(member) {
-            self.roll.set(member, None);
-            self.graves.remove(member);
+        if let Some(claim) = self.table.get(member) {
+            self.table.set(member, None);
+            self.tombstones.remove(member);
             self.news.drop(member);
             let version = u64::from(claim.incarnation);
             ctx.deliver(MemberUpdate { member, standing: MemberStatus::Forgotten, version });
@@ -575,7 +595,7 @@ impl Swim {
         let Some(gossip) = self.params.gossip else { return };
         if !self.news.is_empty() {
             let (me, fanout) = (ctx.me(), gossip.fanout.get());
-            for other in self.turn.sample(fanout, &self.roll, me, ctx.rng()) {
+            for other in self.probe_order.sample(fanout, &self.table, me, ctx.rng()) {
                 self.send(ctx, other, Body::Gossip);
             }
         }
@@ -590,10 +610,10 @@ impl Swim {
         // and they would never expire.
         let then = ctx.elapsed().checked_sub(self.params.forget_after.duration() / 2);
         let me = ctx.me();
-        let told = self.roll.claims().map(|(member, _)| member);
-        let told = told.filter(|member| !self.graves.is_older(*member, then));
-        let roll = told.filter_map(|member| self.update(to, member, me)).collect();
-        self.send(ctx, to, Body::Compare { roll, wants });
+        let told = self.table.claims().map(|(member, _)| member);
+        let told = told.filter(|member| !self.tombstones.is_older(*member, then));
+        let table = told.filter_map(|member| self.update(to, member, me)).collect();
+        self.send(ctx, to, Body::Compare { table, wants });
     }
 
     /// Merges a peer's list. If it marks a live member as dead, that member only becomes a suspect.
@@ -601,11 +621,11 @@ impl Swim {
         &mut self,
         ctx: &mut Context<'_, Self>,
         from: NodeId,
-        roll: Vec<Update>,
+        table: Vec<Update>,
         joins: bool,
     ) {
-        for mut update in roll {
-            if update.claim.standing == MemberStatus::Dead && self.roll.has(update.member) {
+        for mut update in table {
+            if update.claim.standing == MemberStatus::Dead && self.table.has(update.member) {
                 update = Update {
                     claim: update.claim.with_status(MemberStatus::Suspect),
                     by: from,
@@ -622,7 +642,7 @@ impl Swim {
 
     /// The member list for clients.
     fn member_list(&self, me: NodeId) -> MemberList {
-        let claims = self.roll.claims();
+        let claims = self.table.claims();
         MemberList::new(me, claims.map(|(member, claim)| (member, claim.standing)))
     }
 }

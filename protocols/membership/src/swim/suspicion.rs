@@ -100,6 +100,11 @@ impl Suspicions {
         self.of.get(member)?.witnesses.last().copied()
     }
 
+    /// The deadline of the suspicion of `member`.
+    pub fn deadline(&self, member: NodeId) -> Option<Duration> {
+        Some(self.of.get(member)?.ends)
+    }
+
     /// The earliest deadline.
     pub fn next_end(&self) -> Option<Duration> {
         self.ends.first().map(|(end, _)| *end)

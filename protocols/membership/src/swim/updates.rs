@@ -8,16 +8,20 @@ use seedbed_services::host_map::HostMap;
 /// The members with a pending update, ordered by fewest transmissions (section 4.1), then newest.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct UpdateQueue {
+    #[serde(skip)]
     queue: VecSet<QueueEntry>,
-    places: HostMap<QueueEntry>,
+    entries: HostMap<QueueEntry>,
+    #[serde(skip)]
     added: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct QueueEntry {
-    told: u32,
+    times_sent: u32,
     /// Decreases with each update, so newer updates sort first.
+    #[serde(skip)]
     age: u32,
+    #[serde(skip)]
     member: NodeId,
 }
 
@@ -25,22 +29,22 @@ impl UpdateQueue {
     /// Queues an update about `member`, replacing any earlier one.
     pub fn add(&mut self, member: NodeId) {
         self.added += 1;
-        self.put(QueueEntry { told: 0, age: u32::MAX - self.added, member });
+        self.put(QueueEntry { times_sent: 0, age: u32::MAX - self.added, member });
     }
 
     pub fn keep_only(&mut self, member: NodeId) {
         self.queue.retain(|place| place.member == member);
-        self.places.retain(|other| other == member);
+        self.entries.retain(|other| other == member);
     }
 
     pub fn drop(&mut self, member: NodeId) {
-        if let Some(place) = self.places.remove(member) {
+        if let Some(place) = self.entries.remove(member) {
             self.queue.remove(&place);
         }
     }
 
     fn put(&mut self, place: QueueEntry) {
-        if let Some(before) = self.places.insert(place.member, place) {
+        if let Some(before) = self.entries.insert(place.member, place) {
             self.queue.remove(&before);
         }
         self.queue.insert(place);
@@ -55,15 +59,15 @@ impl UpdateQueue {
         if self.queue.is_empty() {
             return Vec::new();
         }
-        let places: Vec<QueueEntry> = self.queue.iter().take(most as usize).copied().collect();
-        for place in &places {
-            if u64::from(place.told) + 1 < times {
-                self.put(QueueEntry { told: place.told + 1, ..*place });
+        let entries: Vec<QueueEntry> = self.queue.iter().take(most as usize).copied().collect();
+        for place in &entries {
+            if u64::from(place.times_sent) + 1 < times {
+                self.put(QueueEntry { times_sent: place.times_sent + 1, ..*place });
             } else {
                 self.drop(place.member);
             }
         }
-        places.into_iter().map(|place| place.member).collect()
+        entries.into_iter().map(|place| place.member).collect()
     }
 }
 

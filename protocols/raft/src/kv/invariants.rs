@@ -33,6 +33,8 @@ struct Reference {
     session_timeout_ns: u64,
     /// The digest of the state after each entry, from index 0 on.
     states: Vec<u64>,
+    /// The request of each entry, from index 1 on, to describe a violation.
+    requests: Vec<Option<super::Request>>,
     /// The digest of the answer to each operation.
     answers: BTreeMap<OpId, u64>,
 }
@@ -42,7 +44,13 @@ impl Reference {
         let machine = Machine::default();
         let states = vec![codec::digest_of(&machine)];
         let session_timeout_ns = params.session_timeout.0;
-        Reference { machine, session_timeout_ns, states, answers: BTreeMap::new() }
+        Reference {
+            machine,
+            session_timeout_ns,
+            states,
+            requests: Vec::new(),
+            answers: BTreeMap::new(),
+        }
     }
 
     /// Applies the entries that `server` is the first to commit.
@@ -58,11 +66,51 @@ impl Reference {
             let id = request.as_ref().map(|request| request.id);
             self.machine.apply(index, request.as_ref(), self.session_timeout_ns);
             self.states.push(codec::digest_of(&self.machine));
+            self.requests.push(request);
             if let Some(id) = id
                 && let Some(answer) = self.machine.sessions().answer_to(id)
             {
                 self.answers.entry(id).or_insert_with(|| codec::digest_of(answer));
             }
+        }
+    }
+
+    /// Replays the log to describe how the state of `host` differs from its result.
+    #[cold]
+    fn mismatch(&self, host: NodeId, node: &Kv) -> Broken {
+        let found = node.machine();
+        let (index, mut expected) = (found.applied(), Machine::default());
+        let mut ids = Vec::new();
+        for (at, request) in (1..=index).zip(&self.requests) {
+            expected.apply(at, request.as_ref(), self.session_timeout_ns);
+            ids.extend(request.as_ref().map(|request| request.id));
+        }
+        let key = found.keys.iter().find_map(|(key, _)| {
+            let [has, wanted] = [found, &expected].map(|it| match it.keys.get(key) {
+                Some(held) => format!("{:?} (version {})", held.value, held.version),
+                None => "missing".to_owned(),
+            });
+            (has != wanted).then(|| format!(": {key} is {has} instead of {wanted}"))
+        });
+        let session = ids.iter().rev().find_map(|id| {
+            let [has, wanted] = [found, &expected].map(|it| {
+                it.sessions.answer_to(*id).map_or("missing".to_owned(), |it| format!("{it:?}"))
+            });
+            (has != wanted)
+                .then(|| format!(": the stored reply to {id} is {has} instead of {wanted}"))
+        });
+        let detail = key.or(session).unwrap_or_default();
+        let state = match node.raft().snapshot().index {
+            last if last >= index => format!("{host}, from its snapshot up to index {last},"),
+            _ => host.to_string(),
+        };
+        let message =
+            format!("the state of {state} differs from the result of the log up to index {index}");
+        let violation =
+            Broken::new(message + &detail).hosts(&[host]).item(format!("index {index}"));
+        match ids.split_last() {
+            Some((last, earlier)) if earlier.contains(last) => violation.item(last.to_string()),
+            _ => violation,
         }
     }
 
@@ -95,10 +143,7 @@ fn state_from_log(log: SharedReference) -> Box<dyn Invariant<Kv>> {
         let mut log = log.borrow_mut();
         log.catch_up(node);
         ensure(log.state_after(index) == Some(codec::digest_of(node.machine())), || {
-            let message = format!(
-                "the state of {host} differs from the result of the log up to index {index}"
-            );
-            Broken::new(message).item(format!("index {index}"))
+            log.mismatch(host, node)
         })
     })
 }
@@ -131,12 +176,14 @@ fn answer_truth(log: SharedReference) -> Box<dyn Invariant<Kv>> {
                 Some(truth) if *truth == codec::digest_of(answer) => Ok(()),
                 Some(_) => broken(
                     Broken::new(format!("{host} returned the wrong result for {id}"))
+                        .hosts(&[host])
                         .item(id.to_string()),
                 ),
                 // This may be the reply to a read.
                 None if *answer == KvRet::NoKey => Ok(()),
                 None => broken(
                     Broken::new(format!("{host} replied to {id} before it was committed"))
+                        .hosts(&[host])
                         .item(id.to_string()),
                 ),
             }

@@ -11,7 +11,7 @@ use seedbed_services::kv::{Keys, Sessions};
 use seedbed_services::{KvOp, KvRet};
 
 /// The number of applied entries between two scans for expired replies.
-const ENTRIES_UNTIL_EXPIRY: u64 = 64;
+pub(super) const ENTRIES_UNTIL_EXPIRY: u64 = 64;
 
 /// A client request, as stored in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,7 @@
 //! A server of the store: a Raft node, and the state machine that it feeds.
 
+use std::time::Duration;
+
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{
@@ -8,7 +10,7 @@ use seedbed_sim::{
 use serde::{Deserialize, Serialize};
 
 use super::bugs::{self, Bug};
-use super::machine::{Machine, Request};
+use super::machine::{ENTRIES_UNTIL_EXPIRY, Machine, Request};
 use super::params::{Params, ReadPath};
 use crate::planted;
 use crate::raft::{self, Raft};
@@ -150,9 +152,17 @@ impl Kv {
         });
         let timeout = self.params.session_timeout.0;
         planted!(self, ExpiryByOwnClock => let timeout = bugs::subtract_uptime(ctx, timeout));
+        if index.is_multiple_of(ENTRIES_UNTIL_EXPIRY) {
+            let idle = Duration::from_nanos(timeout);
+            ctx.note(|| format!("expires sessions older than {idle:.1?} at index {index}"));
+        }
         let is_new = self.machine.apply_with(index, request.as_ref(), timeout, self.params.bug);
-        if let Some(request) = request.filter(|_| is_new) {
-            ctx.deliver(Applied { index, op: Some(request.op) });
+        match request {
+            Some(Request { op, .. }) if is_new => ctx.deliver(Applied { index, op: Some(op) }),
+            Some(Request { id, .. }) => {
+                ctx.note(|| format!("detects a duplicate of {id} at index {index}"))
+            }
+            None => {}
         }
     }
 

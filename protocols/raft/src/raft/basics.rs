@@ -37,7 +37,7 @@ pub struct Raft {
     /// Persistent.
     pub(super) log: Log,
     /// The configurations in the log.
-    pub(super) roster: ConfigHistory,
+    pub(super) configs: ConfigHistory,
     /// The latest durable snapshot.
     #[serde(skip)]
     pub(super) snapshot: Snapshot,
@@ -83,7 +83,7 @@ pub struct Follower {
     /// The leader of this term, if known.
     pub leader: Option<NodeId>,
     /// The hosts that granted a pre-vote, while a pre-vote is in progress.
-    pub canvass: Option<VecSet<NodeId>>,
+    pub pre_votes: Option<VecSet<NodeId>>,
     /// The hosts that reported an active leader from which this host receives nothing.
     pub(super) told: VecSet<NodeId>,
     /// A snapshot that the leader is sending.
@@ -197,7 +197,7 @@ impl Node for Raft {
     fn stamp(&self) -> Option<u64> {
         let mut stamp = Digest::from_value(self.term);
         stamp.fold2(self.log.version(), self.log.last_index());
-        stamp.fold2(self.commit, self.roster.latest_index());
+        stamp.fold2(self.commit, self.configs.latest_index());
         stamp.fold2(self.snapshot.index, self.voted_for.map_or(0, |host| u64::from(host.number())));
         if let Role::Leader(leader) = &self.role {
             stamp.fold2(1, leader.persisted);
@@ -211,8 +211,8 @@ impl Node for Raft {
     /// File contents are unknown after a failed sync (Rebello et al., USENIX ATC 2020), so the host
     /// restarts and recovers from its disk.
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
-        ctx.note(|| format!("crashes: {error}"));
         planted!(self, SyncErrorRetried => return);
+        ctx.note(|| format!("crashes: {error}"));
         ctx.crash();
     }
 }
@@ -388,12 +388,12 @@ impl Raft {
     /// The current configuration: the latest one in the log.
     #[inline]
     pub fn members(&self) -> &Members {
-        self.roster.latest()
+        self.configs.latest()
     }
 
     /// All configurations in the retained log.
-    pub fn roster(&self) -> &ConfigHistory {
-        &self.roster
+    pub fn configs(&self) -> &ConfigHistory {
+        &self.configs
     }
 
     /// The latest durable snapshot. Its index is 0 if there is none.

@@ -87,7 +87,7 @@ enum Reader {
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct FollowerRead {
     id: OpId,
-    wish: ReadKind,
+    kind: ReadKind,
     serial: u64,
     /// The arrival time, on the monotonic clock.
     since: Duration,
@@ -107,8 +107,8 @@ impl Read {
 
 /// Reads at the leader.
 impl Raft {
-    pub(super) fn on_read_request(&mut self, ctx: &mut Ctx<'_>, id: OpId, wish: ReadKind) {
-        if !self.begin_read(ctx, Reader::Client(id, wish)) {
+    pub(super) fn on_read_request(&mut self, ctx: &mut Ctx<'_>, id: OpId, kind: ReadKind) {
+        if !self.begin_read(ctx, Reader::Client(id, kind)) {
             ctx.refuse(id, None);
         }
     }
@@ -170,7 +170,7 @@ impl Raft {
             None if host == me => leader.rounds.current(),
             None => 0,
         };
-        let round = self.roster.latest().quorum_value(answered);
+        let round = self.configs.latest().quorum_value(answered);
         if !leader.rounds.confirm(round) || leader.reads.is_empty() {
             return;
         }
@@ -184,7 +184,7 @@ impl Raft {
 
     fn answer_read(&mut self, ctx: &mut Ctx<'_>, reader: Reader, commit: Index) {
         match reader {
-            Reader::Client(id, wish) => self.answer_reader(ctx, id, wish),
+            Reader::Client(id, kind) => self.answer_reader(ctx, id, kind),
             Reader::Follower(host, serial) => {
                 let commit = Some(commit);
                 ctx.send(host, Message::ReadIndexReply { term: self.term, serial, commit });
@@ -203,8 +203,8 @@ impl Raft {
         LogRet::Log(all.map(|entry| entry.as_command().cloned()).collect())
     }
 
-    fn answer_reader(&self, ctx: &mut Ctx<'_>, id: OpId, wish: ReadKind) {
-        match wish {
+    fn answer_reader(&self, ctx: &mut Ctx<'_>, id: OpId, kind: ReadKind) {
+        match kind {
             ReadKind::Entries => ctx.reply(id, self.committed_log()),
             ReadKind::Barrier => ctx.reply(id, LogRet::Done),
         }
@@ -213,7 +213,7 @@ impl Raft {
 
 /// Reads at a follower.
 impl Raft {
-    pub(super) fn on_read_at_follower(&mut self, ctx: &mut Ctx<'_>, id: OpId, wish: ReadKind) {
+    pub(super) fn on_read_at_follower(&mut self, ctx: &mut Ctx<'_>, id: OpId, kind: ReadKind) {
         let Role::Follower(follower) = &mut self.role else { return };
         let Some(leader) = follower.leader else { return ctx.refuse(id, None) };
         if follower.reads.len() == READS_WAITING_MAX {
@@ -224,7 +224,7 @@ impl Raft {
         let (serial, now) = (self.serial, ctx.elapsed());
         follower.reads.push(FollowerRead {
             id,
-            wish,
+            kind,
             serial,
             since: now,
             asked_at: now,
@@ -289,7 +289,7 @@ impl Raft {
             .partition(|read| read.commit.is_some_and(|needed| needed <= commit));
         follower.reads = rest;
         for read in ready {
-            self.answer_reader(ctx, read.id, read.wish);
+            self.answer_reader(ctx, read.id, read.kind);
         }
     }
 }

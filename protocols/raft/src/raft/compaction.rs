@@ -123,13 +123,14 @@ impl Raft {
 
     fn take_snapshot(&mut self, ctx: &mut Ctx<'_>, index: Index, content: Content) {
         let term = self.log.term_at(index).unwrap_or_default();
-        let members = self.roster.at(index).clone();
+        let members = self.configs.at(index).clone();
         planted!(self, SnapshotWithLatestMembers => let members = self.members().clone());
         self.save_snapshot(ctx, Snapshot { index, term, members, content }, None);
     }
 
     fn save_snapshot(&mut self, ctx: &mut Ctx<'_>, snapshot: Snapshot, from: Option<NodeId>) {
         let (term, index) = (self.term, snapshot.index);
+        ctx.note(|| format!("starts to save a snapshot up to index {index}"));
         planted!(self, LogCutBeforeSnapshot => bugs::compact_early(self, ctx, index));
         let written = self.storage.write_snapshot(ctx.disk(), index, &snapshot.encode());
         self.check_write(ctx, written);
@@ -157,10 +158,11 @@ impl Raft {
         let has_last_entry = self.log.term_at(index) == Some(term);
         planted!(self, InstallErasesSuffix if from.is_some() => let has_last_entry = false);
         if !has_last_entry {
+            ctx.note(|| format!("discards its log, which ends at index {}", self.log.last_index()));
             let cleared = self.storage.clear_log(ctx.disk());
             self.check_write(ctx, cleared);
             self.log.restart(index, term);
-            self.roster = ConfigHistory::new(index, snapshot.members.clone());
+            self.configs = ConfigHistory::new(index, snapshot.members.clone());
         }
         let kept = self.storage.keep_snapshot(ctx.disk(), index);
         self.check_write(ctx, kept);
@@ -185,7 +187,7 @@ impl Raft {
         let compacted = self.storage.compact(ctx.disk(), index);
         if let Ok(base) = compacted {
             self.log.compact(base);
-            self.roster.compact(base);
+            self.configs.compact(base);
         }
         self.check_write(ctx, compacted.map(drop));
     }

@@ -32,9 +32,9 @@ impl Raft {
     /// host whose removal is uncommitted may, although its own vote does not count: it might be the
     /// only host with the removal entry (thesis, section 4.2.2 and figure 4.6).
     pub(super) fn may_campaign(&self, me: NodeId) -> bool {
-        let is_settled = self.roster.latest_index() <= self.commit;
+        let is_settled = self.configs.latest_index() <= self.commit;
         planted!(self, RemovedTooEarly => let is_settled = true);
-        self.members().is_voter(me) || (!is_settled && self.roster.at(self.commit).is_voter(me))
+        self.members().is_voter(me) || (!is_settled && self.configs.at(self.commit).is_voter(me))
     }
 
     pub(super) fn on_election_timer(&mut self, ctx: &mut Ctx<'_>) {
@@ -73,7 +73,7 @@ impl Raft {
             Message::PreVote { term, last_index, last_term, appeals }
         });
         if let Role::Follower(follower) = &mut self.role {
-            follower.canvass = Some(VecSet::new());
+            follower.pre_votes = Some(VecSet::new());
         }
         let me = ctx.me();
         self.on_pre_vote_reply(ctx, me, true);
@@ -81,9 +81,9 @@ impl Raft {
 
     pub(super) fn on_pre_vote_reply(&mut self, ctx: &mut Ctx<'_>, from: NodeId, granted: bool) {
         let Role::Follower(follower) = &mut self.role else { return };
-        let Some(canvass) = follower.canvass.as_mut().filter(|_| granted) else { return };
-        canvass.insert(from);
-        if self.roster.latest().is_quorum(|host| canvass.contains(&host)) {
+        let Some(pre_votes) = follower.pre_votes.as_mut().filter(|_| granted) else { return };
+        pre_votes.insert(from);
+        if self.configs.latest().is_quorum(|host| pre_votes.contains(&host)) {
             self.become_candidate(ctx, false);
         }
     }
@@ -118,7 +118,7 @@ impl Raft {
         }
         candidate.votes.insert(from);
         candidate.replies += 1;
-        let won = self.roster.latest().is_quorum(|host| candidate.votes.contains(&host));
+        let won = self.configs.latest().is_quorum(|host| candidate.votes.contains(&host));
         planted!(self, VoteReplyCountedTwice => let won = won || bugs::wins_by_reply_count(self));
         planted!(self, JointDecidedByUnion => let won = won || bugs::wins_by_union(self));
         if won {

@@ -222,7 +222,7 @@ impl Raft {
 
     /// Before stepping down, the leader sends TimeoutNow to its most up-to-date voter.
     pub(super) fn hand_over_to_best_voter(&mut self, ctx: &mut Ctx<'_>) {
-        let members = self.roster.latest();
+        let members = self.configs.latest();
         let Some(leader) = self.as_leader() else { return };
         let voters = leader.progress.iter().filter(|progress| members.is_voter(progress.host));
         if let Some(best) = voters.max_by_key(|progress| progress.matched) {

@@ -91,12 +91,12 @@ impl fmt::Display for Members {
         let names = |hosts: &[NodeId]| {
             hosts.iter().map(|host| host.to_string()).collect::<Vec<_>>().join(" ")
         };
-        write!(f, "{}", names(&self.voters))?;
+        write!(f, "{{{}}}", names(&self.voters))?;
         if self.is_joint() {
-            write!(f, " from {}", names(&self.outgoing))?;
+            write!(f, " joint with {{{}}}", names(&self.outgoing))?;
         }
         if !self.learners.is_empty() {
-            write!(f, " with learners {}", names(&self.learners))?;
+            write!(f, " plus learners {{{}}}", names(&self.learners))?;
         }
         Ok(())
     }
@@ -218,21 +218,23 @@ impl Raft {
     /// Takes the next step of a change if that is safe. Called when the commit index or a match
     /// index advances.
     pub(super) fn advance_change(&mut self, ctx: &mut Ctx<'_>) {
-        let members = self.roster.latest();
+        let members = self.configs.latest();
         let is_settled = !members.is_joint() && members.is_voter(ctx.me());
         if is_settled && self.as_leader().is_none_or(|leader| leader.change.is_none()) {
             return;
         }
         let committed_in_term = self.log.term_at(self.commit) == Some(self.term);
         planted!(self, ChangeBeforeOwnCommit => let committed_in_term = true);
-        let change_pending = self.roster.latest_index() > self.commit;
+        let change_pending = self.configs.latest_index() > self.commit;
         planted!(self, ChangesOverlap => let change_pending = false);
         if !committed_in_term || change_pending {
             return;
         }
         match self.next_members() {
             Some(next) => {
-                ctx.note(|| format!("changes the members to {next}"));
+                ctx.note(|| {
+                    format!("changes the members to {next} at index {}", self.log.last_index() + 1)
+                });
                 let index = self.append_entry(ctx, Payload::Members(next));
                 self.track_members(ctx, index);
                 self.replicate_and_persist(ctx);
@@ -244,7 +246,7 @@ impl Raft {
     /// The next configuration toward the target. `None` if the target is reached, or if a new host
     /// must catch up first.
     fn next_members(&self) -> Option<Members> {
-        let now = self.roster.latest();
+        let now = self.configs.latest();
         // Any leader must complete a joint configuration, even one that it inherited.
         if now.is_joint() {
             return Some(Members { outgoing: Vec::new(), ..now.clone() });
@@ -277,7 +279,7 @@ impl Raft {
 
     /// Completes the change if its target is reached.
     fn end_change(&mut self, ctx: &mut Ctx<'_>) {
-        let members = self.roster.latest().clone();
+        let members = self.configs.latest().clone();
         let is_reached = |change: &mut Change| change.target == members;
         if let Some(change) = self.leader_mut().change.take_if(is_reached) {
             ctx.reached(metrics::MEMBERS_CHANGED);
@@ -296,7 +298,7 @@ impl Raft {
     /// Tracks the progress of exactly the current members. New members start at index `next`.
     pub(super) fn track_members(&mut self, ctx: &mut Ctx<'_>, next: Index) {
         let me = ctx.me();
-        let hosts = self.roster.latest().hosts();
+        let hosts = self.configs.latest().hosts();
         let Role::Leader(leader) = &mut self.role else { return };
         let mut known = std::mem::take(&mut leader.progress);
         for host in hosts.into_iter().filter(|host| *host != me) {
@@ -394,19 +396,19 @@ mod tests {
     #[test]
     fn the_latest_configuration_in_the_log_counts() {
         let [first, second, third] = [[1, 2], [2, 3], [3, 4]].map(|it| members(&it, &[], &[]));
-        let mut roster = ConfigHistory::new(0, first.clone());
-        roster.append(4, second.clone());
-        roster.append(9, third.clone());
-        assert_eq!((roster.latest(), roster.latest_index()), (&third, 9));
-        assert_eq!([0, 3, 4, 8, 9, 20].map(|index| roster.at(index).clone()), {
+        let mut configs = ConfigHistory::new(0, first.clone());
+        configs.append(4, second.clone());
+        configs.append(9, third.clone());
+        assert_eq!((configs.latest(), configs.latest_index()), (&third, 9));
+        assert_eq!([0, 3, 4, 8, 9, 20].map(|index| configs.at(index).clone()), {
             let [one, two, three] = [&first, &second, &third].map(Clone::clone);
             [one.clone(), one, two.clone(), two, three.clone(), three]
         });
-        roster.truncate_from(9);
-        assert_eq!((roster.latest(), roster.latest_index()), (&second, 4));
-        roster.compact(6);
-        roster.truncate_from(7);
-        assert_eq!((roster.latest(), roster.latest_index()), (&second, 4));
+        configs.truncate_from(9);
+        assert_eq!((configs.latest(), configs.latest_index()), (&second, 4));
+        configs.compact(6);
+        configs.truncate_from(7);
+        assert_eq!((configs.latest(), configs.latest_index()), (&second, 4));
     }
 
     /// Thesis, section 4.1: any majority of the old cluster overlaps with any majority of the new

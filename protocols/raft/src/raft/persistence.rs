@@ -43,7 +43,7 @@ impl Raft {
         self.write_entries(ctx, &entries);
         for entry in entries {
             if let Payload::Members(members) = &entry.payload {
-                self.roster.append(self.log.last_index() + 1, members.clone());
+                self.configs.append(self.log.last_index() + 1, members.clone());
             }
             self.log.append(entry);
         }
@@ -63,12 +63,13 @@ impl Raft {
         let written = self.storage.truncate_from(ctx.disk(), index);
         self.check_write(ctx, written);
         planted!(self, RemovedMembersStay => return);
-        self.roster.truncate_from(index);
+        self.configs.truncate_from(index);
     }
 
     /// Crashes the host if a write failed. A supervisor restarts it.
     pub(super) fn check_write(&mut self, ctx: &mut Ctx<'_>, result: DiskResult) {
-        if result.is_err() {
+        if let Err(error) = result {
+            ctx.note(|| format!("fails to write: {error}"));
             self.failed = true;
             planted!(self, FailedWriteTakenBack if self.is_leader() => return);
             ctx.crash();
@@ -136,7 +137,7 @@ impl Raft {
             term: found.term,
             voted_for: found.voted_for,
             log: Log::new(ctx.incarnation(), found.base, found.entries),
-            roster: ConfigHistory::new(found.base.0, members),
+            configs: ConfigHistory::new(found.base.0, members),
             commit: snapshot.index,
             delivered: 0,
             snapshot,
@@ -150,6 +151,9 @@ impl Raft {
             stalled: false,
         };
         node.find_members();
+        if restarted && !failed {
+            ctx.note(|| format!("recovers its log up to index {}", node.log.last_index()));
+        }
         // A leader's lease may rely on a heartbeat that this host acknowledged before the crash.
         node.heard_at = (restarted && params.reads == Reads::Lease).then(|| ctx.elapsed());
         planted!(node, LeaseForgottenByRestart => node.heard_at = None);
@@ -162,7 +166,7 @@ impl Raft {
     fn find_members(&mut self) {
         for (index, entry) in (self.log.base() + 1..).zip(self.log.entries()) {
             if let Payload::Members(members) = &entry.payload {
-                self.roster.append(index, members.clone());
+                self.configs.append(index, members.clone());
             }
         }
     }

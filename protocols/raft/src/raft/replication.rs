@@ -104,7 +104,7 @@ impl Raft {
         match &mut self.role {
             Role::Follower(follower) => {
                 follower.leader = Some(leader);
-                follower.canvass = None;
+                follower.pre_votes = None;
                 follower.told.clear();
             }
             // Section 5.2: a candidate recognizes the leader of its own term.
@@ -154,7 +154,7 @@ impl Raft {
         if first <= self.log.last_index() {
             planted!(self, ConflictKeepsTail => return bugs::overwrite(self, ctx, first, &new));
             ctx.reached(metrics::UNCOMMITTED_ENTRY_TRUNCATED);
-            ctx.note(|| format!("truncates conflicting entries from index {first}"));
+            ctx.note(|| format!("truncates its log from index {first}"));
             self.truncate_log(ctx, first);
         }
         self.append_entries(ctx, new);
@@ -244,7 +244,7 @@ impl Raft {
 
     /// The highest index up to which a majority has the leader's log on disk.
     fn quorum_index(&mut self, me: NodeId) -> Index {
-        let members = self.roster.latest();
+        let members = self.configs.latest();
         let Some(leader) = self.as_leader() else { return 0 };
         let held = |host: NodeId| match leader.progress_of(host) {
             Some(progress) => progress.matched,

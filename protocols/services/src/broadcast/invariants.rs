@@ -24,7 +24,7 @@ pub fn delivered_once<N: Node<Service = Broadcast>>() -> Box<dyn Invariant<N>> {
             Observation::Delivered { host, item } => {
                 ensure(values.entry(*item).or_default().insert(host), || {
                     let message = format!("{host} delivered value {item} twice");
-                    Broken::new(message).item(item.to_string())
+                    Broken::new(message).hosts(&[host]).item(item.to_string())
                 })
             }
             _ => Ok(()),

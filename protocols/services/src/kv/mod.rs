@@ -86,12 +86,22 @@ pub enum KvRet {
 }
 
 /// The item that a store delivers after it applies an operation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, PartialEq, Eq, Serialize)]
 pub struct Applied {
     /// The position of the operation in the total order, from 1. There may be gaps.
     pub index: u64,
     /// The operation, or `None` if the store installed a snapshot up to `index`.
     pub op: Option<KvOp>,
+}
+
+/// The format in traces: `Delete("x") as applied at index 3`.
+impl fmt::Debug for Applied {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.op {
+            Some(op) => write!(f, "{op:?} as applied at index {}", self.index),
+            None => write!(f, "a snapshot as applied up to index {}", self.index),
+        }
+    }
 }
 
 impl KvOp {

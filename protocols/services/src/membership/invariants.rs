@@ -48,8 +48,8 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                     let may_return = tombstone.is_forgotten && world.node(member).is_some();
                     ensure(version > tombstone.version || may_return, || {
                         let message = format!(
-                            "{host} changed {member} from dead to alive without a newer version \
-                             from {member}"
+                            "{host} changed {member} from dead to {standing} without a newer \
+                             version from {member}"
                         );
                         Broken::new(message).hosts(&[host, member])
                     })?;

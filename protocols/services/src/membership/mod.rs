@@ -97,7 +97,7 @@ impl MemberList {
 }
 
 /// A change in a host's view of one member. Membership protocols deliver these.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct MemberUpdate {
     /// The member concerned.
     pub member: NodeId,
@@ -105,6 +105,13 @@ pub struct MemberUpdate {
     pub standing: MemberStatus,
     /// The member's own counter on which this update is based. A higher version is newer.
     pub version: u64,
+}
+
+/// The format in traces: `n2 as dead (version 3)`.
+impl fmt::Debug for MemberUpdate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} as {} (version {})", self.member, self.standing, self.version)
+    }
 }
 
 /// The status of a member, as seen by one host.

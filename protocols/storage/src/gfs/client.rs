@@ -29,7 +29,7 @@ pub(super) struct Client {
     #[serde(skip)]
     params: Params,
     masters: Vec<NodeId>,
-    errands: VecMap<u64, Operation>,
+    operations: VecMap<u64, Operation>,
     made: u64,
     /// Cached chunk locations with their arrival times, by file and chunk index.
     #[serde(skip)]
@@ -80,8 +80,8 @@ impl Client {
     /// across restarts.
     pub(super) fn new(params: &Params, masters: Vec<NodeId>, incarnation: u32) -> Client {
         let made = u64::from(incarnation) << 32;
-        let (params, errands, places) = (params.clone(), VecMap::new(), VecMap::new());
-        Client { params, masters, errands, made, places }
+        let (params, operations, places) = (params.clone(), VecMap::new(), VecMap::new());
+        Client { params, masters, operations, made, places }
     }
 
     pub(super) fn begin(&mut self, ctx: &mut Ctx<'_>, id: OpId, op: FileOp) {
@@ -106,17 +106,17 @@ impl Client {
             index: None,
             avoid: None,
         };
-        self.errands.insert(self.made, operation);
+        self.operations.insert(self.made, operation);
         self.advance(ctx, self.made);
     }
 
     /// Starts the next step of an operation.
     fn advance(&mut self, ctx: &mut Ctx<'_>, number: u64) {
-        let Some(operation) = self.errands.get_mut(&number) else { return };
+        let Some(operation) = self.operations.get_mut(&number) else { return };
         operation.step += 1;
         operation.repeats = 0;
         let call = CallId { host: ctx.me(), number, step: operation.step };
-        ctx.set_timer(GfsTimer::Errand(number), self.params.retry.duration());
+        ctx.set_timer(GfsTimer::Operation(number), self.params.retry.duration());
         let size = self.params.chunk.0;
         let question = match &operation.op {
             FileOp::Read(name, offset, _) => {
@@ -155,7 +155,7 @@ impl Client {
 
     /// Handles a timeout: resends the step a few times, then starts over.
     pub(super) fn on_timer(&mut self, ctx: &mut Ctx<'_>, number: u64) {
-        let Some(operation) = self.errands.get_mut(&number) else { return };
+        let Some(operation) = self.operations.get_mut(&number) else { return };
         operation.repeats += 1;
         if operation.repeats > REPEATS {
             return self.retry(ctx, number);
@@ -177,11 +177,11 @@ impl Client {
             }
             OperationStage::Asks | OperationStage::Reads { .. } => return self.retry(ctx, number),
         }
-        ctx.set_timer(GfsTimer::Errand(number), self.params.retry.duration());
+        ctx.set_timer(GfsTimer::Operation(number), self.params.retry.duration());
     }
 
     fn retry(&mut self, ctx: &mut Ctx<'_>, number: u64) {
-        let Some(operation) = self.errands.get_mut(&number) else { return };
+        let Some(operation) = self.operations.get_mut(&number) else { return };
         operation.tries += 1;
         match std::mem::replace(&mut operation.stage, OperationStage::Asks) {
             OperationStage::Asks => {}
@@ -197,14 +197,14 @@ impl Client {
     }
 
     fn end(&mut self, ctx: &mut Ctx<'_>, number: u64, ret: FileRet) {
-        if let Some(operation) = self.errands.remove(&number) {
-            ctx.cancel_timer(GfsTimer::Errand(number));
+        if let Some(operation) = self.operations.remove(&number) {
+            ctx.cancel_timer(GfsTimer::Operation(number));
             ctx.reply(operation.id, ret);
         }
     }
 
     pub(super) fn on_told(&mut self, ctx: &mut Ctx<'_>, call: CallId, reply: Reply) {
-        let Some(operation) = awaited(&mut self.errands, call)
+        let Some(operation) = awaited(&mut self.operations, call)
             .filter(|operation| operation.stage == OperationStage::Asks)
         else {
             return;
@@ -264,7 +264,7 @@ impl Operation {
 /// Reading.
 impl Client {
     fn read(&mut self, ctx: &mut Ctx<'_>, number: u64, place: ChunkLocation, fresh: bool) {
-        let Some(operation) = self.errands.get_mut(&number) else { return };
+        let Some(operation) = self.operations.get_mut(&number) else { return };
         let size = self.params.chunk.0;
         let range = match &operation.op {
             FileOp::Read(_, offset, len) => {
@@ -290,7 +290,7 @@ impl Client {
     ) {
         // A busy disk may reply after the client has retried. If late replies were dropped, each
         // retry would lengthen the disk's queue and none would succeed.
-        let Some(operation) = self.errands.get_mut(&call.number) else { return };
+        let Some(operation) = self.operations.get_mut(&call.number) else { return };
         let is_awaited = match found {
             Some(_) => (operation.part_since..=operation.step).contains(&call.step),
             None => operation.step == call.step,
@@ -344,7 +344,7 @@ impl Client {
     /// Sends the data to the nearest replica, which forwards it along a chain. Each host thus sends
     /// the data only once (section 3.2).
     fn push(&mut self, ctx: &mut Ctx<'_>, number: u64, place: ChunkLocation) {
-        let Some(operation) = self.errands.get_mut(&number) else { return };
+        let Some(operation) = self.operations.get_mut(&number) else { return };
         let pieces = operation.pieces(&self.params);
         let call = CallId { host: ctx.me(), number, step: operation.step };
         let mut chain = place.holders.clone();
@@ -361,7 +361,7 @@ impl Client {
 
     /// Sends the mutation to the primary once all replicas have the data.
     pub(super) fn on_pushed(&mut self, ctx: &mut Ctx<'_>, from: NodeId, call: CallId) {
-        let Some(operation) = awaited(&mut self.errands, call) else { return };
+        let Some(operation) = awaited(&mut self.operations, call) else { return };
         let OperationStage::Pushes { place, missing } = &mut operation.stage else { return };
         missing.remove(&from);
         if !missing.is_empty() {
@@ -374,7 +374,7 @@ impl Client {
     }
 
     pub(super) fn on_changed(&mut self, ctx: &mut Ctx<'_>, call: CallId, outcome: Outcome) {
-        let Some(operation) = awaited(&mut self.errands, call) else { return };
+        let Some(operation) = awaited(&mut self.operations, call) else { return };
         let OperationStage::Changes { place } = &operation.stage else { return };
         let (size, index) = (self.params.chunk.0, place.index);
         match (outcome, &operation.op) {
@@ -403,8 +403,8 @@ impl Client {
 }
 
 /// The operation that awaits this reply, or `None` if the reply is stale.
-fn awaited(errands: &mut VecMap<u64, Operation>, call: CallId) -> Option<&mut Operation> {
-    errands.get_mut(&call.number).filter(|operation| operation.step == call.step)
+fn awaited(operations: &mut VecMap<u64, Operation>, call: CallId) -> Option<&mut Operation> {
+    operations.get_mut(&call.number).filter(|operation| operation.step == call.step)
 }
 
 /// Prefers this host, then a host in the same zone. A hash breaks ties, so each client keeps using

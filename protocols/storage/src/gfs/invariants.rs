@@ -114,6 +114,7 @@ impl Records {
                             "the record at offset {offset} of chunk {chunk} was acknowledged, but \
                          {host} does not have it"
                         ))
+                        .hosts(&[primary, host])
                         .item(format!("chunk {chunk}")),
                     );
                 }
@@ -148,11 +149,13 @@ impl Records {
                     has(world, **host, place.chunk, *offset, record) == Some(false)
                 };
                 if let Some(host) = place.holders.iter().find(lacks) {
-                    return broken(Broken::new(format!(
-                        "the master lists {host} for chunk {}, but that replica lacks the record \
-                         at offset {offset}",
-                        place.chunk
-                    )).item(format!("chunk {}", place.chunk)));
+                    let chunk = place.chunk;
+                    let message = format!(
+                        "the master lists {host} for chunk {chunk}, but that replica lacks the \
+                         record at offset {offset}"
+                    );
+                    let violation = Broken::new(message).hosts(&[from, *host]);
+                    return broken(violation.item(format!("chunk {chunk}")));
                 }
             }
             _ => {}
@@ -175,7 +178,7 @@ fn one_primary() -> Box<dyn Invariant<Gfs>> {
                 let message = format!(
                     "{from} accepted a lease on chunk {chunk} while {host} still holds one"
                 );
-                Broken::new(message).item(format!("chunk {chunk}"))
+                Broken::new(message).hosts(&[from, host]).item(format!("chunk {chunk}"))
             })?;
         }
         Ok(())
@@ -214,7 +217,7 @@ fn names_durable() -> Box<dyn Invariant<Gfs>> {
         let is_left = |name: &String| durable.file(name).is_some() && now.file(name).is_none();
         ensure(!there.is_some_and(is_missing) && !gone.is_some_and(is_left), || {
             let message = format!("`{op}` was acknowledged, but is not durable on {from}");
-            Broken::new(message).item(op.to_string())
+            Broken::new(message).hosts(&[from]).item(op.to_string())
         })
     })
 }
@@ -274,7 +277,9 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
                 }
                 Observation::Handled { host, .. } if !told.is_empty() => {
                     let chunks = told.remove(&host).unwrap_or_default();
-                    let Some(master) = world.nodes().find_map(|(_, node)| node.master()) else {
+                    let mut nodes = world.nodes();
+                    let Some((owner, master)) = nodes.find_map(|it| Some((it.0, it.1.master()?)))
+                    else {
                         return Ok(());
                     };
                     for (chunk, version) in chunks {
@@ -290,7 +295,9 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
                             let message = format!(
                                 "{host} has deleted the last good replica of chunk {chunk}"
                             );
-                            Broken::new(message).item(format!("chunk {chunk}"))
+                            Broken::new(message)
+                                .hosts(&[host, owner])
+                                .item(format!("chunk {chunk}"))
                         })?;
                     }
                 }

@@ -54,7 +54,7 @@ impl Piece {
 }
 
 /// A GFS message. The `u64` after a chunk id is the chunk's version, unless stated otherwise.
-#[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
+#[derive(Clone, Serialize, Deserialize, seedbed_sim::Message)]
 #[message(size = GfsMessage::wire_size)]
 pub enum GfsMessage {
     /// A client's request to the master.
@@ -113,6 +113,65 @@ pub enum GfsMessage {
     Followed(u64),
 }
 
+/// The format in traces: `Revoke(chunk 3, version 7)`.
+impl fmt::Debug for GfsMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ask(call, request) => write!(f, "Ask({call:?}, {request:?})"),
+            Self::Told(call, reply) => write!(f, "Told({call:?}, {reply:?})"),
+            Self::Read(call, chunk, version, range) => {
+                write!(f, "Read({call:?}, chunk {chunk}, version {version}, bytes {range:?})")
+            }
+            Self::Found(call, found) => write!(f, "Found({call:?}, {found:?})"),
+            Self::Push(call, piece, rest) => write!(f, "Push({call:?}, {piece:?}, on to {rest:?})"),
+            Self::Pushed(call) => write!(f, "Pushed({call:?})"),
+            Self::Change(call, chunk, version, at) => {
+                write!(f, "Change({call:?}, chunk {chunk}, version {version}, offset {at:?})")
+            }
+            Self::Changed(call, outcome) => write!(f, "Changed({call:?}, {outcome:?})"),
+            Self::Apply(mutation) => write!(f, "Apply({mutation:?})"),
+            Self::Applied(call, ok) => write!(f, "Applied({call:?}, ok: {ok})"),
+            Self::Durable(call) => write!(f, "Durable({call:?})"),
+            Self::Prepare(chunk, version, origin) => {
+                write!(f, "Prepare(chunk {chunk}, version {version}, origin {origin:?})")
+            }
+            Self::Prepared(chunk, version, ok, at) => {
+                write!(f, "Prepared(chunk {chunk}, version {version}, ok: {ok}, at {at:?})")
+            }
+            Self::Grant(chunk, version, at, others) => {
+                write!(f, "Grant(chunk {chunk}, version {version}, at {at:?}, with {others:?})")
+            }
+            Self::Granted(chunk, version) => write!(f, "Granted(chunk {chunk}, version {version})"),
+            Self::Revoke(chunk, version) => write!(f, "Revoke(chunk {chunk}, version {version})"),
+            Self::Revoked(chunk, version) => write!(f, "Revoked(chunk {chunk}, version {version})"),
+            Self::Beat(beat) => write!(f, "Beat({beat:?})"),
+            Self::Extended(leases, at) => write!(f, "Extended({leases:?}, at {at:?})"),
+            Self::Clone(chunk, version, source) => {
+                write!(f, "Clone(chunk {chunk}, version {version}, from {source})")
+            }
+            Self::Copy(chunk, version, at) => {
+                write!(f, "Copy(chunk {chunk}, version {version}, offset {at})")
+            }
+            Self::Copied(chunk, at, found) => {
+                write!(f, "Copied(chunk {chunk}, offset {at}, {found:?})")
+            }
+            Self::Cloned(chunk, version, ok) => {
+                write!(f, "Cloned(chunk {chunk}, version {version}, ok: {ok})")
+            }
+            Self::Log(first, update) => write!(f, "Log(from {first}, {update:?})"),
+            Self::Followed(count) => write!(f, "Followed({count})"),
+            Self::TellAll => f.write_str("TellAll"),
+            Self::Discard(list) => {
+                let mut tuple = f.debug_tuple("Discard");
+                for (chunk, version) in list {
+                    tuple.field(&format_args!("chunk {chunk} up to version {version}"));
+                }
+                tuple.finish()
+            }
+        }
+    }
+}
+
 impl GfsMessage {
     /// The encoded size, plus the size of any blank content.
     fn wire_size(&self) -> u64 {
@@ -161,7 +220,7 @@ pub enum Reply {
 }
 
 /// A chunk's identity and replicas.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkLocation {
     pub(super) chunk: ChunkId,
     pub(super) version: u64,
@@ -170,6 +229,13 @@ pub struct ChunkLocation {
     pub(super) count: u32,
     /// The chunkservers with a replica. The primary, if any, comes first.
     pub(super) holders: Vec<NodeId>,
+}
+
+impl fmt::Debug for ChunkLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ChunkLocation { chunk, version, index, count, holders } = self;
+        write!(f, "chunk {chunk} on {holders:?}, version {version}, index {index} of {count}")
+    }
 }
 
 /// The result of a mutation.

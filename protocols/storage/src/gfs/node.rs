@@ -37,7 +37,7 @@ pub enum GfsTimer {
     /// Send a heartbeat (chunkserver) or run maintenance (master).
     Beat,
     /// The current step of this client operation timed out.
-    Errand(u64),
+    Operation(u64),
     /// Resend or fail pending mutations.
     Changes,
     /// Request the next piece of a clone.
@@ -111,7 +111,7 @@ impl Node for Gfs {
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: GfsTimer) {
         match (timer, &mut self.role) {
-            (GfsTimer::Errand(number), _) => self.client.on_timer(ctx, number),
+            (GfsTimer::Operation(number), _) => self.client.on_timer(ctx, number),
             (GfsTimer::Beat, Role::Master(it)) => {
                 if let Err(error) = it.run_maintenance(ctx, self.master) {
                     fail(ctx, &error);

@@ -426,7 +426,7 @@ fn the_late_answer_to_a_repeated_read_counts() {
         *call
     };
     let first = read(&mut desk, &asked);
-    let asked_again = sent(desk.timer(GfsTimer::Errand(first.number)));
+    let asked_again = sent(desk.timer(GfsTimer::Operation(first.number)));
     read(&mut desk, &asked_again);
     let content: Content = b"abc".to_vec().into();
     let effects = desk.message(A, GfsMessage::Found(first, Some((content, 3))));

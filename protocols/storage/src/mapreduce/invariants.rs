@@ -3,7 +3,7 @@
 //! They check files and delivered events, not the coordinator's record of progress.
 
 use seedbed_sim::{
-    Answer, Broken, Invariant, Observation, OpId, VecMap, View, Watch, ensure, invariant,
+    Answer, Broken, Invariant, NodeId, Observation, OpId, VecMap, View, Watch, ensure, invariant,
 };
 
 use super::compute::{self, Computation};
@@ -23,15 +23,16 @@ pub(super) fn all<F: FileSystem, J: JobSet>() -> Vec<Boxed<F, J>> {
 
 /// Checks that at most one attempt of each reduce task commits.
 fn commit_once<F: FileSystem, J: JobSet>() -> Boxed<F, J> {
-    let mut committed: VecMap<Task, AttemptId> = VecMap::new();
+    let mut committed: VecMap<Task, (AttemptId, NodeId)> = VecMap::new();
     let about = "at most one attempt of each reduce task commits";
     invariant::<MapReduce<F, J>>("commit-once", about, Watch::DELIVERED, move |seen, _| {
-        let Observation::Delivered { item: &JobEvent::Committed(task, run), .. } = *seen else {
+        let Observation::Delivered { host, item: &JobEvent::Committed(task, run) } = *seen else {
             return Ok(());
         };
-        ensure(*committed.entry(task).or_insert(run) == run, || {
-            let message = format!("{task} was committed by two different attempts");
-            Broken::new(message).item(task.to_string())
+        let (first, other) = *committed.entry(task).or_insert((run, host));
+        ensure(first == run, || {
+            let message = format!("{task} was committed twice: by {first:?} and by {run:?}");
+            Broken::new(message).hosts(&[host, other]).item(task.to_string())
         })
     })
 }
@@ -86,7 +87,7 @@ fn outputs<F: FileSystem, J: JobSet>(whole: OutputCheck) -> Boxed<F, J> {
                 }
             }
             for (id, expected) in &expected {
-                for (name, content) in expected {
+                for (part, (name, content)) in expected.iter().enumerate() {
                     match files.get(name) {
                         Some(found) if whole == OutputCheck::Each => {
                             ensure(found == content, || {
@@ -95,12 +96,12 @@ fn outputs<F: FileSystem, J: JobSet>(whole: OutputCheck) -> Boxed<F, J> {
                                     "`{name}` differs from a sequential run (size \
                                  {found} B, expected {wanted} B)"
                                 );
-                                Broken::new(message).item(name.to_string())
+                                Broken::new(message).item(format!("reduce {part}"))
                             })?
                         }
                         None if whole == OutputCheck::All => ensure(!over.contains(id), || {
                             let message = format!("the job has finished, but `{name}` is missing");
-                            Broken::new(message).item(name.to_string())
+                            Broken::new(message).item(format!("reduce {part}"))
                         })?,
                         Some(_) | None => {}
                     }

@@ -5,7 +5,7 @@ use seedbed_sim::{NodeId, Observation, VecMap, VecSet, View, Watch};
 use super::jobs::JobSet;
 use super::node::MapReduce;
 use seedbed_services::files::FileSystem;
-use seedbed_services::jobs::{JobEvent, TaskKind};
+use seedbed_services::jobs::{AttemptId, JobEvent, TaskKind};
 use seedbed_services::measure::{Measure, Totals};
 
 pub(super) fn all<F: FileSystem, J: JobSet>() -> Vec<Box<dyn Measure<MapReduce<F, J>>>> {
@@ -36,7 +36,7 @@ enum TaskMetric {
 struct TaskMeasure {
     metric: TaskMetric,
     /// The running attempts and their workers.
-    under_way: VecMap<u64, (TaskKind, NodeId)>,
+    under_way: VecMap<AttemptId, (TaskKind, NodeId)>,
     begun: u64,
     most: usize,
     workers: VecSet<NodeId>,

@@ -5,13 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use super::compute::Split;
 use seedbed_services::Content;
+pub(super) use seedbed_services::jobs::AttemptId;
 use seedbed_services::jobs::{JobSpec, Task};
 
 /// The prefix of the embedded file system's paths and message kinds.
 pub(super) const FILES: &str = "files";
-
-/// The unique id of a task attempt: the coordinator's incarnation and a counter.
-pub(super) type AttemptId = u64;
 
 /// A MapReduce message. `M` is the file system's message type.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]

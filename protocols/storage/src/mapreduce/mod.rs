@@ -103,7 +103,7 @@ fn final_name(spec: &JobSpec, number: u32) -> String {
 
 /// The path to which a reduce attempt writes.
 fn temporary_name(task: Task, run: AttemptId) -> String {
-    format!("{}{}-{run}", temporary_folder(task.job), task.number)
+    format!("{}{}-{}", temporary_folder(task.job), task.number, run.0)
 }
 
 fn temporary_folder(job: u32) -> String {

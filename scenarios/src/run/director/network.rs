@@ -121,7 +121,13 @@ impl Resolver<'_> {
             format::MessageAction::Delay(by) => seedbed_sim::MessageAction::Delay(by.0),
         };
         let MessageFault { nth, kind: name, .. } = message;
-        let text = format!("message {nth} of kind {name} from {} to {}", list(&from), list(&to));
+        let effect = match message.action {
+            format::MessageAction::Lose => "loss".to_owned(),
+            format::MessageAction::Duplicate => "duplication".to_owned(),
+            format::MessageAction::Delay(by) => format!("delay by {by}"),
+        };
+        let text =
+            format!("{effect} of `{name}` message {nth} from {} to {}", list(&from), list(&to));
         let rule = MessageRule { from, to, kind: Some(kind), nth: *nth, action };
         Some(FaultTarget::of_links(text, Fault::Message(rule)))
     }

@@ -57,7 +57,7 @@ impl AckChecker {
         ensure(world.node(from).is_none_or(|node| node.term() >= term), || {
             let message =
                 format!("{from} sends a message with term {term} before reaching that term");
-            Broken::new(message).item(format!("term {term}"))
+            Broken::new(message).hosts(&[from]).item(format!("term {term}"))
         })?;
         let found = match *message {
             Message::VoteReply { granted: true, .. } => self.check_vote((from, to), term, world),
@@ -94,7 +94,7 @@ impl AckChecker {
             let message = format!(
                 "{host} votes for {candidate} in term {term}, but has not persisted the vote"
             );
-            Broken::new(message).item(format!("term {term}"))
+            Broken::new(message).hosts(&[host]).item(format!("term {term}"))
         })
     }
 
@@ -115,14 +115,14 @@ impl AckChecker {
                 "{host} acknowledges entries in term {term}, but only term {durable_term} is on \
                  its disk"
             );
-            Broken::new(message).item(format!("term {term}"))
+            Broken::new(message).hosts(&[host]).item(format!("term {term}"))
         })?;
         let len = history.durable(host, world).len();
         ensure(len >= index, || {
             let message = format!(
                 "{host} acknowledges entries up to {index}, but its durable log ends at {len}"
             );
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
         let leading = world.node(leader).filter(|node| node.is_leader() && node.term() == term);
         if let Some(node) = leading {
@@ -132,7 +132,7 @@ impl AckChecker {
                     "{host} acknowledges entries up to {index}, but its durable log differs from \
                      the log of {leader}"
                 );
-                Broken::new(message).item(format!("index {index}"))
+                Broken::new(message).hosts(&[host, leader]).item(format!("index {index}"))
             })?;
         }
         *verified = Some((term, index));
@@ -157,10 +157,10 @@ pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
             Observation::Handled { host, node } => {
                 // A step commits before it changes the members, so the previous configuration
                 // applies.
-                let used = replace(slot_for(&mut used, host), node.roster().latest_index());
+                let used = replace(slot_for(&mut used, host), node.configs().latest_index());
                 if node.commit() > copies.counted {
                     history.record_commits(host, node);
-                    copies.members = node.roster().at(used).clone();
+                    copies.members = node.configs().at(used).clone();
                     return copies.count(&mut history, world, node.is_leader());
                 }
             }
@@ -200,10 +200,11 @@ impl DurableCopies {
         };
         ensure(is_safe, || {
             let (index, members) = (self.counted, &self.members);
-            let holding = members.hosts().into_iter().filter(|host| holds(*host)).count();
+            let mut holders = members.hosts();
+            holders.retain(|host| holds(*host));
             let message = format!(
-                "index {index} is committed, but is durable on only {holding} of the members \
-                 {members}"
+                "index {index} is committed, but is durable only on {holders:?}, which is not a \
+                 quorum of {members}"
             );
             Broken::new(message).item(format!("index {index}"))
         })
@@ -320,10 +321,11 @@ pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
         for progress in &leader.progress {
             let (follower, matched, next) = (progress.host, progress.matched, progress.next);
             ensure(next > matched, || {
-                format!(
+                let message = format!(
                     "{host} has next index {next} for {follower}, which is not above the match \
                      index {matched}"
-                )
+                );
+                Broken::new(message).hosts(&[host, follower])
             })?;
         }
         let mut history = shared.borrow_mut();
@@ -336,10 +338,11 @@ pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
             ensure(
                 memory.agrees(durable, matched) || world.disk_has_lost_writes(follower),
                 || {
-                    format!(
+                    let message = format!(
                         "{host} has match index {matched} for {follower}, whose durable log does \
                          not match up to that index"
-                    )
+                    );
+                    Broken::new(message).hosts(&[host, follower])
                 },
             )?;
         }

@@ -50,6 +50,7 @@ pub(super) fn one_vote() -> Box<dyn Invariant<Raft>> {
         let first = *granted.entry((from, term)).or_insert(to);
         ensure(first == to, || {
             Broken::new(format!("{from} voted in term {term} for {first} and for {to}"))
+                .hosts(&[from, first, to])
                 .item(format!("term {term}"))
         })
     })
@@ -76,7 +77,7 @@ pub(super) fn lease_disjoint() -> Box<dyn Invariant<Raft>> {
                         "{host} leads term {term}, while the lease of {other} lasts for another \
                      {left:.1?}"
                     ))
-                    .item(format!("term {term}")),
+                    .hosts(&[host, other]),
                 );
             }
         }
@@ -105,7 +106,7 @@ pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
                 "{host}, leader of term {term}, rewrote its log from index {from} (last \
                  index: {len})"
             );
-            Broken::new(message).item(format!("term {term}"))
+            Broken::new(message).hosts(&[host]).item(format!("index {from}"))
         })
     })
 }
@@ -131,11 +132,16 @@ pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
             let term = entry.term;
             let (hash, first) = *known.entry((index, term)).or_insert((entry.hash, host));
             ensure(hash == entry.hash, || {
+                let other = if first == host {
+                    "its earlier log".into()
+                } else {
+                    format!("the log of {first}")
+                };
                 let message = format!(
-                    "{first} and {host} have logs that differ at or below index {index}, where \
-                     both have an entry of term {term}"
+                    "the log of {host} differs from {other} up to index {index}, although both \
+                     have an entry of term {term} there"
                 );
-                Broken::new(message).item(format!("index {index}"))
+                Broken::new(message).hosts(&[host, first]).item(format!("index {index}"))
             })?;
         }
         Ok(())
@@ -158,10 +164,13 @@ pub(super) fn commit_rule() -> Box<dyn Invariant<Raft>> {
         }
         match node.log().term_at(index) {
             Some(own) if own == term => Ok(()),
-            Some(other) => broken(Broken::new(format!(
-                "{host}, leader of term {term}, committed up to index {index}, an entry of term \
-                 {other}"
-            )).item(format!("index {index}"))),
+            Some(other) => {
+                let message = format!(
+                    "{host}, leader of term {term}, committed up to index {index}, an entry of \
+                     term {other}"
+                );
+                broken(Broken::new(message).hosts(&[host]).item(format!("index {index}")))
+            }
             None => broken(format!("{host} committed up to index {index}, beyond its log")),
         }
     })
@@ -190,7 +199,7 @@ pub(super) fn leader_completeness(shared: SharedHistory) -> Box<dyn Invariant<Ra
                 "{host} leads term {term}, but its log lacks entries up to index {index} that \
                  were committed by term {first}"
             );
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host, committed.host]).item(format!("index {index}"))
         })
     })
 }
@@ -221,11 +230,16 @@ pub(super) fn committed_prefix(shared: SharedHistory) -> Box<dyn Invariant<Raft>
         };
         ensure(history.memory(host, node).get(index) == Some(committed.entry), || {
             let (first, term) = (committed.host, committed.term);
-            let message = format!(
-                "{host} committed its log up to index {index}, but {first} committed different \
-                 entries in term {term}"
-            );
-            Broken::new(message).item(format!("index {index}"))
+            let message = match node.log().last_index() {
+                last if last < index => {
+                    format!("{host} committed index {index}, but its log now ends at {last}")
+                }
+                _ => format!(
+                    "{host} committed its log up to index {index}, but {first} committed \
+                     different entries in term {term}"
+                ),
+            };
+            Broken::new(message).hosts(&[host, first]).item(format!("index {index}"))
         })
     })
 }
@@ -246,7 +260,7 @@ pub(super) fn state_machine_safety() -> Box<dyn Invariant<Raft>> {
         let (known, first) = *applied[index as usize].get_or_insert((digest, host));
         ensure(known == digest, || {
             let message = format!("{first} and {host} applied different entries at index {index}");
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host, first]).item(format!("index {index}"))
         })
     })
 }
@@ -263,7 +277,7 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let about = "every host that could be elected has every committed entry";
     state_invariant::<Raft>("electable", about, move |host, node, world| {
         // A step commits before it changes the members, so the previous configuration applies.
-        let used = replace(slot_for(&mut used, host), node.roster().latest_index());
+        let used = replace(slot_for(&mut used, host), node.configs().latest_index());
         if node.commit() <= checked {
             return Ok(());
         }
@@ -272,7 +286,7 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
         history.record_commits(host, node);
         let index = history.committed();
         let Some(committed) = history.ledger(index) else { return Ok(()) };
-        let members = node.roster().at(used);
+        let members = node.configs().at(used);
         let mut ends = Vec::new();
         let mut lacking = Vec::new();
         for voter in members.hosts().into_iter().filter(|host| members.is_voter(*host)) {
@@ -289,7 +303,7 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
                     "{host} commits up to index {index}, but {candidate} lacks that entry and \
                      could be elected"
                 );
-                Broken::new(message).item(format!("index {index}"))
+                Broken::new(message).hosts(&[host, candidate]).item(format!("index {index}"))
             })?;
         }
         Ok(())
@@ -307,7 +321,7 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
             return Ok(());
         }
         let from = log.changed_since(cursor);
-        let used = node.roster().latest_index();
+        let used = node.configs().latest_index();
         let is_members = |index: Index| {
             log.get(index).is_some_and(|entry| matches!(entry.payload, Payload::Members(_)))
         };
@@ -319,7 +333,9 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
             ));
         }
         ensure(used <= log.base() || is_members(used), || {
-            format!("{host} uses the configuration from index {used}, which is not in its log")
+            let message =
+                format!("{host} uses the configuration from index {used}, which is not in its log");
+            Broken::new(message).hosts(&[host]).item(format!("index {used}"))
         })
     })
 }
@@ -335,24 +351,24 @@ pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
     let mut seen: Vec<(Option<Term>, Index)> = Vec::new();
     let about = "a membership change waits for the previous one and for a commit in the new term";
     state_invariant::<Raft>("members-change-in-order", about, move |host, node, _| {
-        let (index, term) = (node.roster().latest_index(), node.term());
+        let (index, term) = (node.configs().latest_index(), node.term());
         let leads = node.is_leader().then_some(term);
         let before = replace(slot_for(&mut seen, host), (leads, index));
         if leads.is_none() || before.0 != leads || before.1 == index {
             return Ok(());
         }
-        let [.., (previous, old), (_, new)] = node.roster().changes() else { return Ok(()) };
+        let [.., (previous, old), (_, new)] = node.configs().changes() else { return Ok(()) };
         let start = format!("{host} changes the members");
         ensure(*previous <= node.commit(), || {
             let message =
                 format!("{start} at index {index}, before the change at {previous} is committed");
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host]).item(format!("index {previous}"))
         })?;
         ensure(node.log().term_at(node.commit()) == Some(term), || {
             let message = format!(
                 "{start} at index {index}, before it has committed an entry of its own term {term}"
             );
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
         ensure(quorums_overlap(old, new), || {
             format!("{start} from {old} to {new}, whose quorums need not overlap")
@@ -387,7 +403,7 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
     let about = "a snapshot covers exactly a prefix of the committed log";
     state_invariant::<Raft>("snapshot-truth", about, move |host, node, _| {
         if first.is_none() {
-            first = node.roster().changes().first().map(|(_, members)| members.clone());
+            first = node.configs().changes().first().map(|(_, members)| members.clone());
         }
         let snapshot = node.snapshot();
         let index = snapshot.index;
@@ -402,16 +418,16 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
             let message = format!(
                 "{host} has a snapshot up to index {index} that differs from the committed log"
             );
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
-        let members = history.members_at(index).or(first.as_ref());
-        ensure(members.is_none_or(|members| *members == snapshot.members), || {
+        let Some(members) = history.members_at(index).or(first.as_ref()) else { return Ok(()) };
+        ensure(*members == snapshot.members, || {
             let wrong = &snapshot.members;
             let message = format!(
-                "{host} has a snapshot up to index {index} with the members {wrong}, which \
-                 differ from the committed configuration"
+                "{host} has a snapshot up to index {index} with the members {wrong}, but the \
+                 members at that index are {members}"
             );
-            Broken::new(message).item(format!("index {index}"))
+            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
         })
     })
 }

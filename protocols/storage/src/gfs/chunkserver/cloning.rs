@@ -103,6 +103,7 @@ impl Chunkserver {
             return Ok(());
         };
         extents.set_mark(&mut ctx.disk(), &path, version)?;
+        ctx.note(|| format!("completes its clone of chunk {chunk} (version {version})"));
         self.replicas.insert(chunk, Replica::new(extents, false));
         ctx.sync();
         ctx.send(self.masters[0], GfsMessage::Cloned(chunk, version, true));

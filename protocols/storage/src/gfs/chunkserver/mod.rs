@@ -49,7 +49,7 @@ pub(super) struct Chunkserver {
     #[serde(skip)]
     pushed_in_order: VecDeque<CallId>,
     /// On a primary: mutations that some replica has not confirmed.
-    under_way: VecMap<CallId, PendingMutation>,
+    pending: VecMap<CallId, PendingMutation>,
     /// The outcomes of finished mutations, for answering retries.
     #[serde(skip)]
     settled: VecMap<CallId, Outcome>,
@@ -109,7 +109,7 @@ pub(super) fn path_of(chunk: ChunkId) -> String {
 impl Chunkserver {
     /// The numbers of replicas, running clones and pending mutations.
     pub(super) fn counts(&self) -> Vec<u64> {
-        [self.replicas.len(), self.copying.len(), self.under_way.len()].map(|it| it as u64).to_vec()
+        [self.replicas.len(), self.copying.len(), self.pending.len()].map(|it| it as u64).to_vec()
     }
 
     pub(super) fn boot(
@@ -124,7 +124,7 @@ impl Chunkserver {
             leased: VecSet::new(),
             pushed: VecMap::new(),
             pushed_in_order: VecDeque::new(),
-            under_way: VecMap::new(),
+            pending: VecMap::new(),
             settled: VecMap::new(),
             settled_in_order: VecDeque::new(),
             copying: VecMap::new(),
@@ -306,6 +306,7 @@ impl Chunkserver {
         match replica.extents.read(&mut ctx.disk(), &path, range)? {
             Ok(content) => Ok(Some((content, replica.extents.len()))),
             Err(ChecksumError) => {
+                ctx.note(|| format!("deletes its corrupt replica of chunk {chunk}"));
                 self.replicas.remove(&chunk);
                 ctx.disk().remove(&path)?;
                 self.has_told_all = false;
@@ -346,6 +347,7 @@ impl Chunkserver {
         if replica.extents.mark() > version {
             return Ok(false);
         }
+        ctx.note(|| format!("stores version {version} of chunk {chunk}"));
         replica.lease = None;
         replica.torn = false;
         replica.extents.set_mark(&mut ctx.disk(), &path, version)?;
@@ -371,6 +373,9 @@ impl Chunkserver {
         let serial = (version << SERIAL_BITS).max(replica.extents.serial_last());
         replica.lease = Some(Lease { until, secondaries, serial, used: false });
         self.leased.insert(chunk);
+        ctx.note(|| {
+            format!("holds the lease on chunk {chunk} for {:.1?}", self.params.lease.duration())
+        });
         ctx.send(from, GfsMessage::Granted(chunk, version));
     }
 
@@ -382,6 +387,12 @@ impl Chunkserver {
             let is_meant = replica.extents.mark() <= version
                 || self.params.bug == Some(Bug::LateReportDeletes);
             if is_meant {
+                ctx.note(|| {
+                    format!(
+                        "deletes its replica of chunk {chunk} (version {})",
+                        replica.extents.mark()
+                    )
+                });
                 self.replicas.remove(&chunk);
                 ctx.disk().remove(&path_of(chunk))?;
             }

@@ -101,7 +101,7 @@ impl Chunkserver {
             ctx.send(call.host, GfsMessage::Changed(call, outcome));
             return Ok(());
         }
-        if self.under_way.contains_key(&call) {
+        if self.pending.contains_key(&call) {
             return Ok(());
         }
         let now = ctx.elapsed();
@@ -138,7 +138,7 @@ impl Chunkserver {
         }
         missing.insert(ctx.me());
         let outcome = if fills { Outcome::Full } else { Outcome::At(offset) };
-        self.under_way.insert(call, PendingMutation { missing, outcome, since: now, order });
+        self.pending.insert(call, PendingMutation { missing, outcome, since: now, order });
         ctx.set_timer(GfsTimer::Changes, self.params.answer_timeout.duration() / SEND_ATTEMPTS);
         ctx.sync();
         ctx.send(ctx.me(), GfsMessage::Durable(call));
@@ -200,7 +200,7 @@ impl Chunkserver {
         call: CallId,
         is_done: bool,
     ) {
-        let Some(change) = self.under_way.get_mut(&call) else { return };
+        let Some(change) = self.pending.get_mut(&call) else { return };
         if !is_done {
             return self.complete(ctx, call, Outcome::Failed);
         }
@@ -223,7 +223,7 @@ impl Chunkserver {
     }
 
     fn complete(&mut self, ctx: &mut Ctx<'_>, call: CallId, outcome: Outcome) {
-        self.under_way.remove(&call);
+        self.pending.remove(&call);
         self.remember(call, outcome);
         ctx.send(call.host, GfsMessage::Changed(call, outcome));
     }
@@ -244,16 +244,16 @@ impl Chunkserver {
         let (now, timeout) = (ctx.elapsed(), self.params.answer_timeout.duration());
         let is_late = |(_, change): &(&CallId, &PendingMutation)| now - change.since >= timeout;
         let late: Vec<CallId> =
-            self.under_way.iter().filter(is_late).map(|(call, _)| *call).collect();
+            self.pending.iter().filter(is_late).map(|(call, _)| *call).collect();
         late.into_iter().for_each(|call| self.complete(ctx, call, Outcome::Failed));
         // Resend the remaining ones, in case a message was lost.
         let me = ctx.me();
-        for change in self.under_way.values() {
+        for change in self.pending.values() {
             for host in change.missing.iter().filter(|host| **host != me) {
                 ctx.send(*host, GfsMessage::Apply(Box::new(change.order)));
             }
         }
-        if !self.under_way.is_empty() {
+        if !self.pending.is_empty() {
             ctx.set_timer(GfsTimer::Changes, timeout / SEND_ATTEMPTS);
         }
     }

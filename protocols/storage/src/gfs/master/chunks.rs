@@ -9,6 +9,7 @@ use super::Master;
 use crate::gfs::bugs::Bug;
 use crate::gfs::message::CallId;
 use crate::gfs::namespace::ChunkId;
+use crate::gfs::node::Ctx;
 
 /// The volatile state of a chunk. A restarted master rebuilds it from chunkserver reports.
 #[derive(Debug, Default, Serialize)]
@@ -69,15 +70,16 @@ impl Master {
     /// Handles a reported replica. Returns false if the chunkserver should delete it.
     pub(super) fn on_replica_report(
         &mut self,
+        ctx: &mut Ctx<'_>,
         host: NodeId,
         chunk: ChunkId,
         version: u64,
         torn: bool,
     ) -> bool {
         let Some(known) = self.names.chunk(chunk) else { return false };
-        let holding = self.holdings.entry(chunk).or_default();
+        let state = self.chunk_states.entry(chunk).or_default();
         // planted bug late-report-deletes
-        let is_known = holding.holders.contains(&host);
+        let is_known = state.holders.contains(&host);
         if is_known && (version >= known.version || self.params.bug != Some(Bug::LateReportDeletes))
         {
             return true;
@@ -85,26 +87,30 @@ impl Master {
         // Keep a stale replica if this is a shadow, or if the chunk is being created or updated.
         let is_stale = version < known.version && self.params.bug != Some(Bug::AnyReplicaTaken);
         if is_stale || known.version == 0 {
-            let has_work = !matches!(holding.work, Activity::Nothing | Activity::Leased { .. });
+            let has_work = !matches!(state.work, Activity::Nothing | Activity::Leased { .. });
             return self.is_shadow || has_work || known.version == 0;
         }
         // A crash may have truncated a torn replica, so keep it only if no other is known.
-        if torn && !holding.holders.is_empty() {
+        if torn && !state.holders.is_empty() {
             return false;
         }
         // During a version change, the `Prepared` replies determine the holders.
-        if let Activity::Prepares { .. } = holding.work {
+        if let Activity::Prepares { .. } = state.work {
             return true;
         }
+        let current = known.version;
+        ctx.note(|| {
+            format!("accepts chunk {chunk} on {host} (version {version}, latest {current})")
+        });
         // A replica with the lease's version has every mutation acknowledged under that lease.
         self.add_replica(chunk, host);
         true
     }
 
     pub(super) fn add_replica(&mut self, chunk: ChunkId, host: NodeId) {
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return };
-        if !holding.holders.contains(&host) {
-            holding.holders.push(host);
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return };
+        if !state.holders.contains(&host) {
+            state.holders.push(host);
         }
         if let Some(server) = self.servers.get_mut(&host) {
             server.chunks.insert(chunk);
@@ -116,15 +122,15 @@ impl Master {
         if let Some(server) = self.servers.get_mut(&host) {
             server.chunks.remove(&chunk);
         }
-        if let Some(holding) = self.holdings.get_mut(&chunk) {
-            holding.holders.retain(|other| *other != host);
+        if let Some(state) = self.chunk_states.get_mut(&chunk) {
+            state.holders.retain(|other| *other != host);
             self.count(chunk);
         }
     }
 
     pub(super) fn set_replicas(&mut self, chunk: ChunkId, hosts: Vec<NodeId>) {
-        let before = match self.holdings.get_mut(&chunk) {
-            Some(holding) => std::mem::take(&mut holding.holders),
+        let before = match self.chunk_states.get_mut(&chunk) {
+            Some(state) => std::mem::take(&mut state.holders),
             None => return,
         };
         for host in before {
@@ -138,7 +144,7 @@ impl Master {
 
     /// Updates the chunk's entry in the set of under- and over-replicated chunks.
     fn count(&mut self, chunk: ChunkId) {
-        let have = self.holdings.get(&chunk).map_or(0, |holding| holding.holders.len());
+        let have = self.chunk_states.get(&chunk).map_or(0, |state| state.holders.len());
         for count in 0..=self.params.replicas as usize + 1 {
             self.short.remove(&(count, chunk));
         }
@@ -151,9 +157,9 @@ impl Master {
     /// On a shadow: adds and removes chunk states to match the namespace.
     pub(super) fn sync_chunk_states(&mut self) {
         let names = &self.names;
-        self.holdings.retain(|id, _| names.chunk(*id).is_some());
+        self.chunk_states.retain(|id, _| names.chunk(*id).is_some());
         for (id, _) in names.chunks() {
-            self.holdings.entry(id).or_default();
+            self.chunk_states.entry(id).or_default();
         }
     }
 }

@@ -47,7 +47,7 @@ impl Master {
             let chunk = self.names.next_chunk();
             self.change(ctx, Change::Extend(name.clone(), chunk))?;
             let planned = self.plan(ctx);
-            self.holdings.entry(chunk).or_default().planned = planned;
+            self.chunk_states.entry(chunk).or_default().planned = planned;
         }
         let chunks = self.names.file(&name).unwrap_or_default();
         let (mut chunk, count) = (chunks[index as usize], chunks.len() as u32);
@@ -55,22 +55,23 @@ impl Master {
         if self.names.chunk(chunk).is_some_and(|it| it.files > 1) {
             let (old, new) = (chunk, self.names.next_chunk());
             self.change(ctx, Change::Part(name, index, new))?;
-            let holding = self.holdings.entry(new).or_default();
-            holding.origin = Some(old);
-            let holders = self.holdings.get(&old).map(|it| it.holders.clone()).unwrap_or_default();
-            self.holdings.entry(new).or_default().planned = holders;
+            let state = self.chunk_states.entry(new).or_default();
+            state.origin = Some(old);
+            let holders =
+                self.chunk_states.get(&old).map(|it| it.holders.clone()).unwrap_or_default();
+            self.chunk_states.entry(new).or_default().planned = holders;
             chunk = new;
         }
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let holding = self.holdings.entry(chunk).or_default();
-        holding
+        let state = self.chunk_states.entry(chunk).or_default();
+        state
             .waiting
             .retain(|waiting| (waiting.call.host, waiting.call.number) != (call.host, call.number));
-        holding.waiting.push(LeaseWaiter { call, index, count });
+        state.waiting.push(LeaseWaiter { call, index, count });
         self.at_work.insert(chunk);
-        if let Activity::Leased { primary, until } = holding.work {
+        if let Activity::Leased { primary, until } = state.work {
             if failed == Some(version) {
-                holding.work = Activity::Revokes { primary, until };
+                state.work = Activity::Revokes { primary, until };
                 ctx.send(primary, GfsMessage::Revoke(chunk, version));
                 return Ok(());
             }
@@ -110,25 +111,25 @@ impl Master {
         let (before, quiet) =
             (self.names.chunk(chunk).map_or(0, |it| it.version), self.quiet_until);
         let plan_again = self
-            .holdings
+            .chunk_states
             .get(&chunk)
             .is_some_and(|it| before == 0 && it.origin.is_none() && it.planned.is_empty());
         if plan_again {
             let planned = self.plan(ctx);
-            self.holdings.entry(chunk).or_default().planned = planned;
+            self.chunk_states.entry(chunk).or_default().planned = planned;
         }
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        let is_free = match holding.work {
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
+        let is_free = match state.work {
             Activity::Nothing => before == 0 || now >= quiet,
             Activity::Leased { until, .. } | Activity::Revokes { until, .. } => now >= until,
             Activity::Prepares { .. } | Activity::Grants { .. } | Activity::Copies { .. } => false,
         };
         let is_new = before == 0;
-        let hosts = if is_new { holding.planned.clone() } else { holding.holders.clone() };
-        if !is_free || hosts.is_empty() || holding.waiting.is_empty() {
+        let hosts = if is_new { state.planned.clone() } else { state.holders.clone() };
+        if !is_free || hosts.is_empty() || state.waiting.is_empty() {
             return Ok(());
         }
-        let origin = match holding.origin {
+        let origin = match state.origin {
             _ if !is_new => None,
             Some(other) => Some(Origin::CopyOf(other)),
             None => Some(Origin::Empty),
@@ -145,15 +146,16 @@ impl Master {
         origin: Option<Origin>,
     ) -> DiskResult {
         let before = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
         let missing = hosts.iter().copied().collect();
-        holding.work = Activity::Prepares { since: ctx.elapsed(), missing, ready: Vec::new() };
+        state.work = Activity::Prepares { since: ctx.elapsed(), missing, ready: Vec::new() };
         self.at_work.insert(chunk);
         let lowest = u64::from(ctx.incarnation()) << VERSION_BITS;
         // planted bug version-kept
         let is_kept = self.params.bug == Some(Bug::VersionKept) && before > 0;
-        let version = if is_kept { before } else { (holding.offered.max(before) + 1).max(lowest) };
-        holding.offered = version;
+        let version = if is_kept { before } else { (state.offered.max(before) + 1).max(lowest) };
+        state.offered = version;
+        ctx.note(|| format!("asks {hosts:?} to move chunk {chunk} to version {version}"));
         // planted bug version-logged-first. A new chunk has no data to lose.
         if self.params.bug == Some(Bug::VersionLoggedFirst) && before > 0 {
             self.change(ctx, Change::Version(chunk, version))?;
@@ -177,9 +179,9 @@ impl Master {
         is_ready: bool,
         at: Duration,
     ) -> DiskResult {
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        let Activity::Prepares { missing, ready, .. } = &mut holding.work else { return Ok(()) };
-        if version != holding.offered || !missing.remove(&from) {
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
+        let Activity::Prepares { missing, ready, .. } = &mut state.work else { return Ok(()) };
+        if version != state.offered || !missing.remove(&from) {
             return Ok(());
         }
         if is_ready {
@@ -193,15 +195,15 @@ impl Master {
 
     /// Grants the lease to the first ready replica. If some did not reply, retries without them.
     fn grant(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        let version = holding.offered;
-        let Activity::Prepares { ready, missing, .. } = std::mem::take(&mut holding.work) else {
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
+        let version = state.offered;
+        let Activity::Prepares { ready, missing, .. } = std::mem::take(&mut state.work) else {
             return Ok(());
         };
         let hosts: Vec<NodeId> = ready.iter().map(|(host, _)| *host).collect();
         let Some((primary, at)) = ready.first().copied() else {
             // No replica is ready. A new chunk will be placed again.
-            holding.planned.clear();
+            state.planned.clear();
             return Ok(());
         };
         if !missing.is_empty() && self.params.bug != Some(Bug::VersionKept) {
@@ -209,9 +211,10 @@ impl Master {
         }
         let now = ctx.elapsed();
         let until = now + safe_lease(&self.params);
-        holding.work = Activity::Grants { since: now, primary, until };
+        state.work = Activity::Grants { since: now, primary, until };
         self.change(ctx, Change::Version(chunk, version))?;
         self.set_replicas(chunk, hosts.clone());
+        ctx.note(|| format!("grants {primary} a lease on chunk {chunk} with replicas {hosts:?}"));
         let secondaries = hosts.into_iter().filter(|host| *host != primary).collect();
         let grant = GfsMessage::Grant(chunk, version, at, secondaries);
         self.log.send_when_durable(ctx, &self.params, primary, grant);
@@ -226,11 +229,11 @@ impl Master {
         version: u64,
     ) -> DiskResult {
         let known = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        if let Activity::Grants { primary, until, .. } = holding.work
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
+        if let Activity::Grants { primary, until, .. } = state.work
             && (primary, known) == (from, version)
         {
-            holding.work = Activity::Leased { primary, until };
+            state.work = Activity::Leased { primary, until };
             self.answer_waiting(ctx, chunk);
         }
         Ok(())
@@ -244,11 +247,11 @@ impl Master {
         version: u64,
     ) -> DiskResult {
         let known = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return Ok(()) };
-        if let Activity::Revokes { primary, .. } = holding.work
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
+        if let Activity::Revokes { primary, .. } = state.work
             && (primary, known) == (from, version)
         {
-            holding.work = Activity::Nothing;
+            state.work = Activity::Nothing;
             return self.advance(ctx, chunk);
         }
         Ok(())
@@ -256,9 +259,9 @@ impl Master {
 
     /// Starts a pending clone if the chunk is idle, or else tries to start the next lease.
     fn advance(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
-        let wants_copy = match self.holdings.get_mut(&chunk) {
-            Some(holding) if matches!(holding.work, Activity::Nothing) => {
-                std::mem::take(&mut holding.wants_copy)
+        let wants_copy = match self.chunk_states.get_mut(&chunk) {
+            Some(state) if matches!(state.work, Activity::Nothing) => {
+                std::mem::take(&mut state.wants_copy)
             }
             _ => false,
         };
@@ -269,8 +272,8 @@ impl Master {
     }
 
     fn answer_waiting(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) {
-        let waiting = match self.holdings.get_mut(&chunk) {
-            Some(holding) => std::mem::take(&mut holding.waiting),
+        let waiting = match self.chunk_states.get_mut(&chunk) {
+            Some(state) => std::mem::take(&mut state.waiting),
             None => return,
         };
         for LeaseWaiter { call, index, count } in waiting {
@@ -283,17 +286,17 @@ impl Master {
     pub(super) fn try_quiesce(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> bool {
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
         let (now, quiet) = (ctx.elapsed(), self.quiet_until);
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return true };
-        match holding.work {
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return true };
+        match state.work {
             Activity::Nothing => now >= quiet,
             Activity::Leased { primary, until } if until > now => {
-                holding.work = Activity::Revokes { primary, until };
+                state.work = Activity::Revokes { primary, until };
                 self.at_work.insert(chunk);
                 ctx.send(primary, GfsMessage::Revoke(chunk, version));
                 false
             }
             Activity::Revokes { until, .. } | Activity::Leased { until, .. } if until <= now => {
-                holding.work = Activity::Nothing;
+                state.work = Activity::Nothing;
                 true
             }
             Activity::Revokes { .. }
@@ -307,24 +310,24 @@ impl Master {
     /// Handles timeouts of version changes, grants and revocations.
     pub(super) fn check_leases(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
         let (now, timeout) = (ctx.elapsed(), self.params.answer_timeout.duration());
-        let holdings = &self.holdings;
-        self.at_work.retain(|chunk| holdings.get(chunk).is_some_and(ChunkState::is_busy));
+        let chunk_states = &self.chunk_states;
+        self.at_work.retain(|chunk| chunk_states.get(chunk).is_some_and(ChunkState::is_busy));
         for chunk in self.at_work.clone() {
             let version = self.names.chunk(chunk).map_or(0, |it| it.version);
-            let Some(holding) = self.holdings.get_mut(&chunk) else { continue };
-            match &holding.work {
+            let Some(state) = self.chunk_states.get_mut(&chunk) else { continue };
+            match &state.work {
                 Activity::Prepares { since, .. } if now - *since >= timeout => {
                     self.grant(ctx, chunk)?;
                 }
                 // The grant may have arrived, so assume that the lease is held.
                 Activity::Grants { since, primary, until } if now - *since >= timeout => {
-                    holding.work = Activity::Leased { primary: *primary, until: *until };
+                    state.work = Activity::Leased { primary: *primary, until: *until };
                     self.answer_waiting(ctx, chunk);
                 }
                 Activity::Revokes { primary, until } if *until > now => {
                     ctx.send(*primary, GfsMessage::Revoke(chunk, version));
                 }
-                Activity::Revokes { .. } => holding.work = Activity::Nothing,
+                Activity::Revokes { .. } => state.work = Activity::Nothing,
                 _ => {}
             }
             self.advance(ctx, chunk)?;
@@ -344,8 +347,8 @@ impl Master {
         let mut extended = Vec::new();
         for (chunk, version) in wanted {
             let is_current = names.chunk(chunk).is_some_and(|it| it.version == version);
-            if let Some(holding) = self.holdings.get_mut(&chunk)
-                && let Activity::Leased { primary, until } = &mut holding.work
+            if let Some(state) = self.chunk_states.get_mut(&chunk)
+                && let Activity::Leased { primary, until } = &mut state.work
                 && is_current
                 && *primary == host
                 && *until > now

@@ -32,7 +32,7 @@ pub(super) struct Master {
     #[serde(skip)]
     pub(super) names: Namespace,
     log: Log,
-    pub(super) holdings: VecMap<ChunkId, ChunkState>,
+    pub(super) chunk_states: VecMap<ChunkId, ChunkState>,
     /// All chunks for which [`ChunkState::is_busy`] is true, to avoid scanning every chunk. Code
     /// that starts an activity or adds a waiter inserts the chunk. `check_leases` removes it
     /// later.
@@ -67,13 +67,13 @@ impl Master {
         let may_grant = params.bug == Some(Bug::LeaseNotWaitedOut) || ctx.incarnation() == 1;
         let quiet_until =
             if may_grant { Duration::ZERO } else { ctx.elapsed() + safe_lease(params) };
-        let holdings = names.chunks().map(|(id, _)| (id, ChunkState::default())).collect();
+        let chunk_states = names.chunks().map(|(id, _)| (id, ChunkState::default())).collect();
         Ok(Master {
             params: params.clone(),
             is_shadow,
             names,
             log,
-            holdings,
+            chunk_states,
             at_work: VecSet::new(),
             servers: VecMap::new(),
             quiet_until,
@@ -142,7 +142,10 @@ impl Master {
         let is_silent = |(_, server): &(&NodeId, &Server)| now - server.heard >= patience;
         let gone: Vec<NodeId> =
             self.servers.iter().filter(is_silent).map(|(host, _)| *host).collect();
-        gone.into_iter().for_each(|host| self.lose_server(host));
+        for host in gone {
+            ctx.note(|| format!("declares chunkserver {host} dead"));
+            self.lose_server(host);
+        }
         if self.is_shadow {
             ctx.send(master, GfsMessage::Followed(self.names.changes()));
             return Ok(());
@@ -162,7 +165,7 @@ impl Master {
                 self.trash.remove(&number);
                 self.change(ctx, Change::Empty(number))?;
                 let names = &self.names;
-                self.holdings.retain(|id, _| names.chunk(*id).is_some());
+                self.chunk_states.retain(|id, _| names.chunk(*id).is_some());
                 self.short.retain(|(_, id)| names.chunk(*id).is_some());
             }
         }
@@ -170,6 +173,9 @@ impl Master {
     }
 
     fn change(&mut self, ctx: &mut Ctx<'_>, change: Change) -> DiskResult {
+        if let Change::Version(chunk, version) = change {
+            ctx.note(|| format!("logs version {version} of chunk {chunk}"));
+        }
         self.log.write(ctx, &mut self.names, change)
     }
 
@@ -222,10 +228,10 @@ impl Master {
     /// A chunk's location, with the primary listed first.
     fn locate(&self, chunk: ChunkId, index: u32, count: u32) -> ChunkLocation {
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let holding = self.holdings.get(&chunk);
-        let mut holders = holding.map(|it| it.holders.clone()).unwrap_or_default();
+        let state = self.chunk_states.get(&chunk);
+        let mut holders = state.map(|it| it.holders.clone()).unwrap_or_default();
         // The primary may have lost its replica.
-        if let Some(Activity::Leased { primary, .. }) = holding.map(|it| &it.work)
+        if let Some(Activity::Leased { primary, .. }) = state.map(|it| &it.work)
             && let Some(at) = holders.iter().position(|host| host == primary)
         {
             holders[..=at].rotate_right(1);
@@ -236,8 +242,8 @@ impl Master {
     fn list(&self, prefix: &str) -> Vec<Listed> {
         let files = self.names.starting_with(prefix);
         let listed = files.map(|(name, chunks)| {
-            let holding = chunks.first().and_then(|chunk| self.holdings.get(chunk));
-            let holders = holding.map(|it| it.holders.clone()).unwrap_or_default();
+            let state = chunks.first().and_then(|chunk| self.chunk_states.get(chunk));
+            let holders = state.map(|it| it.holders.clone()).unwrap_or_default();
             Listed { name: name.to_owned(), holders }
         });
         listed.collect()
@@ -322,7 +328,8 @@ impl Master {
         }
         let mut unwanted = Vec::new();
         for (chunk, version, torn) in beat.holds {
-            if !self.on_replica_report(from, chunk, version, torn) {
+            if !self.on_replica_report(ctx, from, chunk, version, torn) {
+                ctx.note(|| format!("rejects chunk {chunk} on {from} (version {version})"));
                 unwanted.push((chunk, version));
             }
         }

@@ -26,18 +26,18 @@ struct ActiveClone {
 
 impl Master {
     pub(super) fn repair(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
-        let mut under_way = self.copies().count();
+        let mut pending = self.copies().count();
         let limit = self.params.clones as usize;
         let goal = self.params.replicas as usize;
         let list: Vec<(usize, ChunkId)> = self.short.iter().copied().collect();
         for (have, chunk) in list {
             if have > goal {
                 self.trim(ctx, chunk);
-            } else if have > 0 && under_way < limit && self.begin_clone(ctx, chunk, None) {
-                under_way += 1;
+            } else if have > 0 && pending < limit && self.begin_clone(ctx, chunk, None) {
+                pending += 1;
             }
         }
-        if under_way == 0 && self.short.is_empty() {
+        if pending == 0 && self.short.is_empty() {
             self.balance(ctx);
         }
         self.check_clones(ctx);
@@ -51,8 +51,8 @@ impl Master {
         chunk: ChunkId,
         target: Option<NodeId>,
     ) -> bool {
-        let Some(holding) = self.holdings.get(&chunk) else { return false };
-        let holders = holding.holders.clone();
+        let Some(state) = self.chunk_states.get(&chunk) else { return false };
+        let holders = state.holders.clone();
         if holders.is_empty() {
             return false;
         }
@@ -63,16 +63,16 @@ impl Master {
         let Some(target) = target.or(chosen.first().copied()) else { return false };
         // The chunk must not change during the clone. `wants_copy` keeps writers from starving it.
         if !self.try_quiesce(ctx, chunk) {
-            if let Some(holding) = self.holdings.get_mut(&chunk) {
-                holding.wants_copy = true;
+            if let Some(state) = self.chunk_states.get_mut(&chunk) {
+                state.wants_copy = true;
             }
             return false;
         }
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
         let source = holders[self.placed as usize % holders.len()];
         let since = ctx.elapsed();
-        if let Some(holding) = self.holdings.get_mut(&chunk) {
-            holding.work = Activity::Copies { since, target };
+        if let Some(state) = self.chunk_states.get_mut(&chunk) {
+            state.work = Activity::Copies { since, target };
             self.at_work.insert(chunk);
         }
         if let Some(server) = self.servers.get_mut(&target) {
@@ -101,12 +101,12 @@ impl Master {
 
     /// Ends the chunk's clone. Returns false if there is none, or if its target differs from `to`.
     fn end_copy(&mut self, chunk: ChunkId, to: Option<NodeId>) -> bool {
-        let Some(holding) = self.holdings.get_mut(&chunk) else { return false };
-        let Activity::Copies { target, .. } = holding.work else { return false };
+        let Some(state) = self.chunk_states.get_mut(&chunk) else { return false };
+        let Activity::Copies { target, .. } = state.work else { return false };
         if to.is_some_and(|to| to != target) {
             return false;
         }
-        holding.work = Activity::Nothing;
+        state.work = Activity::Nothing;
         if let Some(server) = self.servers.get_mut(&target) {
             server.coming = server.coming.saturating_sub(1);
         }
@@ -123,7 +123,7 @@ impl Master {
     }
 
     fn copies(&self) -> impl Iterator<Item = ActiveClone> + '_ {
-        self.at_work.iter().filter_map(|chunk| match self.holdings.get(chunk)?.work {
+        self.at_work.iter().filter_map(|chunk| match self.chunk_states.get(chunk)?.work {
             Activity::Copies { since, target } => {
                 Some(ActiveClone { chunk: *chunk, since, target })
             }
@@ -141,7 +141,7 @@ impl Master {
             if now - since >= COPY_BEATS * beat {
                 expired.push(chunk);
             } else if now - since >= 2 * beat
-                && let Some(source) = self.holdings[&chunk].holders.first()
+                && let Some(source) = self.chunk_states[&chunk].holders.first()
             {
                 ctx.send(target, GfsMessage::Clone(chunk, version, *source));
             }
@@ -157,9 +157,10 @@ impl Master {
             return;
         }
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let Some(holding) = self.holdings.get(&chunk) else { return };
+        let Some(state) = self.chunk_states.get(&chunk) else { return };
         let load = |host: &&NodeId| self.servers.get(host).map_or(0, |it| it.chunks.len());
-        let fullest = holding.holders.iter().max_by_key(load).copied();
+        let fullest = state.holders.iter().max_by_key(load).copied();
+        ctx.note(|| format!("finds too many replicas of chunk {chunk}: {:?}", state.holders));
         // planted bug trims-by-room: deletes the chunk on all chunkservers but the first.
         if self.params.bug == Some(Bug::TrimsByRoom) {
             let all = self.servers.keys().copied().collect::<Vec<NodeId>>();

@@ -71,6 +71,10 @@ impl Coordinator {
                 ctx.crash();
             }
         }
+        if let Some((number, job)) = it.current() {
+            let chosen = job.chosen.len();
+            ctx.note(|| format!("resumes job {number} with {chosen} finished reduce tasks"));
+        }
         it.begin_next(ctx.wants);
         let heartbeat = ctx.params.heartbeat.duration();
         ctx.set_timer(JobTimer::Beat, heartbeat);
@@ -211,7 +215,12 @@ impl Coordinator {
             JobMessage::Beat(beat) => self.on_beat(ctx, from, *beat),
             JobMessage::Ended(ended) => self.on_ended(ctx, from, *ended),
             JobMessage::Gasp(gasp) => self.on_gasp(gasp),
-            JobMessage::Lost(task, at) => self.on_lost(task, at),
+            JobMessage::Lost(task, at) => {
+                ctx.note(|| {
+                    format!("learns that the output of {task} cannot be fetched from {at}")
+                });
+                self.on_lost(task, at);
+            }
             // For workers, or for the file system.
             JobMessage::Files(_)
             | JobMessage::Run(_)
@@ -233,7 +242,7 @@ impl Coordinator {
     fn assign<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, worker: NodeId) {
         while let Some(task) = self.next_task(ctx.params, worker, ctx.elapsed()) {
             self.runs_made += 1;
-            let run = u64::from(self.boot) << 32 | u64::from(self.runs_made);
+            let run = AttemptId(u64::from(self.boot) << 32 | u64::from(self.runs_made));
             let now = ctx.elapsed();
             let job = &mut self.jobs[task.job as usize];
             let tasks = job.tasks(task.kind).expect("only jobs that run have tasks");
@@ -305,6 +314,9 @@ impl Coordinator {
         let job = &mut self.jobs[task.job as usize];
         // The job has already finished.
         let Some(is_done) = result else { return self.assign(ctx, from) };
+        if is_done {
+            ctx.note(|| format!("already has a result for {task}"));
+        }
         match task.kind {
             TaskKind::Map => {
                 // planted bug late-report-wins
@@ -319,6 +331,7 @@ impl Coordinator {
                 );
                 let others = job.maps.complete(task.number);
                 job.places.push((task.number, from));
+                ctx.note(|| format!("records that {from} has the output of {task}"));
                 let all = job.maps.are_done();
                 self.cancel(ctx, task, others);
                 if all {
@@ -408,6 +421,9 @@ impl Coordinator {
         if job.is_over() || !job.reduces.are_done() {
             return;
         }
+        ctx.note(|| {
+            format!("finishes job {number} with {} reduce tasks counted", job.reduces.done)
+        });
         let counters = job.counters();
         if !journal::write(ctx, &Entry::Over(number, counters.clone())) {
             return;

@@ -22,6 +22,7 @@ impl Coordinator {
         beat: WorkerHeartbeat,
     ) {
         if self.workers.get(&from).is_some_and(|known| known.incarnation != beat.incarnation) {
+            ctx.note(|| format!("learns that worker {from} has restarted"));
             self.remove_worker(from);
         }
         let is_new = !self.workers.contains_key(&from);
@@ -116,7 +117,10 @@ impl Coordinator {
         let is_silent = |(_, known): &(&NodeId, &WorkerState)| now - known.heard > timeout;
         let gone: Vec<NodeId> =
             self.workers.iter().filter(is_silent).map(|(worker, _)| *worker).collect();
-        gone.into_iter().for_each(|worker| self.remove_worker(worker));
+        for worker in gone {
+            ctx.note(|| format!("declares worker {worker} dead"));
+            self.remove_worker(worker);
+        }
         let heartbeat = ctx.params.heartbeat.duration();
         ctx.set_timer(JobTimer::Beat, heartbeat);
     }

@@ -8,7 +8,7 @@ use crate::mapreduce::bugs::Bug;
 use crate::mapreduce::compute;
 use crate::mapreduce::jobs::JobSet;
 use crate::mapreduce::message::{
-    Assignment, AttemptId, Fetch, Fetched, JobMessage, OutputLocations,
+    Assignment, AttemptId, Fetch, Fetched, JobMessage, OutputLocations, TaskInput,
 };
 use crate::mapreduce::node::{Call, FileRequests, JobTimer, Setup, Step};
 use crate::mapreduce::params::{Params, time_for};
@@ -164,6 +164,9 @@ impl Worker {
         let Some(Attempt { task, assignment, stage }) = self.runs.get_mut(&run) else { return };
         let AttemptStage::Fetches(fetching) = stage else { return };
         let mut parts = std::mem::take(&mut fetching.parts);
+        if let (TaskInput::Reduce(maps), count @ 1..) = (&assignment.what, parts.len()) {
+            ctx.note(|| format!("computes {task} from {count} outputs of {maps} map tasks"));
+        }
         if fetching.blank > 0 {
             parts.push(Content::Blank(fetching.blank));
         }

@@ -107,7 +107,7 @@ impl Shuffle {
         let has_enough = |worker: &NodeId| self.left_at(places, *worker).len() >= batch.max(1);
         let mut rest: Vec<NodeId> = places.workers().filter(has_enough).collect();
         if !rest.is_empty() {
-            let turn = self.turn as usize % rest.len();
+            let turn = self.turn.0 as usize % rest.len();
             rest.rotate_left(turn);
             rest.into_iter().for_each(|worker| self.enqueue(worker));
         }
@@ -218,13 +218,13 @@ mod tests {
     }
 
     fn answer(maps: &[u32]) -> Fetched {
-        Fetched { run: 0, maps: maps.to_vec(), parts: Vec::new(), missing: Vec::new() }
+        Fetched { run: AttemptId(0), maps: maps.to_vec(), parts: Vec::new(), missing: Vec::new() }
     }
 
     #[test]
     fn at_most_one_fetch_per_worker_is_in_flight() {
         let mut places = places(&[(0, 1)]);
-        let mut fetching = Shuffle::new(2, 0);
+        let mut fetching = Shuffle::new(2, AttemptId(0));
         fetching.offer_all(&places, 1);
         assert_eq!(fetching.next(SECOND, false, &places), Some((NodeId::host(1), vec![0])));
         for worker in learn(&mut places, &[(1, 1)]) {
@@ -245,7 +245,7 @@ mod tests {
     #[test]
     fn a_moved_output_is_fetched_from_its_new_location() {
         let mut places = places(&[(0, 1), (1, 2), (2, 1)]);
-        let mut fetching = Shuffle::new(3, 0);
+        let mut fetching = Shuffle::new(3, AttemptId(0));
         learn(&mut places, &[(0, 2)]);
         fetching.offer_all(&places, 1);
         assert_eq!(fetching.next(SECOND, false, &places), Some((NodeId::host(1), vec![2])));

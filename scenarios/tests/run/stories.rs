@@ -1,0 +1,117 @@
+//! The story of a planted bug states the facts that reveal the bug.
+
+use std::path::Path;
+
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::explain::{Explanation, Story, explain};
+use seedbed_scenarios::format::load;
+use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
+
+/// Explains a library scenario, and checks the structure that every story has.
+fn explained(name: &str, seed: u64) -> Explanation {
+    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("library/{name}.json"));
+    let loaded = load(&path, &[], &runner.catalog).expect("the library is valid");
+    let scenario = loaded.document.value();
+    let protocol = scenario["protocol"].as_str().expect("a single protocol");
+    let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
+    let explanation = explain(&runner, &unit, seed).expect("a failure");
+    let Explanation { story, graph, .. } = &explanation;
+    assert!((1..=12).contains(&story.steps.len()), "{name}");
+    assert!(story.steps.is_sorted_by(|one, next| one.event < next.event), "{name}");
+    assert!(story.steps.iter().all(|it| story.lanes.contains(&graph.events[it.event].lane)));
+    if let Some(violation) = story.violation {
+        assert!(story.steps.last().is_some_and(|it| it.event == violation && it.is_decisive));
+        assert!(story.past[violation] && story.waits.is_empty(), "{name}");
+    }
+    explanation
+}
+
+/// Checks that the steps state these facts in this order.
+#[track_caller]
+fn assert_steps(story: &Story, facts: &[&str]) {
+    let steps = story.steps.iter().map(|it| format!("{}; {}", it.text, it.details.join("; ")));
+    let text = steps.collect::<Vec<String>>().join("\n");
+    let mut rest = text.as_str();
+    for fact in facts {
+        rest = rest.split_once(fact).unwrap_or_else(|| panic!("missing: {fact}\n{text}")).1;
+    }
+}
+
+#[test]
+fn two_leaders_are_traced_to_a_late_vote() {
+    let story = explained("raft/bugs/stale-vote-counted", 5).story;
+    assert!(story.how.contains("acted on a late vote-reply"), "{}", story.how);
+    let late = "n5 receives a late vote-reply (term: 36";
+    assert_steps(&story, &["candidate in term 36", late, "leads term 47", "leads term 47"]);
+}
+
+#[test]
+fn an_overtaken_message_is_named() {
+    let story = explained("raft/bugs/match-regresses", 4).story;
+    assert_eq!(story.how, "n3 handled an old append-reply from n5 after a newer one.");
+    assert_steps(&story, &["matched 2 → 3", "matched 3 → 2"]);
+}
+
+#[test]
+fn a_stale_read_shows_the_newer_leader_and_excludes_later_events() {
+    let story = explained("kv/bugs/reads-own-state", 0).story;
+    assert!(story.how.contains("as follower in term 2, while n4 was leader"), "{}", story.how);
+    assert_steps(&story, &["leads term 3", r#"c6: Put("k1", "c6-30 ")"#, r#"c4: Get("k1")"#]);
+    let later = &story.past[story.violation.expect("the read") + 1..];
+    assert!(!later.is_empty() && !later.contains(&true));
+}
+
+#[test]
+fn a_retry_shows_the_lost_reply_and_both_executions() {
+    let story = explained("kv/bugs/no-sessions", 0).story;
+    assert!(story.title.ends_with("c1#16 is Refused instead of Done"), "{}", story.title);
+    assert_steps(&story, &["applied at index 33", "to c1 (lost)", "applied at index 36"]);
+}
+
+#[test]
+fn two_leases_show_both_holders_and_the_restart_between_them() {
+    let story = explained("gfs/bugs/lease-not-waited-out", 4).story;
+    let holds = "holds the lease on chunk 3";
+    assert_steps(&story, &[holds, "n6 restarts", "grants n2 a lease on chunk 3", holds]);
+}
+
+#[test]
+fn a_repeated_commit_shows_what_the_restart_lost() {
+    let story = explained("mapreduce/bugs/over-forgotten", 1).story;
+    let commit = "reduce 0 of job 0 as committed";
+    assert_steps(&story, &[commit, "n1 crashes;", "with 0 finished reduce tasks", commit]);
+}
+
+#[test]
+fn a_revived_value_shows_the_expired_certificate() {
+    let story = explained("gossip/bugs/no-keepers", 3).story;
+    let expiry = "drops its expired death certificate for 8589934593";
+    assert_steps(&story, &["Withdraw(8589934593)", expiry, "from n5 and reports 8589934593"]);
+}
+
+#[test]
+fn a_lost_update_shows_the_lost_writes() {
+    let story = explained("crdt/bugs/answers-before-disk", 5).story;
+    assert_steps(&story, &["748 bytes lost", "n1 restarts", "164 → 17"]);
+}
+
+#[test]
+fn a_resurrection_shows_each_status_of_the_member() {
+    let story = explained("heartbeat/bugs/forgets-at-once", 1).story;
+    assert_steps(&story, &["n10 as dead", "n10 as forgotten", "n10 as alive (version 13)"]);
+}
+
+#[test]
+fn a_liveness_failure_shows_who_waits_for_whom() {
+    let Explanation { story, graph, .. } = explained("raft/bugs/handover-without-end", 1);
+    let wait = story.waits.iter().find(|it| it.text.contains("timeout-now")).expect("a wait");
+    assert_eq!([wait.from, wait.to[0]].map(|it| &graph.lanes[it].name), ["n2", "n1"]);
+    assert_steps(&story, &["n1 crashes", "starts a leadership transfer to n1"]);
+}
+
+#[test]
+fn a_missed_bound_on_a_measure_has_no_waits() {
+    let story = explained("swim/bugs/no-self-doubt", 2).story;
+    assert!(story.violation.is_none() && story.waits.is_empty());
+}
