@@ -68,7 +68,7 @@ fn others_are_asked_before_anybody_is_suspected() {
     let begun = fire(&mut desk, &period, "Period");
     let [(target, ping)] = &sent(&begun)[..] else { panic!("one ping a period") };
     let Body::Ping { sequence, relay: None } = ping.body else { panic!("{ping:?}") };
-    let late = fire(&mut desk, &begun, "Late");
+    let late = fire(&mut desk, &begun, "PingTimeout");
     let requests = sent(&late);
     assert_eq!(requests.len(), 3);
     for (helper, request) in &requests {
@@ -89,17 +89,17 @@ fn a_silent_member_is_suspected_and_then_dead() {
     let (mut desk, period) = member(Params::default());
     let begun = fire(&mut desk, &period, "Period");
     let target = sent(&begun)[0].0;
-    fire(&mut desk, &begun, "Late");
+    fire(&mut desk, &begun, "PingTimeout");
     let next = fire(&mut desk, &begun, "Period");
     assert_eq!(delivered(&next), [(target, MemberStatus::Suspect)]);
     // 3 ln(n + 1) periods, n = 5.
     let Some(Effect::SetTimer { after, .. }) = next.iter().find(
-        |it| matches!(it, Effect::SetTimer { timer, .. } if format!("{timer:?}") == "Verdict"),
+        |it| matches!(it, Effect::SetTimer { timer, .. } if format!("{timer:?}") == "SuspicionTimeout"),
     ) else {
         panic!("no verdict")
     };
     assert_eq!(*after, Duration::from_secs(6));
-    let verdict = fire(&mut desk, &next, "Verdict");
+    let verdict = fire(&mut desk, &next, "SuspicionTimeout");
     assert_eq!(delivered(&verdict), [(target, MemberStatus::Dead)]);
 }
 
@@ -163,7 +163,7 @@ fn lifeguard_backs_off_and_notifies_suspects() {
     let lifeguard = Lifeguard { probe: true, buddy: true, suspicion: None };
     let (mut desk, period) = member(Params { lifeguard, ..Params::default() });
     let mut begun = fire(&mut desk, &period, "Period");
-    fire(&mut desk, &begun, "Late");
+    fire(&mut desk, &begun, "PingTimeout");
     // All three helpers are silent too, so the problem may be local.
     begun = fire(&mut desk, &begun, "Period");
     let next = begun.iter().find_map(|effect| match effect {

@@ -237,6 +237,11 @@ impl Selection<'_> {
                 told.push((index, note));
                 self.propose(Weight::Helpful, index);
             }
+            // Decisions from before a restart or a won election no longer apply.
+            let has_won = event.status.as_ref().is_some_and(|it| it.rank == Rank::Leading);
+            if has_won || event.trigger == Trigger::Restart {
+                break;
+            }
         }
         told.first().map(|it| it.0)
     }

@@ -200,7 +200,9 @@ impl Selection<'_> {
             self.findings.push(format!("It happens when {sentence}."));
         }
         let is_topical = |note: &&String| self.topic.is_in(note);
-        let heavy = self.proposals.iter().filter(|it| it.0 <= Weight::Helpful && it.1 < handler);
+        let sender = graph.received(handler).map(|message| message.producer);
+        let earlier = self.proposals.iter().filter(|it| it.1 < handler);
+        let heavy = earlier.filter(|it| it.0 <= Weight::Essential || Some(it.1) == sender);
         let noted = heavy.filter(|it| graph.events[it.1].notes.iter().any(|it| is_topical(&it)));
         if self.findings.len() < 2
             && let Some(event) = noted.map(|it| it.1).max()

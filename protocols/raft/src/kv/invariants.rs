@@ -99,7 +99,8 @@ impl Reference {
             (has != wanted)
                 .then(|| format!(": the stored reply to {id} is {has} instead of {wanted}"))
         });
-        let detail = key.or(session).unwrap_or_default();
+        let other = (found.sessions != expected.sessions).then(|| ": the sessions differ".into());
+        let detail = key.or(session).or(other).unwrap_or_default();
         let state = match node.raft().snapshot().index {
             last if last >= index => format!("{host}, from its snapshot up to index {last},"),
             _ => host.to_string(),
