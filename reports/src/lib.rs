@@ -8,6 +8,7 @@
 //! draw/      renders a figure on a canvas
 //! canvas/    SVG and PNG output
 //! failure/   the page and the picture of one failure
+//! html/      the frame and the look of all pages
 //! compare/   tests whether two results differ significantly
 //! ```
 
@@ -18,6 +19,7 @@ pub mod draw;
 pub mod failure;
 pub mod figure;
 mod files;
+mod html;
 pub mod plots;
 pub mod results;
 

@@ -1,6 +1,30 @@
 //! The page and the picture of a failure.
+//!
+//! ```text
+//! scene, timeline   the content of the diagram, without pixels
+//! still, sheet      scene -> SVG of the decisive stretch
+//! picture           that SVG with title, legend and steps
+//! page, waits       the HTML, which is readable without JavaScript
+//! pack              scene and events -> compressed data in the page
+//! assets/           styles; diagram.js draws any stretch of a scene; page.js handles input
+//! ```
+
+mod pack;
+mod page;
+mod picture;
+mod scene;
+mod sheet;
+mod still;
+mod timeline;
+mod waits;
 
 use seedbed_scenarios::explain::Explanation;
+
+pub use self::page::page;
+pub use self::picture::picture;
+
+/// The styles of the still and of the interactive diagram.
+const DIAGRAM_CSS: &str = include_str!("assets/diagram.css");
 
 /// One run on the page of a failure.
 #[derive(Clone, Debug)]
@@ -11,16 +35,4 @@ pub struct PageRun {
     pub explanation: Explanation,
     /// Shell commands, each with its purpose: `Replay` or `Shrink`.
     pub commands: Vec<(&'static str, String)>,
-}
-
-/// A self-contained HTML page. It opens with the first run.
-#[must_use]
-pub fn page(_runs: &[PageRun]) -> String {
-    String::new()
-}
-
-/// The decisive stretch as an SVG picture, 800 pixels wide.
-#[must_use]
-pub fn picture(_explanation: &Explanation) -> String {
-    String::new()
 }

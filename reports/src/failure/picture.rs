@@ -1,0 +1,80 @@
+//! The picture of a failure, for READMEs and issue trackers.
+
+use seedbed_scenarios::explain::Explanation;
+use seedbed_scenarios::text::seconds;
+
+use super::DIAGRAM_CSS;
+use super::scene::Scene;
+use super::sheet::{FONT, Sheet};
+use super::still::{self, MARGIN, RIGHT, WIDTH};
+use crate::canvas::{shortened, text_width, wrapped};
+use crate::html::BASE_CSS;
+
+/// A class of `diagram.css`, its font size, and whether it is bold.
+type Typeface = (&'static str, f64, bool);
+const TITLE: Typeface = ("title", 17.0, true);
+const PROSE: Typeface = ("prose", 13.0, false);
+const STRONG: Typeface = ("prose strong", 13.0, true);
+const NOTE: Typeface = ("note", FONT, false);
+
+/// The decisive stretch as a self-contained SVG picture, 800 pixels wide.
+#[must_use]
+pub fn picture(explanation: &Explanation) -> String {
+    let Explanation { graph, story, output, .. } = explanation;
+    let mut sheet = Sheet::default();
+    sheet.shapes = format!(
+        "<style><![CDATA[\n{BASE_CSS}{DIAGRAM_CSS}]]></style>\n\
+         <rect class=\"paper\" width=\"100%\" height=\"100%\" rx=\"8\"/>\n"
+    );
+    let record = &output.record;
+    let facts = format!(
+        "{}, seed {}: {} violated at {}",
+        record.scenario,
+        record.seed,
+        record.property.as_deref().unwrap_or_default(),
+        seconds(story.time_ns)
+    );
+    let mut y = 26.0;
+    for (typeface, text) in [(TITLE, &story.title), (PROSE, &story.how), (NOTE, &facts)] {
+        y = paragraph(&mut sheet, typeface, MARGIN, y, text);
+    }
+    y = still::draw(&Scene::new(explanation), &mut sheet, y) + 16.0;
+    let indent = MARGIN + 36.0 + text_width(&seconds(story.time_ns), FONT, false);
+    for (index, step) in story.steps.iter().enumerate() {
+        sheet.badge(index, step.is_decisive, MARGIN + 9.0, y);
+        sheet.text("note", MARGIN + 26.0, y, &seconds(graph.events[step.event].time_ns));
+        y = paragraph(
+            &mut sheet,
+            if step.is_decisive { STRONG } else { PROSE },
+            indent,
+            y,
+            &step.text,
+        );
+    }
+    for wait in &story.waits {
+        sheet.text("note", MARGIN, y, "Waiting");
+        y = paragraph(&mut sheet, PROSE, indent, y, &wait.text);
+    }
+    let faults = format!("Faults needed to reproduce: {}", story.faults.join("; "));
+    y = paragraph(&mut sheet, NOTE, MARGIN, y + 4.0, &faults);
+    sheet.finish(&story.title, WIDTH, y)
+}
+
+/// Writes wrapped text, and returns the position of the next paragraph.
+fn paragraph(
+    sheet: &mut Sheet,
+    (class, size, is_bold): Typeface,
+    x: f64,
+    mut y: f64,
+    text: &str,
+) -> f64 {
+    for mut line in wrapped(text, size, is_bold, RIGHT - x) {
+        if text_width(&line, size, is_bold) > RIGHT - x {
+            // One word is too long. `shortened` measures the plain font, which is narrower.
+            line = shortened(&line, size * 1.25, RIGHT - x);
+        }
+        sheet.text(class, x, y, &line);
+        y += size + 4.0;
+    }
+    y + 5.0
+}

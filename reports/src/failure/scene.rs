@@ -1,0 +1,334 @@
+//! The content of a space-time diagram, without pixels. `still.rs` and `diagram.js` both draw it.
+//!
+//! A `class` refers to `diagram.css`. `labels` are alternatives, longest first.
+
+use seedbed_scenarios::explain::{EventGraph, Explanation, Fate, Message, Story, Trigger};
+use seedbed_scenarios::run::{Rank, Status};
+use seedbed_scenarios::text::abridge;
+
+use super::timeline::Timeline;
+
+/// Hosts outside the story are shown if the diagram then has at most this many lanes.
+const LANES_USUAL: usize = 10;
+/// The maximum number of lanes, unless more lanes have steps.
+const LANES_MAX: usize = 14;
+/// The number of colours for message kinds. Further kinds share one more.
+const COLOURS: usize = 5;
+const FAULT_ROWS_MAX: usize = 4;
+
+// Paths for an arrow that points right and ends at the origin.
+pub(super) const HEAD: &str = "M-1 0l-6-2.5v5z";
+const DOUBLE_HEAD: &str = "M-1 0l-6-3v6zm-8 0l-6-3v6z";
+const CROSS: &str = "M-9-4l8 8m0-8l-8 8";
+const BARRIER: &str = "M0-6v12";
+const DIAMOND: &str = "M0 0l-5-4-5 4 5 4z";
+const OPEN_HEAD: &str = "M0 0l-5-4M0 0l-5 4";
+
+/// A status of a host, a client operation, or a fault.
+pub(super) struct Band {
+    /// The lane. For a fault, the row above the lanes.
+    pub lane: usize,
+    pub from_ns: u64,
+    pub until_ns: u64,
+    pub class: &'static str,
+    pub labels: Vec<String>,
+}
+
+/// A message.
+pub(super) struct Arrow {
+    pub from_ns: u64,
+    pub until_ns: u64,
+    pub class: String,
+    /// The path at its end.
+    pub tip: &'static str,
+    /// Whether it ends soon after the sender, because it never reached the receiver.
+    pub is_stub: bool,
+    /// Empty unless the story speaks of it.
+    pub labels: Vec<String>,
+}
+
+pub(super) struct Scene<'a> {
+    pub graph: &'a EventGraph,
+    pub story: &'a Story,
+    pub timeline: Timeline,
+    /// The lanes that are shown, from the top.
+    pub lanes: Vec<usize>,
+    pub bands: Vec<Band>,
+    /// The needed faults come first, so that their labels find room.
+    pub faults: Vec<Band>,
+    pub fault_rows: usize,
+    /// The spans in which a fault affects a lane.
+    pub shades: Vec<Band>,
+    /// One for each message of the graph.
+    pub arrows: Vec<Arrow>,
+    /// The message kinds that have a colour.
+    coloured: Vec<&'a str>,
+}
+
+impl<'a> Scene<'a> {
+    pub fn new(Explanation { graph, story, .. }: &'a Explanation) -> Scene<'a> {
+        let mut scene = Scene {
+            graph,
+            story,
+            timeline: Timeline::new(graph, story),
+            lanes: shown_lanes(graph, story),
+            bands: (0..graph.lanes.len()).flat_map(|lane| statuses(graph, lane)).collect(),
+            faults: Vec::new(),
+            fault_rows: 0,
+            shades: Vec::new(),
+            arrows: Vec::new(),
+            coloured: Vec::new(),
+        };
+        let told = story.messages.iter().rev().map(|it| &graph.messages[*it]);
+        for message in told.chain(&graph.messages) {
+            let is_new =
+                scene.coloured.len() < COLOURS && !scene.coloured.contains(&family(graph, message));
+            if is_new && scene.shows(message) {
+                scene.coloured.push(family(graph, message));
+            }
+        }
+        scene.arrows = (0..graph.messages.len()).map(|index| scene.arrow(index)).collect();
+        scene.add_operations();
+        scene.add_faults();
+        scene
+    }
+
+    /// Whether a message appears in the decisive stretch.
+    pub fn shows(&self, message: &Message) -> bool {
+        let sent_ns = self.graph.events[message.sent].time_ns;
+        self.lanes.contains(&message.from)
+            && self.lanes.contains(&message.to)
+            && self.timeline.shows(sent_ns, message.arrived_ns.unwrap_or(sent_ns))
+    }
+
+    /// The messages with labels. Those that steps receive come first, so that they find room.
+    pub fn labelled(&self) -> Vec<usize> {
+        let received = |is_decisive: bool| {
+            let steps = self.story.steps.iter().filter(move |it| it.is_decisive == is_decisive);
+            steps.filter_map(|step| self.graph.events[step.event].received)
+        };
+        received(true).chain(received(false)).chain(self.story.messages.iter().copied()).collect()
+    }
+
+    fn arrow(&self, index: usize) -> Arrow {
+        let message = &self.graph.messages[index];
+        let is_told = self.story.messages.contains(&index);
+        let is_past = message.handled.is_some_and(|event| self.story.past[event]);
+        let is_decisive =
+            self.story.steps.iter().any(|it| it.is_decisive && Some(it.event) == message.handled);
+        let (tip, quality) = tip(message);
+        let weight = match (is_told, is_past) {
+            (true, _) if is_decisive && !quality.is_empty() => "told culprit",
+            (true, _) => "told",
+            (false, true) => "past",
+            (false, false) => "faint",
+        };
+        let colour = self
+            .coloured
+            .iter()
+            .position(|it| *it == family(self.graph, message))
+            .unwrap_or(COLOURS);
+        let reply = if is_reply(message) { " reply" } else { "" };
+        let late = if quality == "late" { " late" } else { "" };
+        let mut labels = Vec::new();
+        if is_told {
+            let name = match quality {
+                "" => message.short_kind().to_owned(),
+                _ => format!("{quality}: {}", message.short_kind()),
+            };
+            if (1..=32).contains(&message.content().len()) && message.operation.is_none() {
+                labels.push(format!("{name} ({})", message.content()));
+            }
+            labels.push(name);
+        }
+        let from_ns = self.graph.events[message.sent].time_ns;
+        Arrow {
+            from_ns,
+            until_ns: message.arrived_ns.unwrap_or(from_ns),
+            class: format!("{weight} kind{colour}{reply}{late}"),
+            tip,
+            is_stub: message.arrived_ns.is_none() || message.fate == Fate::Cut,
+            labels,
+        }
+    }
+
+    fn add_operations(&mut self) {
+        let events = &self.graph.events;
+        for (index, operation) in self.graph.operations.iter().enumerate() {
+            let is_cited = self.story.operations.contains(&index);
+            self.bands.push(Band {
+                lane: events[operation.invoked].lane,
+                from_ns: events[operation.invoked].time_ns,
+                until_ns: operation.ended.map_or(open_end(self.graph), |it| events[it].time_ns),
+                class: if is_cited { "cited" } else { "operation" },
+                labels: vec![abridge(&operation.phrase(), 56), abridge(&operation.request, 24)],
+            });
+        }
+    }
+
+    fn add_faults(&mut self) {
+        let faults = &self.graph.faults;
+        let shown = faults.iter().filter(|it| self.timeline.shows(it.from_ns, it.until_ns));
+        self.fault_rows = shown.count().clamp(faults.len().min(1), FAULT_ROWS_MAX);
+        let mut row_ends = vec![0; self.fault_rows];
+        for fault in faults {
+            let (from_ns, until_ns) = (fault.from_ns, fault.until_ns);
+            let is_needed = fault.is_needed == Some(true);
+            let class = if is_needed { "needed" } else { "unneeded" };
+            let band = |lane, labels| Band { lane, from_ns, until_ns, class, labels };
+            let row = (0..row_ends.len()).min_by_key(|row| row_ends[*row]).unwrap_or(0);
+            row_ends[row] = row_ends[row].max(until_ns);
+            let labels = vec![abridge(&fault.text, 64), fault.kind.clone()];
+            self.faults.insert(if is_needed { 0 } else { self.faults.len() }, band(row, labels));
+            self.shades.extend(fault.lanes.iter().map(|lane| band(*lane, Vec::new())));
+        }
+    }
+
+    /// The signs of the diagram: a sample of 34 by 14 pixels, and its meaning. With `is_still`,
+    /// it omits the signs that do not occur in the decisive stretch.
+    pub fn legend(&self, is_still: bool) -> Vec<(String, &str)> {
+        let arrow = |class: &str, tip| arrow_markup(class, tip, (0.0, 7.0), (30.0, 7.0));
+        let mut legend = Vec::new();
+        for (colour, kind) in self.coloured.iter().enumerate() {
+            legend.push((arrow(&format!("told kind{colour}"), HEAD), *kind));
+        }
+        if self.coloured.len() == COLOURS || !is_still {
+            legend.push((arrow(&format!("told kind{COLOURS}"), HEAD), "other"));
+        }
+        for message in self.graph.messages.iter().filter(|it| !is_still || self.shows(it)) {
+            let (class, (tip, name)) = match tip(message) {
+                sign @ (_, "late") => ("late", sign),
+                (HEAD, _) if is_reply(message) => ("reply", (HEAD, "reply")),
+                sign => ("", sign),
+            };
+            if !name.is_empty() && legend.iter().all(|it| it.1 != name) {
+                legend.push((arrow(class, tip), name));
+            }
+        }
+        legend.push((arrow("faint", HEAD), "not in the causal past"));
+        for (class, name) in [("needed", "needed fault"), ("unneeded", "other fault")] {
+            let mut faults = self.faults.iter().filter(|it| it.class == class);
+            if faults.any(|it| !is_still || self.timeline.shows(it.from_ns, it.until_ns)) {
+                let size = r#"x="1" y="5" width="29" height="4""#;
+                legend.push((format!(r#"<rect class="fault {class}" {size}/>"#), name));
+            }
+        }
+        legend
+    }
+}
+
+/// A late message has a ring, in the gap next to its receiver.
+pub(super) fn arrow_markup(class: &str, tip: &str, from: (f64, f64), (x, y): (f64, f64)) -> String {
+    let length = libm::hypot(x - from.0, y - from.1);
+    let angle = libm::atan2(y - from.1, x - from.0).to_degrees();
+    let ring = match class.ends_with("late") {
+        true => format!(
+            r#"<circle cx="-{:.0}" r="4.5"/>"#,
+            length * (20.0 / (y - from.1).abs()).min(0.5)
+        ),
+        false => String::new(),
+    };
+    format!(
+        "<g class=\"arrow {class}\" transform=\"translate({x:.1} {y:.1})rotate({angle:.2})\">\
+         <line x2=\"-{length:.0}\"/><path d=\"{tip}\"/>{ring}</g>\n"
+    )
+}
+
+/// The end of a message's arrow, and its meaning.
+fn tip(message: &Message) -> (&'static str, &'static str) {
+    match message.fate {
+        Fate::Cut => (BARRIER, "cut"),
+        Fate::Lost | Fate::HostDown | Fate::Dropped => (CROSS, "lost"),
+        Fate::InFlight => (OPEN_HEAD, "in flight"),
+        Fate::Delivered if message.is_damaged => (DIAMOND, "corrupted"),
+        Fate::Delivered if message.is_copy => (DOUBLE_HEAD, "duplicate"),
+        Fate::Delivered if message.is_late => (HEAD, "late"),
+        Fate::Delivered => (HEAD, ""),
+    }
+}
+
+/// The name that a request and its reply share, if their kinds follow the usual pattern.
+fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
+    let stem = message.short_kind().trim_end_matches("-reply");
+    let request = message.reply_to.map(|it| graph.messages[it].short_kind());
+    request
+        .filter(|it| is_reply(message) && it.starts_with(stem))
+        .unwrap_or(stem)
+        .trim_end_matches("-request")
+}
+
+fn is_reply(message: &Message) -> bool {
+    message.kind.ends_with("-reply")
+}
+
+/// The end of bands that outlast the run. They continue, so that their labels have room.
+fn open_end(graph: &EventGraph) -> u64 {
+    2 * graph.end_ns + 1_000_000_000
+}
+
+fn shown_lanes(graph: &EventGraph, story: &Story) -> Vec<usize> {
+    let mut lanes = Vec::new();
+    let mut add = |lane: usize, limit: usize| {
+        if lanes.len() < limit && !lanes.contains(&lane) {
+            lanes.push(lane);
+        }
+    };
+    for event in story.steps.iter().map(|step| step.event).chain(story.violation) {
+        add(graph.events[event].lane, usize::MAX);
+    }
+    story.lanes.iter().for_each(|lane| add(*lane, LANES_MAX));
+    for message in story.messages.iter().rev().map(|it| &graph.messages[*it]) {
+        add(message.from, LANES_MAX);
+        add(message.to, LANES_USUAL);
+    }
+    for fault in graph.faults.iter().filter(|it| it.is_needed == Some(true)) {
+        fault.lanes.iter().take(2).for_each(|lane| add(*lane, LANES_USUAL));
+    }
+    let hosts = graph.lanes.iter().filter(|lane| !lane.is_client).count();
+    (0..hosts).for_each(|lane| add(lane, if hosts <= LANES_USUAL { LANES_USUAL } else { 4 }));
+    lanes.sort_unstable();
+    lanes
+}
+
+/// The bands of a host, from its first boot.
+fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
+    let (mut bands, default) = (Vec::<Band>::new(), Status::default());
+    let (mut status, mut outage) = (&default, None);
+    for event in graph.lanes[lane].events.iter().map(|it| &graph.events[*it]) {
+        match event.trigger {
+            Trigger::Boot | Trigger::Restart => (status, outage) = (&default, None),
+            Trigger::Crash => outage = Some(("down", "crashed")),
+            Trigger::Stop => outage = Some(("down", "stopped")),
+            Trigger::Pause => outage = Some(("paused", "paused")),
+            Trigger::Resume => outage = None,
+            _ if event.status.is_none() => continue,
+            _ => {}
+        }
+        status = event.status.as_deref().unwrap_or(status);
+        let role = graph.lanes[lane].role.as_deref().unwrap_or_default();
+        let name = if status.name.is_empty() { role } else { &status.name };
+        let (class, name) = outage.unwrap_or(match status.rank {
+            Rank::Idle => ("idle", name),
+            Rank::Trying => ("trying", name),
+            Rank::Leading => ("leading", name),
+        });
+        let initial: String = name.chars().take(1).flat_map(char::to_uppercase).collect();
+        let labels = match status.epoch.filter(|_| outage.is_none()) {
+            Some(term) => vec![
+                format!("{name}, term {term}"),
+                format!("{name} {term}"),
+                format!("{initial}{term}"),
+            ],
+            None => {
+                let starts =
+                    name.rmatch_indices(' ').map(|(end, _)| format!("{}\u{2026}", &name[..end]));
+                [name.to_owned()].into_iter().chain(starts).collect()
+            }
+        };
+        if let Some(last) = bands.last_mut() {
+            last.until_ns = event.time_ns;
+        }
+        bands.push(Band { lane, from_ns: event.time_ns, until_ns: open_end(graph), class, labels });
+    }
+    bands
+}

@@ -1,0 +1,76 @@
+//! A time axis that gives room to each step, whether steps are microseconds or minutes apart.
+
+use seedbed_scenarios::explain::{EventGraph, Story};
+
+/// The share of the width before the first moment.
+const LEAD: f64 = 0.04;
+/// The share of the width after the violation. The final statuses are written there.
+const TAIL: f64 = 0.12;
+
+/// A piecewise linear map from times to positions. The decisive stretch spans positions 0 to 1.
+///
+/// Invariant: both lists increase strictly, and have the same length of at least 2.
+pub(super) struct Timeline {
+    pub times_ns: Vec<f64>,
+    pub positions: Vec<f64>,
+}
+
+impl Timeline {
+    pub fn new(graph: &EventGraph, story: &Story) -> Timeline {
+        let time = |event: usize| graph.events[event].time_ns;
+        let mut moments = vec![story.stretch_ns.0, story.stretch_ns.1];
+        moments.extend(story.steps.iter().map(|step| time(step.event)));
+        let received = story.steps.iter().filter_map(|step| graph.events[step.event].received);
+        moments.extend(received.map(|it| time(graph.messages[it].sent)));
+        let invoked = story.operations.iter().map(|it| time(graph.operations[*it].invoked));
+        moments.extend(invoked.filter(|it| *it <= story.time_ns).take(4));
+        moments.sort_unstable();
+        moments.dedup();
+        let gaps: Vec<u64> = moments.windows(2).map(|pair| pair[1] - pair[0]).collect();
+        let mut sorted = gaps.clone();
+        sorted.sort_unstable();
+        let median = sorted.get(sorted.len() / 2).map_or(1e7, |gap| *gap as f64);
+        let share = |gap: &u64| 0.7 + libm::log2(1.0 + *gap as f64 / median).min(3.0);
+        let total: f64 = gaps.iter().map(share).sum();
+
+        let mut positions = vec![0.0, if gaps.is_empty() { 0.5 } else { LEAD }];
+        for (index, gap) in gaps.iter().enumerate() {
+            positions.push(positions[index + 1] + share(gap) / total * (1.0 - LEAD - TAIL));
+        }
+        positions.push(1.0);
+        let mut times_ns = vec![moments[0] as f64 - median / 2.0];
+        times_ns.extend(moments.iter().map(|it| *it as f64));
+        times_ns.push(times_ns[moments.len()] + median);
+        Timeline { times_ns, positions }
+    }
+
+    pub fn position(&self, time_ns: u64) -> f64 {
+        interpolate(&self.times_ns, &self.positions, time_ns as f64)
+    }
+
+    /// Whether a time span touches the decisive stretch.
+    pub fn shows(&self, from_ns: u64, until_ns: u64) -> bool {
+        self.position(from_ns) <= 1.0 && self.position(until_ns) >= 0.0
+    }
+
+    /// The roundest time between two positions, and its label.
+    pub fn tick(&self, from: f64, until: f64) -> Option<(u64, String)> {
+        let [from, until] =
+            [from, until].map(|it| interpolate(&self.positions, &self.times_ns, it));
+        (0..=11_u32).rev().find_map(|power| {
+            let time_ns = (from.ceil() as u64).next_multiple_of(10_u64.pow(power));
+            let digits = 9_u32.saturating_sub(power) as usize;
+            (time_ns as f64 <= until)
+                .then(|| (time_ns, format!("{:.digits$}s", time_ns as f64 / 1e9)))
+        })
+    }
+}
+
+/// Outside the knots, the map continues with its mean slope.
+fn interpolate(from: &[f64], to: &[f64], value: f64) -> f64 {
+    let (low, high) = match from.partition_point(|knot| *knot < value) {
+        next if next == 0 || next == from.len() => (0, from.len() - 1),
+        next => (next - 1, next),
+    };
+    to[low] + (value - from[low]) / (from[high] - from[low]) * (to[high] - to[low])
+}
