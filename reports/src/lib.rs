@@ -10,6 +10,7 @@
 //! failure/   the page and the picture of one failure
 //! sweep/     the page of a sweep
 //! export/    one run in the formats of other tools
+//! html/      the frame and the look of all pages
 //! compare/   tests whether two results differ significantly
 //! ```
 

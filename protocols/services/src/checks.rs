@@ -213,7 +213,8 @@ impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Specification<S, T> {
         for record in records[..last].iter().filter(|it| matches!(it.event, HistoryEvent::Ok(_))) {
             let before = state.clone();
             (self.apply)(&mut state, &call(record.op).op);
-            updates.extend((state != before).then_some(record.op));
+            let is_earlier = call(record.op).invoked < call(wrong).invoked;
+            updates.extend((state != before && is_earlier).then_some(record.op));
         }
         let op = &call(wrong).op;
         let message = match call(wrong).ret() {

@@ -16,7 +16,7 @@ const VALUE_MAX: usize = 40;
 pub(super) struct FieldRanking {
     /// How often fields with each name changed in the run.
     counts: BTreeMap<String, usize>,
-    /// The beginnings of the words of the violation. A field with such a name ranks higher.
+    /// The beginnings of the words in the property's name. A field with such a name ranks higher.
     stems: Vec<String>,
 }
 
@@ -68,12 +68,12 @@ fn short_path(path: &str) -> String {
 }
 
 impl FieldRanking {
-    pub(super) fn new(graph: &EventGraph, title: &str) -> FieldRanking {
+    pub(super) fn new(graph: &EventGraph, property: &str) -> FieldRanking {
         let mut counts = BTreeMap::new();
         for change in graph.events.iter().flat_map(|event| &event.changes) {
             *counts.entry(name(change).to_owned()).or_default() += 1;
         }
-        FieldRanking { counts, stems: stems(title).map(str::to_owned).collect() }
+        FieldRanking { counts, stems: stems(property).map(str::to_owned).collect() }
     }
 
     /// The most telling changes of an event, best first.

@@ -93,6 +93,8 @@ pub struct Event {
     pub produced: Vec<usize>,
     /// The node's notes and the items that it delivered, as phrases without a subject.
     pub notes: Vec<String>,
+    /// The number of notes that the node wrote itself. They precede the delivered items.
+    pub written: usize,
     /// The operation that ended.
     pub ended: Option<usize>,
     /// The new status, if it changed. A boot resets the status to the default.

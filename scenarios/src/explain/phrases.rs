@@ -7,18 +7,16 @@ use crate::text::{abridge, count_of, seconds};
 
 /// The maximum number of characters of a message or value in a sentence.
 const CONTENT_MAX: usize = 72;
-/// The start of a note that stands for a delivered item.
-pub(super) const REPORTS: &str = "reports ";
 
 impl Event {
     /// The notes that the node wrote itself. They are rare, unlike delivered items.
     pub(super) fn own_notes(&self) -> impl Iterator<Item = &String> {
-        self.notes.iter().filter(|note| !note.starts_with(REPORTS))
+        self.notes[..self.written].iter()
     }
 
     /// Up to two notes in order. Notes about the topic have priority, then the node's own.
     pub(super) fn best_notes(&self, topic: &Topic) -> Vec<&String> {
-        let rank = |note: &String| (!topic.is_in(note), note.starts_with(REPORTS));
+        let rank = |note: &String| (!topic.is_in(note), !self.notes[..self.written].contains(note));
         let mut best: Vec<&String> = Vec::new();
         for wanted in [(false, false), (false, true), (true, false), (true, true)] {
             for note in self.notes.iter().rev().filter(|note| rank(note) == wanted) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
-use super::phrases::REPORTS;
+
 use crate::format::Nodes;
 use crate::run::{RunOutput, TraceLine};
 
@@ -148,8 +148,11 @@ impl GraphBuilder {
         let operation = self.operation(line);
         let event = &mut self.graph.events[producer];
         match (line.what.as_str(), operation) {
-            ("note", _) => event.notes.push(line.text.clone()),
-            ("delivered", _) => event.notes.push(format!("{REPORTS}{}", line.text)),
+            ("note", _) => {
+                event.notes.insert(event.written, line.text.clone());
+                event.written += 1;
+            }
+            ("delivered", _) => event.notes.push(format!("reports {}", line.text)),
             ("status", _) => event.status.clone_from(&line.status),
             ("state", _) => event.changes.clone_from(&line.changed),
             ("ended", Some(index)) => {

@@ -9,7 +9,7 @@ use super::fields::FieldRanking;
 use super::graph::{EventGraph, Message, Trigger};
 
 use super::phrases::join;
-use super::topic::{Topic, is_alike, words};
+use super::topic::{Topic, is_alike};
 use super::waits::{reply, stuck_operation, waits};
 use super::{Step, Story};
 
@@ -63,7 +63,7 @@ pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Opt
     Some(last.ended.filter(|_| last.outcome == "ok").unwrap_or(last.invoked))
 }
 
-/// The first line of the message. A checker's long sentence is replaced by the last wrong operation.
+/// The first line of the message. The wrong operation replaces a checker's long sentence.
 fn title(graph: &EventGraph, point: &ViolationPoint, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     let others = cited_operations(graph, point).len().saturating_sub(1) as u64;
@@ -106,11 +106,7 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunReco
     };
     let Some(last) = violation.or(graph.events.len().checked_sub(1)) else { return story };
     let mut names: Vec<String> = point.subject.hosts.iter().map(NodeId::to_string).collect();
-    if names.is_empty() {
-        // Checkers and simple invariants name their hosts only in the message.
-        let is_host = |word: &&str| graph.lanes.iter().any(|it| !it.is_client && it.name == *word);
-        names.extend(words(&story.title).filter(is_host).map(str::to_owned));
-    }
+
     let lane_of = |name: &String| graph.lanes.iter().position(|lane| lane.name == *name);
     let mut lanes: Vec<usize> = names.iter().filter_map(lane_of).collect();
     // Hosts with a term are explained by their status, others by the news about each other.
@@ -125,7 +121,7 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunReco
         last,
         slow_ns: 20 * median_latency(graph),
         topic,
-        fields: FieldRanking::new(graph, message),
+        fields: FieldRanking::new(graph, record.property.as_deref().unwrap_or_default()),
         proposals: Vec::new(),
         findings: Vec::new(),
         story,
