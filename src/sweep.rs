@@ -55,8 +55,8 @@ impl Sweep {
         self
     }
 
-    /// Makes [`Sweep::assert_passes`] fail if no seed reaches one of the protocol's message kinds or
-    /// milestones, like `--require-reached`.
+    /// Makes [`Sweep::assert_passes`] fail if no seed reaches some message kind or
+    /// milestone, like `--require-reached`.
     pub fn require_reached(mut self) -> Sweep {
         self.0.require_reached = true;
         self

@@ -93,9 +93,10 @@ fn a_silent_member_is_suspected_and_then_dead() {
     let next = fire(&mut desk, &begun, "Period");
     assert_eq!(delivered(&next), [(target, MemberStatus::Suspect)]);
     // 3 ln(n + 1) periods, n = 5.
-    let Some(Effect::SetTimer { after, .. }) = next.iter().find(
-        |it| matches!(it, Effect::SetTimer { timer, .. } if format!("{timer:?}") == "SuspicionTimeout"),
-    ) else {
+    let Some(Effect::SetTimer { after, .. }) = next.iter().find(|it| {
+        matches!(it, Effect::SetTimer { timer, .. }
+            if format!("{timer:?}") == "SuspicionTimeout")
+    }) else {
         panic!("no verdict")
     };
     assert_eq!(*after, Duration::from_secs(6));

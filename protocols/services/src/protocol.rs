@@ -140,7 +140,7 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         Ok(())
     }
 
-    /// The faults that the protocol tolerates. By default all hosts may crash, but keep their disks.
+    /// The tolerated faults. By default all hosts may crash, but keep their disks.
     fn tolerance(_params: &Self::Params, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, ..Tolerance::default() }
     }

@@ -167,7 +167,7 @@ crate::workload_options! {
 }
 
 impl<S: Tested> WorkloadKind<S> {
-    /// A workload in which `next` chooses each operation of a client. Its options are `clients` (3),
+    /// A workload in which `next` chooses each operation. Its options are `clients` (3),
     /// `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
     ///
     /// ```

@@ -85,7 +85,7 @@ impl FieldRanking {
         for (index, change) in event.changes.iter().enumerate().filter(|_| !event.is_snapshot) {
             let is_overwritten = values(change).count() == 2;
             let is_mentioned = mentions(change, topic);
-            // Fields come and go with a status, a restart, and with the recorded part of a long list.
+            // Fields come and go with a status, a restart, and the recorded part of a long list.
             let is_incidental = event.status.is_some()
                 || is_restart
                 || truncated.iter().any(|it| change.path.starts_with(it));

@@ -254,11 +254,11 @@ impl Recorder {
             TraceEvent::Corrupted { message_id } | TraceEvent::Misdirected { message_id, .. } => {
                 line.message = slot_of(in_flight, message_id).map(|(number, _)| number);
             }
-            TraceEvent::Handled { from, message_id, .. } => {
-                // Messages from an operator or to oneself bypass the network.
-                if !from.is_operator() && line.cause.is_none() {
-                    (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
-                }
+            // Messages from an operator or to oneself bypass the network.
+            TraceEvent::Handled { from, message_id, .. }
+                if !from.is_operator() && line.cause.is_none() =>
+            {
+                (line.message, line.cause) = slot_of(in_flight, message_id).take().unzip();
             }
             TraceEvent::Dropped { message_id, why, .. } => {
                 line.fate = Some(why.to_owned());
