@@ -207,32 +207,49 @@ fn the_shrunk_run_comes_first_on_every_medium() {
     assert!(browser.texts("#explorer").is_empty());
 }
 
+/// Sets `delay` to the milliseconds from a key press to the end of the next frame.
+const STOPWATCH: &str =
+    "addEventListener('keydown', (press) => window.delay = new Promise((done) =>
+    requestAnimationFrame(() => setTimeout(() => done(performance.now() - press.timeStamp)))))";
+
+/// The CPU time of the page's main thread. It tells a slow page from a busy machine.
+fn cpu_ms(browser: &mut Browser) -> f64 {
+    let answer = browser.call("Performance.getMetrics", json!({}));
+    let metric = answer["metrics"].as_array().unwrap().iter().find(|it| it["name"] == "ThreadTime");
+    metric.unwrap()["value"].as_f64().unwrap() * 1000.0
+}
+
 #[test]
 #[ignore = "measures time; .ci/long runs it"]
 fn long_runs_open_and_redraw_quickly() {
     let folder = scratch("speed");
     let Some(mut browser) = Browser::start(&folder) else { return };
-    let now_ms = |browser: &mut Browser| {
-        browser.settle();
-        browser.eval("performance.now()").as_f64().unwrap()
-    };
+    browser.call("Performance.enable", json!({}));
+    let mut is_fast = true;
     for (end, events) in [("end.heal_at=15s", 10_000), ("end.heal_at=260s", 200_000)] {
         let page =
             fail(&folder, "raft/bugs/index-from-zero", "0", &["--set", "faults=[]", "--set", end]);
-        open(&mut browser, &page, &format!("#event={events}"));
-        let open_ms = now_ms(&mut browser);
-        println!("{events} events: open {open_ms:.0} ms");
-        let number = browser.text("#event h2").split(' ').nth(1).unwrap().parse::<u64>().unwrap();
-        assert!(open_ms < 5000.0 && number >= events);
-        browser.eval("addEventListener('keydown', (it) => window.pressed = it.timeStamp)");
+        open(&mut browser, &page, "");
+        browser.settle();
+        let open_ms = browser.eval("performance.now()").as_f64().unwrap();
+        println!("{events} events: open {open_ms:.0} ms, CPU {:.0} ms", cpu_ms(&mut browser));
+        assert_eq!(
+            browser.eval(&format!("$('nav').innerText.match(/(\\d+) events/)[1] >= {events}")),
+            true
+        );
+        is_fast &= open_ms < 5000.0;
+        browser.eval(STOPWATCH);
         for key in ["ArrowLeft", "0", "9", "p", "+", ","] {
-            let mut times = [0; 7].map(|_| {
+            let before = cpu_ms(&mut browser);
+            let mut times = [0; 9].map(|_| {
                 browser.press(key);
-                now_ms(&mut browser) - browser.eval("pressed").as_f64().unwrap()
+                browser.eval("delay").as_f64().unwrap()
             });
             times.sort_by(f64::total_cmp);
-            println!("  {key}: median {:.0} ms", times[3]);
-            assert!(events > 10_000 || times[3] < 50.0);
+            let cpu = (cpu_ms(&mut browser) - before) / 9.0;
+            println!("  {key}: median {:.0} ms, CPU {cpu:.0} ms", times[4]);
+            is_fast &= events > 10_000 || times[4] < 50.0;
         }
     }
+    assert!(is_fast, "limits: 5000 ms to open, and 50 ms for a key at 10,000 events");
 }

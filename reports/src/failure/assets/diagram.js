@@ -149,7 +149,7 @@ class Diagram {
   drawArrows(accepts) {
     const messages = this.run.messages.filter((it) =>
       this.shows(it.start, it.end) && this.centres[it.from] && this.centres[it.to] && accepts(it));
-    const gap = Math.max(12, (this.right * this.lanes.length) / ARROWS_MAX / 1.5);
+    const gap = Math.max(12, (this.right * this.lanes.length) / ARROWS_MAX);
     // For each sender, the time from which it has room for another arrow.
     const free = [];
     let told = "";
@@ -200,10 +200,11 @@ class Diagram {
     for (const band of this.visible(this.run.bands)) {
       const [span, y] = [this.extent(band), this.centres[band.lane]];
       const isCited = band.style === "cited";
-      if (!isCited && span[1] - span[0] < 3 && span[1] < free[band.lane]) continue;
+      const isThin = span[1] - span[0] < 3;
+      if (!isCited && isThin && span[1] < free[band.lane]) continue;
       free[band.lane] = span[1] + 3;
       const [longest] = band.labels.split("\n");
-      this.shapes += rect(`band ${band.style}`, span, y, BAND, longest);
+      this.shapes += rect(`band ${band.style}`, span, y, BAND, isThin ? "" : longest);
       const [labels, inside] = [isCited ? longest : band.labels, [span[0] + 3, span[1] - 2]];
       const fits = this.label(band.style, labels, () => along(span, y), inside);
       if (isCited && !fits) outside.push([band, span[0], y]);

@@ -1,7 +1,7 @@
 // The HTML of the three panels that describe the selected event.
 
 // Longer lists need a click, which keeps stepping fast.
-const LINES_MAX = 60;
+const LINES_MAX = 40;
 
 const remark = (html) => `<p class="muted">${html}</p>`;
 const field = (path, html) =>
