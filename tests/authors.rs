@@ -1,4 +1,4 @@
-//! Sweeps in tests, and `seedbed new`. `.ci/new` builds a new package.
+//! Sweeps in tests, and `seedbed new`. `tests/docs.rs` builds a new package.
 
 use std::fs;
 use std::panic::catch_unwind;

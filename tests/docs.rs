@@ -1,6 +1,7 @@
 //! Runs the commands that the documents show, and compares their output.
 //!
 //! - A block that names a file (```` ```edn stale.edn ````) creates that file.
+//! - A `diff` block that names a file edits that file.
 //! - In a `console` block, the lines after a command are its output. `...` matches any text.
 //! - A command that is shown without output must succeed.
 //!
@@ -20,6 +21,8 @@ fn read(path: &str) -> String {
 /// A shell in a temporary folder that has the scenario library, with `seedbed` on its path.
 struct Shell {
     folder: PathBuf,
+    /// The working directory, below `folder`.
+    current: PathBuf,
     /// The exit code of the last command.
     code: i32,
 }
@@ -27,7 +30,8 @@ struct Shell {
 impl Shell {
     fn new(name: &str) -> Shell {
         let name = format!("seedbed-{}-{}", name.replace('/', "-"), std::process::id());
-        let mut shell = Shell { folder: std::env::temp_dir().join(name), code: 0 };
+        let folder = std::env::temp_dir().join(name);
+        let mut shell = Shell { current: folder.clone(), folder, code: 0 };
         fs::create_dir_all(shell.folder.join("scenarios")).expect("a temporary folder");
         shell.succeed(&format!("cp -R '{ROOT}/scenarios/library' scenarios"));
         shell
@@ -39,8 +43,9 @@ impl Shell {
         let output = Command::new("sh")
             .args(["-c", &format!("exec 2>&1; (exit {}); {command}", self.code)])
             .env_clear()
+            .envs(std::env::vars().filter(|(name, _)| name.ends_with("HOME")))
             .env("PATH", path)
-            .current_dir(&self.folder)
+            .current_dir(&self.current)
             .output()
             .expect("a shell");
         self.code = output.status.code().expect("an exit code");
@@ -53,13 +58,18 @@ impl Shell {
     }
 
     /// Runs a `console` block, and returns it with the actual outputs where they differ.
+    /// `adapt` may change a command, or return an empty text to skip it.
     fn session(&mut self, block: &str, adapt: fn(&str) -> String) -> String {
         let mut actual = String::new();
         for entry in format!("\n{}", block.trim_end()).split("\n$ ").skip(1) {
             let (command, shown) = entry.split_once('\n').unwrap_or((entry, ""));
             actual += &format!("$ {command}\n");
             let command = adapt(command.split(" #").next().unwrap_or_default());
-            if shown.is_empty() {
+            if let Some(folder) = command.strip_prefix("cd ") {
+                self.current.push(folder);
+            } else if command.is_empty() {
+                actual.extend(shown.lines().map(|line| format!("{line}\n")));
+            } else if shown.is_empty() {
                 self.succeed(&command);
             } else {
                 let output = self.run(&command);
@@ -83,14 +93,29 @@ fn matches(pattern: &str, text: &str) -> bool {
     (0..=rest.len()).filter_map(|at| rest.get(at..)).any(|rest| matches(tail.trim_start(), rest))
 }
 
+fn apply_diff(file: &Path, diff: &str) {
+    let mut text = fs::read_to_string(file).expect("a file of the page");
+    for hunk in diff.split("@@\n") {
+        let [old, new] = ['+', '-'].map(|other| {
+            let lines = hunk.lines().filter(|line| !line.starts_with(other));
+            lines.map(|line| format!("{}\n", line.get(1..).unwrap_or(""))).collect::<String>()
+        });
+        assert!(text.contains(&old), "{} lacks\n{old}", file.display());
+        text = text.replacen(&old, &new, 1);
+    }
+    fs::write(file, text).expect("a writable folder");
+}
+
 fn check_page(path: &str, adapt: fn(&str) -> String) {
     let (page, mut shell) = (read(path), Shell::new(path));
     assert!(page.contains("```console\n$ "), "{path} shows no command");
     let mut parts: Vec<String> = page.split("```").map(str::to_owned).collect();
     for part in parts.iter_mut().skip(1).step_by(2) {
         let (info, block) = part.split_once('\n').expect("a code block");
-        if let Some((_, file)) = info.split_once(' ') {
-            fs::write(shell.folder.join(file), block).expect("a writable folder");
+        if let Some(file) = info.strip_prefix("diff ") {
+            apply_diff(&shell.current.join(file), block);
+        } else if let Some((_, file)) = info.split_once(' ') {
+            fs::write(shell.current.join(file), block).expect("a writable folder");
         } else if info == "console" {
             *part = format!("console\n{}", shell.session(block, adapt));
         }
@@ -141,6 +166,20 @@ fn readme() {
 #[test]
 fn tutorial() {
     check_page("docs/tutorial.md", without_time_limit);
+}
+
+#[test]
+fn understand_a_failure() {
+    check_page("docs/failures.md", without_time_limit);
+}
+
+/// A new package takes minutes to build, so only `.ci/long` runs the cargo commands.
+#[test]
+fn own_protocol() {
+    check_page("docs/own-protocol.md", |command| {
+        let is_skipped = command.contains("cargo ") && std::env::var_os("DOCS_CARGO").is_none();
+        if is_skipped { String::new() } else { command.to_owned() }
+    });
 }
 
 #[test]

@@ -27,6 +27,8 @@ pub struct Console {
     pub format: Format,
     /// How this program was called, so that printed commands can be pasted.
     pub program: String,
+    /// How to call this program on another machine, for the commands in pages.
+    pub portable_program: String,
     /// Whether stdout shows colours.
     pub colour_stdout: bool,
     /// Whether stderr shows colours.
@@ -49,9 +51,14 @@ impl Console {
         let (wanted, forced) = (!set("NO_COLOR"), set("CLICOLOR_FORCE"));
         let dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
         let (terminal, bars) = (io::stdout().is_terminal(), io::stderr().is_terminal() && !dumb);
+        let portable_program = match program.trim_end_matches('\'').rsplit('/').next() {
+            Some(name) if !name.starts_with("seedbed") => format!("cargo run --bin {name} --"),
+            _ => "seedbed".to_owned(),
+        };
         Console {
             format,
             program,
+            portable_program,
             colour_stdout: wanted && (forced || (terminal && !dumb)),
             colour_stderr: wanted && (forced || bars),
             terminal,

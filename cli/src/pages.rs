@@ -29,9 +29,8 @@ pub struct ShrunkRun {
     pub of: String,
     pub scenario: Value,
     pub seed: u64,
-    /// The file to which the scenario was written.
-    #[serde(default)]
-    pub file: String,
+    /// The file to which the scenario was written, if `--output` named one.
+    pub file: Option<String>,
 }
 
 impl ShrunkRun {
@@ -58,7 +57,12 @@ pub fn explain_runs(
     path: &Path,
     failure: &Failure,
 ) -> Result<Vec<PageRun>, CommandError> {
-    let (file, inputs) = (shell_path(path), allow_inputs(&failure.scenario));
+    // The page must not depend on where its files are. Its script inserts the actual folder.
+    let portable = |file: &Path| match file.file_name() {
+        Some(name) => format!("failures/{}", shell_path(Path::new(name))),
+        None => shell_path(file),
+    };
+    let (file, inputs) = (portable(path), allow_inputs(&failure.scenario));
     let explain = |scenario: &Value, seed| {
         let found = explain(laboratory, &laboratory.prepare(scenario, &failure.protocol)?, seed)?;
         found.output.record.violates(&failure.property).then_some(found)
@@ -71,12 +75,15 @@ pub fn explain_runs(
         };
         return Err(CommandError::new(
             Exit::Unproven,
-            format!("cannot draw {file}: {problem}; use `{replay}`"),
+            format!("cannot draw {}: {problem}; use `replay`", path.display()),
         ));
     };
     let commands = vec![("Replay", replay), ("Shrink", format!("{program} shrink {file}{inputs}"))];
     let shrunk = ShrunkRun::read(&ShrunkRun::beside(path), failure).and_then(|run| {
-        let file = shell_path(Path::new(&run.file));
+        let file = match &run.file {
+            Some(file) => shell_path(Path::new(file)),
+            None => portable(&path.with_extension("shrunk.json")),
+        };
         let commands =
             vec![("Replay", format!("{program} run {file} --seed {}{inputs}", run.seed))];
         Some(PageRun {
@@ -115,7 +122,7 @@ pub fn write_pages(
     failures: &[(&Path, &FailureReport)],
     jobs: usize,
 ) {
-    let (errors, program) = (Mutex::new(Vec::new()), &console.program);
+    let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
     parallel_for(jobs, failures.len(), &|index| {
         let (path, report) = failures[index];
         let is_wanted = has_page(report) && !STOP.load(Ordering::Relaxed);

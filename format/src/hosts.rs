@@ -134,7 +134,7 @@ impl Nodes {
     pub fn count(&self) -> u64 {
         match self {
             Nodes::Plain(set) => set.count(),
-            Nodes::Roles(roles) => roles.values().map(HostSet::count).sum(),
+            Nodes::Roles(roles) => roles.values().map(HostSet::count).fold(0, u64::saturating_add),
         }
     }
 

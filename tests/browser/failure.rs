@@ -40,7 +40,11 @@ pub fn assert_shows(browser: &mut Browser, selector: &str, part: &str) {
 fn report_remakes_the_page_and_the_picture_of_the_readme() {
     let folder = scratch("bytes");
     let page = two_leaders(&folder);
-    process(&folder, "report", &page, &["--html", "again.html", "--svg", "again.svg"]);
+    let file = page.with_extension("json");
+    seedbed(
+        &folder,
+        &["report", file.to_str().unwrap(), "--html", "again.html", "--svg", "again.svg"],
+    );
     assert!(fs::read(page).unwrap() == fs::read(folder.join("again.html")).unwrap());
     let picture = fs::read(folder.join("again.svg")).unwrap();
     let golden = format!("{ROOT}/docs/pictures/two-leaders.svg");
@@ -48,6 +52,24 @@ fn report_remakes_the_page_and_the_picture_of_the_readme() {
         fs::write(&golden, &picture).unwrap();
     }
     assert!(fs::read(&golden).unwrap() == picture, "{golden} is outdated; set UPDATE_GOLDEN=1");
+}
+
+#[test]
+fn the_page_of_a_sweep_leads_to_its_failures() {
+    let folder = scratch("sweep");
+    let Some(mut browser) = Browser::start(&folder) else { return };
+    let scenario = format!("{ROOT}/scenarios/library/raft/quickstart.json");
+    let bug = "params.bug=commit-regresses";
+    seedbed(
+        &folder,
+        &["sweep", &scenario, "--set", bug, "--seeds", "4", "--series", "--out", "a b"],
+    );
+    browser.open(&folder.join("a b/index.html"), "");
+    browser.assert_no_overlaps(&[400, 2000, 1280]);
+    browser.assert_no_requests();
+    browser.click("a[href^=failures][href$=html]");
+    browser.wait_for("$('#diagram .axis')");
+    assert_shows(&mut browser, ".command", "/a b/failures/'raft-quickstart-");
 }
 
 #[test]
@@ -86,9 +108,9 @@ fn select_events(browser: &mut Browser) {
     browser.press("ArrowUp");
     browser.press("ArrowDown");
     assert_shows(browser, "#event", "late vote-reply");
-    assert_shows(browser, "#changes", "[n4] → [n4 n5]");
+    assert_shows(browser, "#changes", "[n3] → [n2 n3]");
     browser.press("c");
-    assert_shows(browser, "#state", "State of n5");
+    assert_shows(browser, "#state", "State of n2");
     browser.click("#diagram .violation");
     assert_eq!(browser.text("#event"), violation);
     browser.click("#event button");
@@ -220,8 +242,9 @@ fn cpu_ms(browser: &mut Browser) -> f64 {
 }
 
 #[test]
-#[ignore = "measures time; .ci/long runs it"]
 fn long_runs_open_and_redraw_quickly() {
+    // Times mean nothing beside other tests, so only `.ci/long` checks them.
+    let is_timed = std::env::var_os("BROWSER_TIMING").is_some();
     let folder = scratch("speed");
     let Some(mut browser) = Browser::start(&folder) else { return };
     browser.call("Performance.enable", json!({}));
@@ -237,6 +260,9 @@ fn long_runs_open_and_redraw_quickly() {
             browser.eval(&format!("$('nav').innerText.match(/(\\d+) events/)[1] >= {events}")),
             true
         );
+        if !is_timed {
+            return;
+        }
         is_fast &= open_ms < 5000.0;
         browser.eval(STOPWATCH);
         for key in ["ArrowLeft", "0", "9", "p", "+", ","] {

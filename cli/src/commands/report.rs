@@ -74,7 +74,7 @@ impl ReportArgs {
     ) -> Result<Exit, CommandError> {
         let mut failure = read_failure(path, "run it, then report the resulting failure file")?;
         failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
-        let runs = explain_runs(laboratory, &console.program, path, &failure)?;
+        let runs = explain_runs(laboratory, &console.portable_program, path, &failure)?;
         if runs.last().is_some_and(|run| run.explanation.output.record.digest != failure.digest) {
             console.print_stderr("warning: this build makes a different run, which fails too\n");
         }

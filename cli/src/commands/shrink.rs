@@ -53,7 +53,8 @@ impl ShrinkArgs {
         let progress = output.with_extension("progress");
         let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
         let save = |path: &Path, case: &Case| {
-            let (of, file) = (failure.digest.clone(), output.display().to_string());
+            let file = self.output.as_ref().map(|file| file.display().to_string());
+            let of = failure.digest.clone();
             let run = ShrunkRun { of, scenario: case.scenario.clone(), seed: case.seed, file };
             write(path, &format!("{}\n", canonical::line(&json!(run))))
         };
@@ -86,7 +87,7 @@ impl ShrinkArgs {
         let page = path.with_extension("html");
         let drawn = save(&ShrunkRun::beside(path), &shrunk.after).and_then(|()| {
             if page.exists() {
-                write_page(laboratory, &console.program, path, &failure)?;
+                write_page(laboratory, &console.portable_program, path, &failure)?;
                 console.print_stderr(&format!("{} now shows the shrunk run\n", page.display()));
             }
             Ok(())

@@ -93,7 +93,9 @@ impl<'a> Vocabulary<'a> {
             properties,
             host_roles: scenario.nodes.roles().map(str::to_owned).collect(),
             zones: scenario.zones.keys().cloned().collect(),
-            clients: clients.map(|count| count.and_then(Value::as_u64)).sum(),
+            clients: clients
+                .map(|count| count?.as_u64())
+                .try_fold(0_u64, |sum, count| Some(sum.saturating_add(count?))),
             protocols,
         }
     }

@@ -93,6 +93,8 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>> {
         let params = match given {
             Json::Null => P::Params::default(),
+            // This also accepts `type Params = ()`.
+            Json::Object(fields) if fields.is_empty() => P::Params::default(),
             given => decode(given)?,
         };
         Ok(Rc::new(TypedParams::<P>(Rc::new(params))))

@@ -17,9 +17,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_sim::disk::{DiskErrorKind, DiskOperation};
-use seedbed_sim::{
-    Context, DiskError, DiskResult, Invariant, Node, NodeId, OpId, VecMap, View, codec,
-};
+use seedbed_sim::{Context, DiskError, DiskResult, Node, NodeId, OpId, VecMap, View, codec};
 use serde::{Deserialize, Serialize};
 
 use crate::extents::{self, Extents};

@@ -26,7 +26,7 @@ fn a_run_ends_when_it_has_settled_and_clients_have_finished() {
     assert_eq!(record.measures["messages_per_operation"], own as f64 / record.operations.ok as f64);
     assert_eq!(record.milestones["heard"], 11_000_000);
     assert_eq!(record.milestones_after_heal["heard"], 0);
-    assert_eq!(output.shown[0].1["me"], json!(1));
+    assert_eq!(output.shown[0].1["me"], json!("n2"));
     assert_eq!(output.shown[1].1, Value::Null);
 }
 

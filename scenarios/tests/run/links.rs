@@ -83,7 +83,7 @@ fn a_random_throttle_takes_effect() {
     let output = traced(json!({ "faults": [ { "random": { "from": "100ms", "until": "1s",
         "kinds": ["bandwidth"], "times": [3, 3], "for": ["100ms", "500ms"] } } ] }));
     assert_eq!(output.record.faults["bandwidth"], 3);
-    assert!(lines(&output).iter().any(|line| line.text.ends_with("(queued)")));
+    assert!(lines(&output).iter().any(|line| line.fate.as_deref() == Some("queued")));
 }
 
 #[test]

@@ -256,6 +256,15 @@ async function openAddress() {
   if (event) mark(event);
 }
 
+// A page that lies beside its failure file knows the folder of that file.
+if (location.protocol === "file:") {
+  const [, folder, name] = decodeURIComponent(location.pathname).match(/^(.*\/)(.*?)(\.html)?$/);
+  const quoted = /^[\w./-]*$/.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`;
+  for (const code of document.querySelectorAll(".command code")) {
+    code.textContent = code.textContent.replace(` failures/${name}.`, () => ` ${quoted}${name}.`);
+  }
+}
+
 await openAddress();
 addEventListener("hashchange", openAddress);
 addEventListener("keydown", onKey);
