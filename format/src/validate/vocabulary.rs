@@ -1,7 +1,6 @@
 //! The names that a scenario's protocols define.
 
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
-use serde_json::Value;
 
 use crate::catalog::{Catalog, Entry, ProtocolEntry, ServiceEntry};
 use crate::names::suggest;
