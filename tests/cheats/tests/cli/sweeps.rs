@@ -20,10 +20,7 @@ pub(crate) fn contents(lab: &TestDir, folder: &str) -> BTreeMap<String, String> 
         for entry in entries {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-            // A page names the folder in which it was written.
-            if !name.ends_with(".html") {
-                all.insert(name, std::fs::read_to_string(path).unwrap());
-            }
+            all.insert(name, std::fs::read_to_string(path).unwrap());
         }
     }
     all
