@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-/// Multiplies and rotates, a word at a time. It need not resist an adversary, only spread values.
+/// A multiply-and-rotate hasher. It spreads values well, but does not resist an adversary.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FixedHasher(u64);
 

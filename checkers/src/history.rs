@@ -167,7 +167,7 @@ impl<O, R> Operation<O, R> {
 /// A type-erased operation that can only be displayed.
 pub(crate) type AnyOperation<'a> = Operation<&'a dyn fmt::Display, &'a dyn fmt::Display>;
 
-/// A type-erased history. Code that only displays operations uses it, and so is compiled once.
+/// A type-erased history, so that code for displaying operations is compiled only once.
 pub(crate) trait AnyHistory {
     fn len(&self) -> usize;
 

@@ -82,15 +82,15 @@ pub type LogHistory<V> = History<LogOp<V>, LogRet<V>>;
 pub enum LogClause {
     /// An append returns an index of at least 1, and a read returns a log.
     AnswerFits,
-    /// No acknowledged append is lost. A later read that reaches the index has the value there. A
-    /// later final read must reach the index.
+    /// No acknowledged append is lost. If a later read is long enough, it has the value at the
+    /// acknowledged index. A later final read must be long enough.
     AcknowledgedKept,
     /// Each index holds one command. No two appends are acknowledged at one index, and reads agree
     /// with each other and with acknowledgements. A read that contradicts an *earlier*
     /// acknowledgement violates [`LogClause::AcknowledgedKept`] instead.
     OneIndexOneCommand,
-    /// A value appears at most once per append. An acknowledged append accounts for its own index,
-    /// and an append with an unknown outcome for any one index.
+    /// A value appears at most once per append. An acknowledged append explains the copy at its own
+    /// index. An append with an unknown outcome explains one copy at any index.
     OneCommandOneIndex,
     /// If append A is acknowledged before append B is invoked, A has the smaller index. This also
     /// applies if B was read but never acknowledged.
@@ -171,12 +171,12 @@ impl<V: fmt::Debug> Findings<'_, V> {
 
 /// For each index, the two earliest acknowledgements with different values.
 ///
-/// Two are enough. An entry matches at most one of them, so they include the earliest
-/// acknowledgement that the entry contradicts.
+/// The checker needs the earliest acknowledgement that contradicts an entry. Two candidates are
+/// enough, because the entry can match only one of them.
 struct AcksByIndex<'a, V> {
     /// Sorted by index, then by completion time.
     acks: Vec<Ack<'a, V>>,
-    /// For each position in `acks`, the position of the earliest acknowledgement in that suffix.
+    /// Element `i` is the position of the earliest acknowledgement in `acks[i..]`.
     earliest_from: Vec<usize>,
 }
 

@@ -1,7 +1,7 @@
 //! Dynamically typed values, for histories without a schema.
 //!
-//! A [`Value`] has a plain JSON form: `null`, `true`, `3`, `"x"` or `[1, "x"]`. Fractions and
-//! objects are rejected, because checkers compare values and recorders print these inconsistently.
+//! A [`Value`] has a plain JSON form: `null`, `true`, `3`, `"x"` or `[1, "x"]`. The parser rejects
+//! fractions and objects. Tools print them inconsistently, so equal values might not compare equal.
 
 use std::fmt;
 

@@ -97,8 +97,8 @@ pub struct Explanation {
 }
 
 impl Explanation {
-    /// Explains a violation of `clause` by the operations `ids` of `history`; an operation that
-    /// is named twice is listed once.
+    /// Explains a violation of `clause`, with the operations `ids` as evidence. Ignores duplicate
+    /// IDs.
     pub fn new<O: fmt::Display, R: fmt::Display>(
         clause: &str,
         summary: String,

@@ -1,4 +1,4 @@
-//! Results for CI services: a JUnit file; on GitHub, annotations and a table on the run's page.
+//! Reports results to CI services as a JUnit file, or as GitHub annotations and a summary table.
 
 use std::env;
 use std::fs::OpenOptions;

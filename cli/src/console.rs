@@ -40,7 +40,8 @@ pub struct Console {
     /// Whether a sweep reports its progress.
     pub progress: bool,
     broken: AtomicBool,
-    /// Encloses output that is not escaped. It is random, so no file can contain it.
+    /// A delimiter around text that must not be escaped. It is random, so input files cannot forge
+    /// it.
     marker: String,
 }
 

@@ -67,7 +67,7 @@ impl Laboratory {
         units_of(self.load(path, settings)?, point_of(settings)?)
     }
 
-    /// Reads a scenario from a value. Errors call it `name`.
+    /// Reads a scenario from a JSON value. Error messages use `name` as the file name.
     pub fn units_of_value(
         &self,
         name: &Path,

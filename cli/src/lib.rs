@@ -32,8 +32,8 @@ use crate::exit_codes::Exit;
 use crate::laboratory::Laboratory;
 use crate::text::shell_word;
 
-/// The whole program: reads the command line, executes the command, and returns the exit code.
-/// `commit` is the one that the program was built from.
+/// Reads the command line, executes the command, and returns the exit code. `commit` is the Git
+/// commit that the program was built from.
 #[must_use]
 pub fn main(registry: Registry, commit: &'static str) -> ExitCode {
     panics::install_hook();
@@ -44,7 +44,7 @@ fn run_command(registry: Registry, commit: &'static str) -> Exit {
     let program = env::args().next().map_or_else(|| "seedbed".to_owned(), |word| shell_word(&word));
     let line = match read_command_line(commit) {
         Ok(line) => line,
-        // This is also how clap returns help. The reader may have closed the pipe.
+        // clap also returns `--help` as an error. Printing may fail if the pipe is closed.
         Err(error) => {
             let _ = error.print();
             return if error.use_stderr() { Exit::CommandLine } else { Exit::Success };

@@ -19,10 +19,12 @@ use crate::signals::STOP;
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
-/// `run` and `sweep` leave the page of a longer run to `report`, because its trace needs gigabytes.
+/// `run` and `sweep` write no page for a run with more events, because its trace needs gigabytes.
+/// `report` can still write the page.
 pub const EVENTS_MAX: u64 = 500_000;
 
-/// The latest result of `shrink` for a failure. It lets `shrink` resume, and pages show it.
+/// The latest result of `shrink` for a failure. `shrink` resumes from it, and the failure's page
+/// shows it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ShrunkRun {
     /// The digest of the original failure.
@@ -34,7 +36,7 @@ pub struct ShrunkRun {
 }
 
 impl ShrunkRun {
-    /// The file beside a failure file in which pages look for the result.
+    /// The path at which the shrunk run is stored, next to the failure file.
     pub fn beside(failure: &Path) -> PathBuf {
         failure.with_extension("shrunk.run")
     }
@@ -50,7 +52,8 @@ impl ShrunkRun {
 
 /// Explains the failure in the file `path`. The shrunk run comes first, if there is one.
 ///
-/// The scenario of `failure` must have been loaded before, which checks its access to input files.
+/// The caller must load the scenario of `failure` first, because loading checks access to input
+/// files.
 pub fn explain_runs(
     laboratory: &Laboratory,
     program: &str,
@@ -110,7 +113,7 @@ pub fn write_page(
     Ok(runs.pop().map(|run| run.explanation.story).unwrap_or_default())
 }
 
-/// Whether a failure gets its page without a call of `report`.
+/// Whether `run` and `sweep` write the page of this failure automatically.
 pub fn has_page(report: &FailureReport) -> bool {
     report.events <= EVENTS_MAX && report.failure.property != RUN_PANICKED
 }

@@ -1,4 +1,4 @@
-//! A panic during a run is the verdict of that run, so it is printed only on request.
+//! Hides panic messages during runs by default, because the verdict already reports the panic.
 
 use std::backtrace::Backtrace;
 use std::cell::Cell;
@@ -19,7 +19,8 @@ pub fn install_hook() {
     silence_runs();
 }
 
-/// Keeps panics during runs from the current hook, unless `RUST_BACKTRACE` is set.
+/// Wraps the current panic hook so that it skips panics during runs, unless `RUST_BACKTRACE` is
+/// set.
 pub fn silence_runs() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {

@@ -21,8 +21,8 @@ pub struct Reporter<'a> {
     lines: Mutex<LastReport>,
 }
 
-/// When the last line was written, and how many runs were finished then. A resumed sweep does not
-/// begin with 0.
+/// The time of the last progress line, and the number of finished runs at that time. In a resumed
+/// sweep, the count starts above 0.
 #[derive(Debug)]
 struct LastReport(Instant, Option<u64>);
 

@@ -48,8 +48,8 @@ pub fn replay_all(
     Ok((violated, exit))
 }
 
-/// Copies the shortest failure of each property into the folder, except `known` properties and
-/// expected violations: planted bugs are never fixed.
+/// Copies the shortest failure of each property into the folder. Skips `known` properties. Also
+/// skips expected violations, because planted bugs are never fixed.
 pub fn keep_new(
     known: &BTreeSet<String>,
     plan: &SweepPlan,

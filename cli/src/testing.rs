@@ -68,7 +68,7 @@ pub struct TestSweep {
     pub settings: Vec<String>,
     /// The number of seeds, if it differs from the scenario's.
     pub seeds: Option<u64>,
-    /// Whether code that no seed reaches fails the test.
+    /// Whether the test fails if a milestone or message kind is never reached.
     pub require_reached: bool,
 }
 

@@ -58,14 +58,15 @@ pub fn replay_command(console: &Console, path: &Path) -> String {
     format!("{} replay {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
 }
 
-/// The options that let a copy of a scenario in another folder read its inputs.
+/// The `--allow-read` options for a scenario's inputs. A copy of the scenario needs them if it is
+/// in another folder.
 pub fn allow_inputs(scenario: &Value) -> String {
     let inputs = scenario["inputs"].as_array().into_iter().flatten();
     let paths = inputs.filter_map(|input| input["files"].as_str());
     paths.map(|path| format!(" --allow-read {}", shell_word(path))).collect()
 }
 
-/// A line that explains the verdict `vacuous`, or nothing if the output does not use it.
+/// A line that explains the verdict `vacuous`. Empty unless `is_vacuous` is set.
 pub fn glossary_hint(is_vacuous: bool) -> String {
     match is_vacuous {
         true => {

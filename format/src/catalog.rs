@@ -1,5 +1,5 @@
-//! The names that scenarios can use: protocols and services as plain data. The registry fills it
-//! in.
+//! Describes protocols and services as plain data, so that validation can look up their names. The
+//! registry builds this catalog.
 
 use std::fmt;
 use std::sync::Arc;

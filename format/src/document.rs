@@ -231,7 +231,7 @@ impl Document {
         problems.map(|problem| self.locate(ErrorKind::Shape, outward(problem))).collect()
     }
 
-    /// Locates a problem in the file or `--set` option that its path comes from.
+    /// Finds the file position or `--set` option that caused a problem.
     #[must_use]
     pub fn locate(&self, kind: ErrorKind, problem: Problem) -> Error {
         // The path may be deeper than the JSON, because a single name is short for a one-item list.

@@ -12,9 +12,9 @@ record! {
         /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
         /// bound.
         settle: Option<Nanos>,
-        /// Heals only the clients and a random core: a set of hosts that is enough for progress
-        /// (for Raft, a majority). Faults on links and hosts outside the core stay active after
-        /// `heal_at`.
+        /// Heals only the clients and a random core. A core is a set of hosts that is enough for
+        /// progress, such as a Raft majority. Faults on links and hosts outside the core stay
+        /// active after `heal_at`.
         core_only: bool = false => omitted,
         /// The milestone at which the run ends.
         when: Option<String>,

@@ -96,8 +96,8 @@ words! {
     pub enum Contract default Within {
         /// The scenario uses only faults that the protocol tolerates. Every property must hold.
         Within = "within",
-        /// The scenario may use other faults too. Only these properties are checked: those that the
-        /// protocol guarantees under any fault, the one in `expect`, and those in `checks`.
+        /// The scenario may also use faults that the protocol does not tolerate. A property is then
+        /// checked only if the protocol still guarantees it, or if `expect` or `checks` names it.
         Beyond = "beyond",
     }
 }

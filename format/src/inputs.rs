@@ -98,8 +98,7 @@ record! {
     pub struct Numbers {
         /// The number of files.
         files: u32 = 1,
-        /// The exclusive upper bound. The numbers from 0 up to it are distributed round-robin over
-        /// the files.
+        /// The files contain the numbers from 0 to `below` - 1, distributed round-robin.
         below: u32,
     }
 }

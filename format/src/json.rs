@@ -84,8 +84,8 @@ pub(crate) fn unknown_name(name: &str, valid: &[&'static str]) -> DecodeErrors {
     vec![DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec()).into()]
 }
 
-/// The error for an unknown key. If a valid key is similar, also reports the errors that the value
-/// would have under that key.
+/// The error for an unknown key. If the key resembles a valid one, also checks the value as if the
+/// key were spelled correctly.
 pub(crate) fn unknown_key<T: JsonType>(
     key: &str,
     value: &Value,
@@ -224,18 +224,18 @@ pub(crate) fn schema_under(
 pub(crate) struct Field<T> {
     pub(crate) key: &'static str,
     pub(crate) about: &'static [&'static str],
-    /// The value if the file omits it; `None` to use that of the type.
+    /// The value to use if the file omits the field. `None` falls back to the type's default.
     pub(crate) default: Option<fn() -> T>,
     /// Whether writing omits the field if it has its default value.
     pub(crate) is_omitted: bool,
-    /// Its own ranges; `None` to use those of its unit.
+    /// The valid and usual ranges of the field. `None` falls back to the ranges of its unit.
     pub(crate) ranges: Option<Ranges>,
 }
 
 /// The fields of an object while they are read.
 pub(crate) struct Fields<'v> {
     fields: &'v Map<String, Value>,
-    /// Pairs of the probably intended key and the unknown key.
+    /// Probable typos, as `(intended key, actual key)`.
     typos: Vec<(&'static str, &'v String)>,
     errors: DecodeErrors,
 }

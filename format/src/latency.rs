@@ -80,13 +80,13 @@ record! {
 }
 
 record! {
-    /// A component of a mixture.
+    /// One of the weighted latency distributions in a mixture.
     #[derive(Eq)]
     pub struct Part {
-        /// The relative weight of this component.
+        /// The relative probability of choosing this distribution.
         #[range("0..1000000000", usual = "0..1000000")]
         weight: u32,
-        /// The latency of this component.
+        /// The latency distribution.
         latency: Latency,
     }
 }

@@ -89,7 +89,7 @@ use std::path::Path as FilePath;
 pub struct LoadedScenario {
     /// The JSON, with source locations.
     pub document: Document,
-    /// The scenario; every selector in it is resolved as far as it can be before the run.
+    /// The scenario. Names in its selectors are resolved to roles, zones or protocol selectors.
     pub scenario: Scenario,
 }
 
@@ -118,7 +118,8 @@ pub fn load_from(
     let loaded =
         Document::read(files, path, settings).and_then(|read| load_document(files, read, catalog));
     let Err(errors) = loaded else { return loaded };
-    // A setting can cause an error at a different path.
+    // A setting can cause an error in another field. Load the file without the settings to find out
+    // whether they are the cause.
     let is_file_right = !settings.is_empty() && load_from(files, path, &[], catalog).is_ok();
     Err(if is_file_right { errors.of_settings(settings) } else { errors })
 }

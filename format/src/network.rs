@@ -38,7 +38,7 @@ pub struct LinkFields<'a> {
     pub cost: Option<Nanos>,
 }
 
-/// Declares a struct with the settings of a link before its own fields.
+/// Declares a struct, and prepends the fields for link settings.
 macro_rules! link_struct {
     (
         $(#[doc = $about:literal])+
@@ -133,7 +133,7 @@ link_struct! {
         uplink: Option<Bandwidth>,
         /// The transport between hosts. Clients always use one connection per attempt.
         transport: Option<Transport>,
-        /// How long a link can be cut, or keep losing the same message, before its stream breaks.
+        /// A stream breaks if its link is cut, or keeps losing the same message, for this long.
         /// Defaults to 10s. Streams only.
         dead_link: Option<Nanos>,
         /// The retransmission timeout, which doubles with each retry. Defaults to 200ms. Streams
@@ -182,7 +182,7 @@ impl NetworkSettings {
         self.transport == Some(Transport::Stream)
     }
 
-    /// The tolerance that these settings require of a protocol, excluding faults.
+    /// The classes of fault that these network settings cause by themselves.
     pub(super) fn fault_classes(&self) -> VecSet<FaultClass> {
         let is_on = |chance: Option<Chance>| chance.is_some_and(|chance| chance != Chance::NEVER);
         let mut fault_classes = VecSet::new();

@@ -20,7 +20,7 @@ pub enum Selector {
     Host(u32),
     /// `n2..n40`: an inclusive range of hosts.
     Hosts(u32, u32),
-    /// `c1`: the client of that number, from 1. Clients are cut only when named.
+    /// `c1`: the client of that number, from 1. A partition affects only the clients that it names.
     Client(u32),
     /// `random`: one random host. Each occurrence is chosen independently.
     Random,

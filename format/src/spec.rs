@@ -71,8 +71,8 @@ record! {
         checks: Vec<Check> = Vec::new() => omitted,
         /// Maps milestones to the minimum share of seeds that must reach them.
         sometimes: VecMap<String, Chance> = VecMap::new() => omitted,
-        /// Milestones and message kinds that this scenario need not reach. A sweep neither lists
-        /// nor requires a name if all its scenarios of the protocol have it here.
+        /// Milestones and message kinds that this scenario need not reach. To exempt a name in a
+        /// sweep, list it in every scenario that uses the protocol.
         unreachable: Vec<String> = Vec::new() => omitted,
         /// Numbers to measure in each run. A sweep checks their bounds, if any.
         measures: Vec<Measure> = Vec::new() => omitted,
@@ -85,7 +85,8 @@ record! {
         /// Enables swarm testing: each seed disables a random subset of the fault kinds.
         swarm: bool = false,
         /// Enables unusual but legal protocol behaviour, such as sending late or giving up early.
-        /// `true` enables each buggify point in 25% of the seeds, where it fires 25% of the time.
+        /// `true` enables each buggify point in 25% of the seeds. An enabled point fires 25% of the
+        /// time.
         buggify: BuggifySettings = BuggifySettings::OFF => omitted,
         /// Times at which the run switches to another seed.
         reseeds: Vec<Reseed> = Vec::new() => omitted,
@@ -166,7 +167,8 @@ impl Scenario {
         with_inner.collect()
     }
 
-    /// The tolerance that its faults and network require of a protocol.
+    /// The classes of fault that a protocol must tolerate in this scenario, including those of the
+    /// network settings.
     #[must_use]
     pub fn fault_classes(&self) -> VecSet<FaultClass> {
         let faults = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
@@ -181,7 +183,7 @@ impl Scenario {
         fault_classes
     }
 
-    /// The kinds under which its faults are counted when they take effect.
+    /// The fault kinds that the scenario uses, named as in the counters of a run.
     #[must_use]
     pub fn fault_kinds(&self) -> VecSet<&'static str> {
         let kinds = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {

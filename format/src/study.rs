@@ -7,7 +7,7 @@ use super::json::{record, serde_by_json, words};
 use super::units::Quantity;
 
 record! {
-    /// A study file. The header of its results embeds it, so plotting needs no other file.
+    /// A study file. A sweep copies the study into its results, so plotting needs no other file.
     pub struct Study {
         /// The location of the JSON schema, for editors.
         schema as "$schema": Option<String>,
@@ -55,8 +55,8 @@ record! {
         /// The varied field on the x axis. Each combination of the other fields gets a curve. By
         /// default the plot shows the cumulative distribution over seeds, with one curve per point.
         against: Option<String>,
-        /// Forces a logarithmic axis for the measure. Except for means, the axis is already
-        /// logarithmic if the values span two orders of magnitude.
+        /// Forces a logarithmic axis for the measure. By default, the axis is logarithmic if the
+        /// values span two orders of magnitude and the plot does not show means.
         log: bool = false,
         /// The statistic to plot when `against` is set.
         statistic: PlotStatistic = PlotStatistic::default(),

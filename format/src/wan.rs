@@ -89,7 +89,7 @@ fn one_way(round_trip: &Number) -> Nanos {
     Nanos(both_ways.expect("a duration").0 / 2)
 }
 
-/// The measured quantiles with a lower end that gives the measured mean.
+/// The measured quantiles, plus a minimum. The minimum is chosen to reproduce the measured mean.
 fn table(measured: &VecMap<String, Number>) -> Vec<(Chance, Nanos)> {
     // The keys are decimals below 1, so their order as text is that of the numbers.
     let mut table: Vec<(Chance, Nanos)> = measured

@@ -17,8 +17,8 @@ use crate::run::{RunOptions, RunOutput, Verdict};
 use crate::sweep::{Runner, Unit};
 use crate::threads::parallel_for;
 
-/// The events that led to the failure are first sampled in this many equal intervals. Bisection
-/// then locates the jump.
+/// The search first divides the events that led to the failure into this many equal intervals.
+/// Bisection then locates the jump.
 const SPREAD: usize = 8;
 /// The maximum number of sampled times.
 pub const MOMENTS_MAX: usize = 32;

@@ -19,7 +19,7 @@ use crate::sweep::Unit;
 pub const FAILURE_VERSION: u32 = 1;
 /// The maximum number of checkpoints in a file.
 pub const CHECKPOINTS_MAX: usize = 256;
-/// The maximum number of final events whose digests are all stored.
+/// A file stores a digest for each of the run's last events, up to this many.
 pub const TAIL_MAX: usize = 4096;
 
 /// The identity of a build of the program.
@@ -148,8 +148,8 @@ impl FailureReport {
 
 /// The group of a failure: its property, and a hash of the first line of its message.
 ///
-/// The hash ignores punctuation and every word with a digit: hosts, numbers and times. It also
-/// ignores `and` and a plural `s`, which depend on how many of those there are.
+/// The hash ignores punctuation and every word with a digit, such as hosts, numbers and times. It
+/// also ignores `and` and a plural `s`, so that the length of a list does not matter.
 #[must_use]
 pub fn signature(property: &str, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();

@@ -27,7 +27,7 @@ pub struct Registry {
     known: VecMap<&'static str, Protocol>,
 }
 
-/// A scenario for one of its protocols: ready to run with any seed, on any thread.
+/// A scenario with one of its protocols selected. It can run with any seed, on any thread.
 #[derive(Clone)]
 pub struct RunPlan {
     /// The scenario.
@@ -74,7 +74,7 @@ impl Registry {
         self.known.get(protocol).map_or(&[], |known| known.bugs())
     }
 
-    /// The names that a sweep of a protocol should reach. `None` for an unknown protocol.
+    /// The milestones and message kinds that a sweep should reach. `None` for an unknown protocol.
     #[must_use]
     pub fn reachable(&self, protocol: &str) -> Option<Reachable> {
         Some(Reachable::new(self.known.get(protocol)?.vocabulary()))

@@ -32,8 +32,8 @@ pub struct Replay {
     pub violated_again: bool,
     /// The differences between this build and the one that wrote the file.
     pub build_differences: Vec<String>,
-    /// Whether determinism is broken: the runs differ, although the executable is the same or the
-    /// caller required a digest.
+    /// Whether the replay counts as non-deterministic. A divergence counts only if the executable
+    /// is the same or the caller required a digest.
     pub is_broken: bool,
 }
 
@@ -74,7 +74,7 @@ pub fn replay_failure(
 /// How many other seeds `replay` tries before it reports that a failure is gone.
 pub const OTHER_SEEDS: usize = 200;
 
-/// Runs the seeds after that of a failure, up to the first one that violates its property.
+/// Runs the seeds that follow the failure's seed. Stops when one violates the same property.
 #[must_use]
 pub fn try_other_seeds(
     failure: &Failure,

@@ -253,7 +253,7 @@ fn drawable(scenario: &Scenario, catalog: &Catalog) -> Vec<String> {
     names
 }
 
-/// Whether a protocol has a measure, and the scenario does not name it.
+/// Whether a protocol offers this measure but the scenario does not request it.
 fn is_untaken(name: &str, scenario: &Scenario, catalog: &Catalog) -> bool {
     let mut entries = scenario.protocol.names().filter_map(|name| catalog.protocols.get(name));
     let known = entries.any(|entry| entry.measures.iter().any(|one| one.name == name));

@@ -273,7 +273,7 @@ impl Default for LinkConfig {
     }
 }
 
-/// Ends a run that does not end by itself; its verdict is then unknown.
+/// Limits on the size of a run. A run that reaches one ends with the verdict unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The total number of events.

@@ -110,9 +110,9 @@ impl<N: Node> Context<'_, N> {
         }
     }
 
-    /// Delays the later sends, broadcasts and replies of this step until the device reports all
-    /// earlier writes as durable. This covers file data and names, including those of earlier
-    /// steps.
+    /// Makes all earlier writes durable, including those of earlier steps. This covers file data
+    /// and file names. The later sends, broadcasts and replies of this step wait until the sync
+    /// completes.
     ///
     /// The call is free if no writes are pending, so call it before every acknowledgement.
     pub fn sync(&mut self) {
@@ -254,8 +254,8 @@ impl<N: Node> Context<'_, N> {
         self.effects.reply(id, answer);
     }
 
-    /// Tells an operator (a script's `submit`) that the operation was accepted at `position`. This
-    /// guarantees nothing, and clients never see it.
+    /// Tells an operator (a script's `submit`) that the host accepted the operation at log position
+    /// `position`. The operation may still be lost. Clients never see this notice.
     pub fn accepted(&mut self, id: OpId, position: u64) {
         self.effects.list.push(RawEffect::Accepted { id, position });
     }

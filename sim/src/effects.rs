@@ -56,15 +56,15 @@ pub(crate) enum RawEffect {
     Reached(&'static str),
     Note(String),
     Crash,
-    /// The number of the next disk operation. Appended only while a fault needs the order of disk
-    /// operations and outputs.
+    /// The number of the next disk operation. It shows how disk operations and outputs interleave.
+    /// Steps record it only while a fault needs that order.
     DiskAt(u64),
     /// The host crashes at this point of the step, before disk operation `operation`.
     Cut {
         hold: HoldId,
         operation: u64,
     },
-    /// Replaces the cancellation of a timer that was not set.
+    /// Does nothing. Cancelling a timer that is not set produces this effect.
     Nothing,
 }
 

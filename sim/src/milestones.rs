@@ -8,15 +8,14 @@ use crate::milestone::{HostValue, Milestone, Rule};
 use crate::node::Node;
 use crate::view::{NodeTable, View};
 
-/// The milestones of a run. The kernel stores the times at which they were reached under the same
-/// indices.
+/// The milestones of a run. [`Core::milestones`] uses the same indices to store when the run
+/// reached each one.
 pub(crate) struct Milestones<N: Node> {
     entries: Vec<MilestoneState<N>>,
     /// The indices to evaluate after each step. The value `entries.len() + i` refers to
     /// `by_host[i]`.
     pending: Vec<u16>,
-    /// The milestones for which the time of each host is kept, in the order of
-    /// [`Core::host_times`].
+    /// The milestones that record a time per host, in the order of [`Core::host_times`].
     by_host: Vec<usize>,
 }
 

@@ -9,7 +9,7 @@ const SHARED: u32 = 1 << 31;
 #[derive(Clone, Debug)]
 pub(crate) struct Payloads<M> {
     entries: Slab<M>,
-    /// The reference count minus one of each shared payload, by slot.
+    /// For each shared payload, the number of references beyond the first. Indexed by slot.
     others: Vec<u32>,
 }
 

@@ -2,7 +2,7 @@
 
 use crate::kernel::Kernel;
 
-/// For each message kind, the index of each receiver's role and that receiver's status.
+/// For each message kind, the (role index, status) pairs of the hosts that handled it.
 pub(crate) struct Receipts(Vec<Vec<(u16, &'static str)>>);
 
 impl Receipts {
@@ -27,8 +27,8 @@ fn add(known: &mut Vec<(u16, &'static str)>, role: u16, status: &'static str) {
 }
 
 impl Kernel {
-    /// The distinct roles and statuses in which hosts have handled a message of this kind. Empty
-    /// without [`Sim::record_receivers`](crate::Sim::record_receivers).
+    /// Returns each (role, status) pair that a host had when it handled a message of this kind.
+    /// Empty without [`Sim::record_receivers`](crate::Sim::record_receivers).
     pub fn receivers(&self, kind: usize) -> Vec<(&str, &'static str)> {
         let mut distinct = Vec::new();
         for &(role, status) in &self.core.receipts.0[kind] {

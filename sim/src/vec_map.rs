@@ -139,7 +139,7 @@ impl<K, V> VecMap<K, V> {
     }
 }
 
-/// Its entries as a slice, for `len` and the like.
+/// Exposes the entries as a slice, which provides methods such as `len`.
 impl<K, V> Deref for VecMap<K, V> {
     type Target = [(K, V)];
 

@@ -16,8 +16,8 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
 
 /// A value as JSON for people: hosts are `n1`, operations `c1#7` and durations `2.852s`.
 ///
-/// A longer list or map than `items_max` keeps only that many of its last items. It becomes an
-/// object with these items by index or key, and a `length`.
+/// Lists and maps keep only their last `items_max` items. A shortened list or map becomes an
+/// object. The object has the original `length`, and the remaining items by index or key.
 pub fn encode_readable<T: Serialize + ?Sized>(value: &T, items_max: usize) -> Value {
     encode_with(value, Some(items_max))
 }
@@ -48,7 +48,7 @@ type Name = &'static str;
 type EncodeResult<T = Value> = Result<T, Error>;
 
 impl Encoder {
-    /// Starts a list, with one part per item, or a map, with two.
+    /// Starts a list or a map. `parts` is 1 for a list, and 2 (key and value) for a map.
     #[inline(never)]
     fn collection(self, length: Option<usize>, parts: usize) -> Encoder {
         let omitted = length.zip(self.items_max).map_or(0, |(all, max)| all.saturating_sub(max));

@@ -58,7 +58,7 @@ impl Content {
         }
     }
 
-    /// The bytes that it adds to a message's size beyond its encoding.
+    /// The number of blank bytes. They count towards a message's size, but its encoding omits them.
     #[must_use]
     pub fn weight(&self) -> u64 {
         match self {

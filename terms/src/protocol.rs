@@ -57,7 +57,7 @@ pub trait AnyProtocol: Sync {
     fn state(&self, node: &dyn Any, items_max: usize) -> Json;
 }
 
-/// The current role of a node. Diagrams show it in the host's band.
+/// The current role of a node. Diagrams show it as a band in the host's lane.
 ///
 /// ```
 /// # use seedbed_terms::*;
@@ -66,13 +66,14 @@ pub trait AnyProtocol: Sync {
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Status {
-    /// A word or two, such as `candidate`. If it is empty, diagrams show the role in the scenario.
-    /// Sweeps list unreached messages by this name if it is a literal, and else by that role.
+    /// A word or two, such as `candidate`. If the name is empty, diagrams show the host's role from
+    /// the scenario. Sweeps also report which message kinds a status never received. That report
+    /// needs a string literal here, and otherwise uses the host's role.
     pub name: Cow<'static, str>,
     /// The node's term (also called view or ballot), if the protocol has one. The script steps
     /// `expect_leader`, `expect_one_term` and `in_one_term` use it too.
     pub epoch: Option<u64>,
-    /// Selects the look of the band.
+    /// Determines how diagrams draw this status.
     pub rank: Rank,
 }
 
@@ -177,7 +178,7 @@ pub trait AnyParams {
     fn promises_beyond(&self, fault_class: FaultClass, property: &str) -> bool;
     /// The maximum time for hosts to converge after the heal.
     fn convergence_bound(&self, hosts: usize) -> Duration;
-    /// The further time within which every client must complete its final operations.
+    /// The time that clients get for their final operations, after the convergence bound.
     fn liveness_bound(&self, hosts: usize) -> Duration;
 }
 
@@ -275,7 +276,8 @@ pub trait AnyService: Sync {
     fn hosts_named(&self, op: &Value) -> Vec<NodeId>;
     /// For replicated logs: the index (from 1) and operation of a delivered item.
     fn committed(&self, item: &dyn Any) -> Option<(u64, Json)>;
-    /// For replicated logs: the index to which a host caught up in one step, as from a snapshot.
+    /// For replicated logs: if the item lets a host skip ahead, as a snapshot does, returns the
+    /// host's new log index.
     fn caught_up(&self, item: &dyn Any) -> Option<u64>;
 }
 

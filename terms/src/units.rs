@@ -396,7 +396,7 @@ impl fmt::Display for SignedNanos {
 }
 
 impl fmt::Display for Chance {
-    /// The shortest decimal that parses back to the same parts.
+    /// Writes the shortest decimal that parses back to the same probability.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for digits in 0..=12 {
             let text = format!("{:.digits$}", self.ratio());

@@ -220,7 +220,7 @@ impl Browser {
         }
     }
 
-    /// Covers all pages since the start.
+    /// This check applies to all pages opened since the browser started.
     #[track_caller]
     pub fn assert_no_requests(&mut self) {
         self.settle();

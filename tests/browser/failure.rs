@@ -234,7 +234,7 @@ const STOPWATCH: &str =
     "addEventListener('keydown', (press) => window.delay = new Promise((done) =>
     requestAnimationFrame(() => setTimeout(() => done(performance.now() - press.timeStamp)))))";
 
-/// The CPU time of the page's main thread. It tells a slow page from a busy machine.
+/// The CPU time of the page's main thread. It distinguishes a slow page from a busy machine.
 fn cpu_ms(browser: &mut Browser) -> f64 {
     let answer = browser.call("Performance.getMetrics", json!({}));
     let metric = answer["metrics"].as_array().unwrap().iter().find(|it| it["name"] == "ThreadTime");
@@ -243,7 +243,7 @@ fn cpu_ms(browser: &mut Browser) -> f64 {
 
 #[test]
 fn long_runs_open_and_redraw_quickly() {
-    // Times mean nothing beside other tests, so only `.ci/long` checks them.
+    // Timings are unreliable while other tests run, so only `.ci/long` checks them.
     let is_timed = std::env::var_os("BROWSER_TIMING").is_some();
     let folder = scratch("speed");
     let Some(mut browser) = Browser::start(&folder) else { return };

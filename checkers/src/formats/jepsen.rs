@@ -146,7 +146,8 @@ pub fn events_of_json(text: &str) -> Result<Records, HistoryError> {
     Ok((events, cut_off))
 }
 
-/// The message of a serde error without its position, which may be relative to a fragment.
+/// The message of a serde error. Omits the position, because it may be relative to a fragment of
+/// the file.
 pub(super) fn without_position(error: &serde_json::Error) -> String {
     let text = error.to_string();
     let place = format!(" at line {} column {}", error.line(), error.column());

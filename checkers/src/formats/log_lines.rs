@@ -45,7 +45,7 @@ pub fn events_of(text: &str) -> Result<Records, HistoryError> {
     Ok((events, None))
 }
 
-/// The number of the last line, if its record ends in a number or a word that may be cut off.
+/// Returns the number of the last line if that line may be truncated in a number or a word.
 pub(super) fn unterminated_line(text: &str) -> Option<usize> {
     let record = record_of(text.rsplit('\n').next()?)?;
     (!record.ends_with([']', '}', ')', '"', ' ', '\t', '\r'])).then(|| text.lines().count())

@@ -16,7 +16,7 @@ use crate::process::Process;
 pub struct RecordPosition {
     /// The line, from 1.
     pub line: usize,
-    /// The number of the record, from 1: several may be on one line.
+    /// The number of the record, from 1. A line may hold several records.
     pub record: usize,
 }
 
@@ -71,7 +71,8 @@ pub struct Completion {
     pub kind: Kind,
     /// The result.
     pub value: Json,
-    /// The original value, if a key was stripped from it. The key may turn out to belong to it.
+    /// The original value, if a key was stripped from it. The supposed key may turn out to be part
+    /// of the result.
     pub whole_value: Option<Json>,
     /// The error, if present.
     pub error: Option<Json>,
@@ -233,7 +234,7 @@ impl Untyped {
                 )));
             }
             (Kind::Ok | Kind::Fail | Kind::Info, Some(open)) => (open, true),
-            // A nemesis under another name logs only `info` records.
+            // Assume that this actor is a renamed nemesis, which logs only `info` records.
             (Kind::Info, None) if matches!(actor, Actor::Name(_)) => return Ok(()),
             (Kind::Ok | Kind::Fail | Kind::Info, None) => {
                 return Err(HistoryError::new(format!(
@@ -267,8 +268,8 @@ impl Untyped {
         Ok(())
     }
 
-    /// Assigns a time to each event. Record order wins if the timestamps are missing or contradict
-    /// it.
+    /// Assigns a time to each event. Uses the record order if timestamps are missing or out of
+    /// order.
     fn times_of(&mut self, events: &[Event]) -> Vec<u64> {
         let given: Option<Vec<u64>> = events.iter().map(|event| event.time_ns).collect();
         let by_line = || (0_u64..).take(events.len()).collect();

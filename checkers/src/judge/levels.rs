@@ -18,7 +18,7 @@ pub enum Level {
     Rules,
     /// The queue rules, ignoring order.
     Unordered,
-    /// The lock rules, except that a holder that never releases the lock may lose it.
+    /// Like the lock rules, but the service may revoke a lock that is never released.
     Leases,
     /// The bank rules, allowing negative balances.
     Debts,

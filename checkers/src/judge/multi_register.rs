@@ -12,7 +12,7 @@ use crate::transactions::{Completed, IsolationLevel as Isolation, MicroOp, Seen,
 use crate::value::Value;
 use crate::verdict::Verdict;
 
-/// Returns `None` if the search does not decide the level in question.
+/// Returns `None` if the search cannot decide `question.level`.
 pub(super) fn search(
     typed: &Typed<TransactionOp<Value, Value>, Completed<Value, Value>>,
     question: &Question,
@@ -20,7 +20,8 @@ pub(super) fn search(
     let (mut keys, mut ended_ns) = (BTreeSet::new(), BTreeMap::new());
     for operation in typed.history.operations() {
         let micro_ops = operation.op.micro_ops();
-        // The search knows the order of a session only from its times.
+        // The search orders operations only by time. It would treat two operations of a session as
+        // concurrent if their intervals touch.
         let previous_ns = ended_ns.insert(operation.process, operation.ended_ns).flatten();
         if previous_ns == Some(operation.invoked_ns)
             || micro_ops.iter().any(|micro_op| matches!(micro_op, MicroOp::Append(..)))
@@ -30,7 +31,7 @@ pub(super) fn search(
         keys.extend(micro_ops.iter().map(MicroOp::key));
     }
     let model = MultiRegister { initial: question.initial.clone().unwrap_or_default() };
-    // Each step copies the whole map.
+    // Reduce the budget, because each step copies the whole map.
     let mut question = question.clone();
     question.budget.steps /= keys.len() as u64 + 1;
     question.budget.states /= keys.len() as u64 + 1;

@@ -86,8 +86,8 @@ pub(super) fn lock(source: &Source, question: &Question) -> Result<Judgement, Hi
     Ok(judgement)
 }
 
-/// Reads any history as keyed, with one key for a single object. The search is then compiled only
-/// once per model.
+/// Reads any history as a keyed history, so that the search is compiled only once per model. A
+/// history of a single object gets one key.
 fn one_or_many<O>(source: &Source) -> Result<Typed<KeyedOp<Value, O>, O::Ret>, HistoryError>
 where
     O: Translate + DeserializeOwned,
@@ -138,8 +138,8 @@ fn registers<M: Registers>(
     Ok(Judgement::about(typed, verdict, None))
 }
 
-/// Infers the value of a missing key. It is the empty string if some read returns that and none
-/// returns nil. Otherwise it is nil.
+/// Infers the value of a missing key. The default is nil. If reads return the empty string but
+/// never nil, the value is the empty string.
 fn missing_value(source: &Source) -> Value {
     let Content::Calls(Untyped { calls, .. }) = &source.content else { return Value::Nil };
     let mut answers = calls

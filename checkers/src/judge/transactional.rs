@@ -32,7 +32,7 @@ pub(super) fn transactions(
     let mut verdict = check(level, &typed.history, &options);
     let answers = typed.history.records().filter_map(|record| record.ret);
     if !verdict.is_pass() && answers.flat_map(|answer| &answer.0).any(is_ambiguous) {
-        // A violation without these reads holds whichever version they saw.
+        // Drop the ambiguous reads. If a violation remains, it does not depend on their versions.
         let certain =
             map_answers(&typed.history, &|read| (!is_ambiguous(read)).then(|| read.clone()))?;
         if let verdict @ Verdict::Fail(_) = check(level, &certain, &options) {

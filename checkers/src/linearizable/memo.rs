@@ -16,7 +16,7 @@ pub(super) fn key(sort: u64, index: u64) -> u128 {
     u128::from(high) << 64 | u128::from(low)
 }
 
-/// Pairs of a class and its non-zero number of used pending calls, sorted by class.
+/// The number of used pending calls per class, sorted by class. Omits unused classes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Uses(Vec<(u32, u32)>);
 
@@ -57,7 +57,7 @@ pub(super) struct Memo {
 }
 
 impl Memo {
-    /// Adds a configuration that its fingerprint identifies fully. Returns true if it is new.
+    /// Adds a configuration by its fingerprint alone. Returns true if the configuration is new.
     pub fn add(&mut self, fingerprint: u128) -> bool {
         self.seen.entry(fingerprint).0
     }

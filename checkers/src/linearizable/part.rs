@@ -70,8 +70,8 @@ pub(crate) struct CallIndexBuilder {
 }
 
 impl CallIndexBuilder {
-    /// Adds a call of a kind. `until_ns` is `None` for a pending call without an observed result.
-    /// True if it is the first call of its kind: then [`CallIndexBuilder::describe`] must follow.
+    /// Adds a call. `until_ns` is `None` for a pending call without an observed result. Returns
+    /// true if `kind` is new. The caller must then call [`CallIndexBuilder::describe`].
     pub fn add(&mut self, kind: u32, invoked_ns: u64, until_ns: Option<u64>) -> bool {
         let is_new = kind as usize == self.kinds.len();
         if is_new {
@@ -160,7 +160,7 @@ impl CallIndex {
 
     /// Orders all events in time, and puts pending calls into their classes.
     fn rank(&mut self, spans: &[TimedCall], pending: &[u32], rules: Rules) {
-        // Events are (time, 1 for an end, node or pending call).
+        // An event is (time, flag, node or pending call). The flag is 1 for a completion.
         let count = self.completed.len();
         let mut events: Vec<(u64, u64, u32)> = Vec::with_capacity(count * 2 + pending.len());
         for (number, &place) in self.completed.iter().enumerate() {
@@ -215,7 +215,7 @@ impl CallIndex {
     }
 }
 
-/// The number of the completed call that a node belongs to, and whether the node is its end.
+/// Returns the number of the node's call, and whether the node is that call's completion.
 pub(super) fn call_of(node: u32) -> (usize, bool) {
     ((node as usize - 1) / 2, node.is_multiple_of(2))
 }

@@ -169,7 +169,7 @@ impl<'a> Search<'a> {
 
     /// The completion node of the first upcoming call whose result is unreachable.
     fn first_unreachable(&mut self, others: &mut Vec<u32>) -> Option<u32> {
-        // A call's own marks count only if a second call has them too.
+        // A call cannot explain its own result. Its marks count only if another call has them too.
         let (mut once, mut twice) = (0, 0);
         let (mut observations, mut ends) = (0, 0);
         let mut node = self.linearization.after(HEAD);
@@ -195,8 +195,8 @@ impl<'a> Search<'a> {
         None
     }
 
-    /// Whether `completed` and the pending calls before `rank` can lead to the result of the call
-    /// at `place`. That call is ignored if it is in `completed`.
+    /// Whether other calls can explain the result of the call at `place`. The candidates are
+    /// `completed`, except `place` itself, and the pending calls before `rank`.
     fn can_reach(&mut self, place: u32, marks: u64, completed: &mut Vec<u32>, rank: u32) -> bool {
         let state = self.linearization.state;
         if self.part.classes.len() > MANY_CLASSES {
@@ -219,7 +219,7 @@ impl<'a> Search<'a> {
         can_reach
     }
 
-    /// The first choice after `tried` that the present state allows, and the state it leads to.
+    /// Returns the next valid choice after `tried`, and the resulting state.
     fn choose(&mut self, tried: Candidate) -> Option<(Candidate, u32)> {
         let first_class = match tried {
             Candidate::Completed(node) => {

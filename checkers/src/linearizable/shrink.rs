@@ -6,8 +6,8 @@
 //!
 //! - **Cut off the end.** Drop the calls invoked after some instant, and make the calls that span
 //!   it pending. A prefix of the original linearization is still valid.
-//! - **Cut the start off** at a blind write, the *anchor*: remove the calls that ended before it,
-//!   and make concurrent calls pending. The state after the anchor does not depend on either.
+//! - **Cut off the start** at a blind write, the *anchor*. Remove the calls that ended before the
+//!   anchor, and make concurrent calls pending. The anchor overwrites all earlier effects.
 //! - **Remove read-only calls.** No other call depends on them.
 //! - **Remove overwritten writes.** Another write completed before the next read began, so no call
 //!   can have read them.
@@ -32,10 +32,11 @@ use crate::sorting::sort_by_words;
 /// A trial may use `1 / SHARE` of the budget, so one hard trial cannot starve the others.
 pub(super) const SHARE: u64 = 16;
 
-/// A history of at most this many calls is easy to read, and keeps its start.
+/// The shrinker cuts off the start only if more than this many completed calls remain.
 const SHORT: usize = 8;
 
-/// Longer evidence keeps its completions: each pending call can double the cost of a trial.
+/// In evidence longer than this, completed calls stay completed. Each pending call can double the
+/// cost of a trial.
 pub(super) const LONG: usize = 64;
 
 /// The part of a call that the counterexample keeps.
@@ -70,7 +71,8 @@ struct Shrinker<'s, 'a> {
     left: Vec<Retained>,
     budget: Budget,
     spent: Spent,
-    /// The write at which the start was cut off. It stays, to show the state at that time.
+    /// The write at which the start was cut off. The evidence keeps this write to show the state at
+    /// that time.
     anchor: Option<usize>,
     /// Whether every trial in the current round reached a verdict.
     is_minimal: bool,
@@ -195,8 +197,8 @@ impl Shrinker<'_, '_> {
         self.anchor = None;
     }
 
-    /// Restores the write whose value a stale read returned. It ended before every remaining
-    /// completed call began, and the anchor overwrites it, so the violation remains.
+    /// Restores the write that a stale read returned. The violation remains, because the anchor
+    /// overwrites that write, and no remaining completed call overlaps it.
     fn restore_source(&mut self) {
         let (Some(anchor), Some(read)) = (self.anchor, self.whole().next_back()) else { return };
         let Some(values) = self.calls.0.values(read, true) else { return };
@@ -268,8 +270,8 @@ impl Shrinker<'_, '_> {
         Some(groups)
     }
 
-    /// Removes writes that were overwritten before the next read began. Keeps the last write of
-    /// each value that is read, to show its origin.
+    /// Removes writes that were overwritten before the next read began. If a read returned a value,
+    /// keeps the last write of that value to show where it came from.
     fn remove_overwritten(&mut self) {
         let calls = || (0..self.left.len()).filter(|&place| self.left[place] != Retained::Nothing);
         let is_write = |place: &usize| self.spans[*place].is_blind_write;
@@ -330,7 +332,7 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    /// Tries to reduce the completed calls that `meant` selects to `to`.
+    /// Tries to keep only the part `to` of some completed calls. `meant` selects the calls.
     fn reduce(&mut self, meant: impl Fn(usize) -> bool, to: Retained) {
         let whole: Vec<usize> = self.whole().filter(|&place| meant(place)).collect();
         let mut number_of = vec![usize::MAX; self.spans.len()];
@@ -347,7 +349,7 @@ impl Shrinker<'_, '_> {
         let mut ranges = VecDeque::from([count / 2..count, 0..count / 2]);
         while let Some(tried) = ranges.pop_front() {
             if !self.try_change(|place| change(&tried, place)) && tried.len() > 1 {
-                // The later half comes first, because early calls are more often a cause.
+                // Try the later half first, because early calls more often cause the violation.
                 let middle = usize::midpoint(tried.start, tried.end);
                 ranges.extend([middle..tried.end, tried.start..middle]);
             }

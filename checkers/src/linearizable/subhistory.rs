@@ -44,7 +44,7 @@ pub(crate) struct Span {
     pub is_blind_write: bool,
 }
 
-/// The times of a call in a changed subhistory.
+/// The new times of a call, for [`Calls::changed`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CallTimes {
     pub invoked_ns: u64,
@@ -135,7 +135,8 @@ impl<'a, M: Model> Calls<'a> for TypedCalls<'a, M> {
 
     fn prepare_search(&self, rules: Rules) -> (CallIndex, Box<dyn States + '_>) {
         let (model, mut calls) = (self.model, self.calls.clone());
-        // A pending call whose effect was observed ended before its observer did.
+        // If another call observed a pending call, the pending call took effect before the observer
+        // completed.
         let seen = if rules.precedences { model.seen_pending(&calls) } else { Vec::new() };
         for (pending, seen_by) in seen {
             calls[pending].until_ns = calls[pending].until_ns.min(calls[seen_by].until_ns);

@@ -46,11 +46,11 @@ impl<T: Eq + Hash> Interner<T> {
     }
 }
 
-/// The numbers of values by hash, with linear probing. It does not hold the values, and is compiled
-/// once.
+/// Maps hashes to value IDs, with linear probing. The table does not store the values, so it is not
+/// generic and is compiled once.
 #[derive(Clone, Debug)]
 struct HashIndex {
-    /// The low half of a value's hash, then its number plus one; 0 is free.
+    /// A slot packs the low half of a value's hash and the value's ID plus one. A free slot is 0.
     /// Invariant: the length is a power of two, and at most half of the slots are taken.
     slots: Vec<u64>,
     count: u32,

@@ -46,7 +46,7 @@ pub struct Prefix {
     pub order: Vec<OperationId>,
     /// The resulting state, as text.
     pub state: String,
-    /// The operation that must come next in real time, but whose result does not match the state.
+    /// Real-time order requires this operation next, but its result does not match the state.
     pub blocked: OperationId,
 }
 
@@ -89,7 +89,8 @@ fn prefixes(
     let mut search = Search::new(calls, rules).keep_dead_ends(MAX_PREFIXES);
     search.run(budget.steps / SHARE, budget.states);
     *spent += search.spent();
-    // All have the same number of completed calls. Fewer pending calls are easier to read.
+    // All dead ends have the same number of completed calls. Prefer those with fewer pending calls,
+    // which are easier to read.
     let mut dead_ends = std::mem::take(&mut search.dead_ends);
     sort_by_words(&mut dead_ends, |dead_end| (dead_end.order.len() as u64, 0));
     dead_ends

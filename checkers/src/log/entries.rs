@@ -1,4 +1,4 @@
-//! Matches each value that was read to an append that can have written it.
+//! Matches each value in a read to an append that could have written it.
 
 use std::fmt;
 
@@ -62,7 +62,7 @@ fn place<V>(
     Some(ObservedEntry { value, index: index_at(offset), seen_ns, read })
 }
 
-/// An entry without a matching acknowledgement, and the earliest append that can have written it.
+/// An entry without a matching acknowledgement, paired with its earliest possible append.
 pub(super) struct Unacknowledged<'a, V> {
     pub(super) place: ObservedEntry<'a, V>,
     pub(super) append: OperationId,

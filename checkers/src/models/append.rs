@@ -10,14 +10,15 @@ pub trait Append: Sized {
     /// Whether zero or more appends can turn `self` into `longer`.
     fn is_prefix_of(&self, longer: &Self) -> bool;
 
-    /// The length of the value. Appending adds lengths.
+    /// The length of the value. The length after an append is the sum of both lengths.
     fn length(&self) -> usize;
 
     /// Whether `longer` contains `self` at offset `at`. False positives are allowed; false
     /// negatives are not.
     fn is_found_at(&self, longer: &Self, at: usize) -> bool;
 
-    /// The bytes of the value, if they identify it and appending concatenates them.
+    /// The value as bytes. Return `Some` only if the bytes identify the value, and if appending
+    /// values concatenates their bytes.
     fn bytes(&self) -> Option<&[u8]> {
         None
     }

@@ -141,8 +141,8 @@ pub trait Model: Sized {
         None
     }
 
-    /// A copy of the model that is specialized for `calls`. It may refuse steps of pending calls
-    /// that are impossible or unnecessary, given the results of the completed calls.
+    /// A copy of the model that is specialized for `calls`. The completed calls may show that a
+    /// step of a pending call is impossible or unnecessary. The copy may refuse such steps.
     fn informed(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Self> {
         let _ = calls;
         None
@@ -155,9 +155,9 @@ pub trait Model: Sized {
         Vec::new()
     }
 
-    /// Index pairs of concurrent calls where the first precedes the second in every linearization.
-    /// The list may be incomplete. In `calls`, an observed pending call has the completion time of
-    /// its observer.
+    /// Returns index pairs `(a, b)` of concurrent calls, where `a` precedes `b` in every
+    /// linearization. The list may be incomplete. If another call observed a pending call, `calls`
+    /// gives the pending call the observer's completion time.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let _ = calls;
         Vec::new()
@@ -173,9 +173,8 @@ pub trait Model: Sized {
 
     /// The hashes of the values that the operation involves; `None` if it may depend on any value.
     ///
-    /// Used to shrink the evidence of a violation. Removing a group of operations must keep a
-    /// correct history correct, provided that the group shares no value with the remaining
-    /// operations.
+    /// The shrinker uses this to remove a group of operations that shares no value with the rest.
+    /// Such a removal must keep a correct history correct.
     fn values(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Vec<u64>> {
         let _ = (op, ret);
         None

@@ -202,7 +202,8 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         concurrent(calls, &puts, &puts, |first, second| {
             let is_first_out = match (first.take, second.take) {
                 (Some(first), Some(second)) => is_before(first, second),
-                // A value that is never dequeued was enqueued later, unless a pending call took it.
+                // The second value is never dequeued. It was enqueued after the first, unless a
+                // pending dequeue took it.
                 (Some(first), None) => calls[first].until_ns < first_pending_ns,
                 (None, _) => false,
             };

@@ -173,7 +173,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Register<V> {
         matches!(op, RegisterOp::Write(_))
     }
 
-    /// A failed compare-and-set depends on a value that it does not name.
+    /// A failed compare-and-set depends on the current value, which is not among its arguments.
     fn values(&self, op: &RegisterOp<V>, ret: Option<&RegisterRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (RegisterOp::Read, Some(RegisterRet::Value(value))) | (RegisterOp::Write(value), _) => {

@@ -13,7 +13,7 @@ pub(super) const MARK_TAKES: u64 = 1;
 /// Constraints that the completed calls place on the pending ones.
 #[derive(Clone, Debug)]
 pub(super) struct PendingConstraints<V> {
-    /// Values with a completed take for every put. A pending take cannot have removed them.
+    /// Values whose copies were all removed by completed takes. No copy is left for a pending take.
     exhausted: Interner<V>,
     /// Values that a completed take returned. A pending put of any other value can be ignored.
     taken: Interner<V>,
@@ -136,8 +136,8 @@ fn count_values<V: Eq + Hash, O>(
     (counts, first_pending_ns)
 }
 
-/// Returns the values with exactly one put, which has a completion time, and at most one take. Also
-/// returns the invocation time of the first pending take.
+/// Selects the values with exactly one put and at most one take. The put must have a completion
+/// time. Also returns the invocation time of the first pending take.
 pub(super) fn stays<V: Eq + Hash, O>(
     calls: &[Call<'_, O, TakeRet<V>>],
     put: impl Fn(&O) -> Option<&V>,
@@ -161,7 +161,7 @@ pub(super) fn seen_pending<V: Eq + Hash, O>(
     seen.collect()
 }
 
-/// How many concurrent calls each call is compared with, so that the work stays linear.
+/// Limits the comparisons per call, so that the work stays linear.
 const MAX_NEIGHBOURS: usize = 64;
 
 /// Calls `each` with pairs of concurrent calls, one from `first` and one from `second`.

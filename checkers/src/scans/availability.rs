@@ -65,8 +65,8 @@ pub struct AvailabilityReport {
     pub ok_per_mille: u64,
     /// The non-empty windows, in order.
     pub windows: Vec<Window>,
-    /// The longest time without a successful operation, in nanoseconds. Gaps are measured from the
-    /// first invocation to the last record.
+    /// The longest time without a successful operation, in nanoseconds. Only the time between the
+    /// first invocation and the last record counts.
     pub longest_gap_ns: u64,
     /// The start of that gap, in nanoseconds.
     pub longest_gap_from_ns: u64,

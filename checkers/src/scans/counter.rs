@@ -54,7 +54,7 @@ struct Bounds {
     leaves: usize,
 }
 
-/// At one instant, invocations count first: intervals are closed.
+/// Intervals are closed, so invocations sort before completions at the same instant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Invoked,
@@ -177,9 +177,12 @@ pub fn counter(history: &History<CounterOp, CounterRet>, initial: i64) -> Scan<C
 }
 
 /// Maelstrom's check of an eventually consistent counter. A final read must return the sum of all
-/// acknowledged adds and of some adds with unknown outcome. A read is final if it is in `marked`,
-/// and begins after all adds and not before `quiet_ns`. If `marked` is empty, the last operation
-/// of each process counts as marked.
+/// acknowledged adds and of some adds with unknown outcome.
+///
+/// A read is final if it meets all of these conditions:
+/// - It is in `marked`. If `marked` is empty, it must be the last operation of its process.
+/// - It begins after all adds.
+/// - It begins at or after `quiet_ns`.
 pub fn final_reads(
     history: &History<CounterOp, CounterRet>,
     initial: i64,

@@ -141,8 +141,9 @@ pub fn message_log<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     scan_messages(history, None)
 }
 
-/// [`message_log`]. With `unconfirmed`, polls must also leave no gaps, as in Jepsen's checker.
-/// It lists the keys and offsets from polls that ended in `info`; these are not gaps.
+/// Like [`message_log`]. If `unconfirmed` is given, polls must also leave no gaps, as in Jepsen's
+/// checker. `unconfirmed` lists the keys and offsets from polls that ended in `info`. Those offsets
+/// do not count as gaps.
 pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     history: &History<MessageOp<K, V>, MessageRet<V>>,
     unconfirmed: Option<&[(K, u64)]>,
@@ -270,7 +271,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
         report.acknowledged += count(self.acks.len());
     }
 
-    /// Offsets respect real time.
+    /// Checks that the order of offsets agrees with the real-time order of the sends.
     fn judge_order(&self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
         let mut finished = self.acks.clone();
         sort_by_words(&mut finished, |ack| (ack.ended_ns, ack.id.number()));

@@ -8,8 +8,8 @@
 //! - A release succeeds, although no acquire of its owner can have taken effect.
 //!
 //! Unknown outcomes never cause a violation. A pending acquire does not start a hold. A pending
-//! release ends the current hold. It can also take effect late, so later holds of its owner may be
-//! uncertain.
+//! release ends the current hold. The release can also take effect late, so the owner's later holds
+//! may be uncertain.
 //!
 //! An owner that never releases holds the lock for ever, unless [`CrashedHolders`] says otherwise.
 //!
@@ -49,7 +49,7 @@ pub struct LockReport {
     pub overlaps: u64,
     /// Acquires by owners that held the lock.
     pub repeated: u64,
-    /// Releases by owners that did not hold it.
+    /// Releases by owners that did not hold the lock.
     pub stray: u64,
     /// The durations for which the lock was definitely held. Excludes holds without a release.
     pub held: Quantiles,
@@ -100,7 +100,7 @@ pub fn mutual_exclusion(history: &LockHistory, crashed: CrashedHolders) -> Scan<
         holds_of(own, crashed, &mut holds, (&mut report, &mut findings));
     }
     sort_by_key(&mut holds, |hold| (hold.from_ns, hold.until_ns, hold.acquire));
-    // The hold that ends last so far, and the last-ending hold of any other owner.
+    // The two holds with the latest ends so far, from different owners.
     let mut longest: [Option<Hold>; 2] = [None, None];
     for &hold in &holds {
         let other = longest.iter().flatten().find(|other| other.owner != hold.owner);

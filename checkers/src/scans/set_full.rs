@@ -53,7 +53,7 @@ pub struct SetReport {
     pub stale: u64,
     /// Known elements that later disappeared.
     pub lost: u64,
-    /// Elements that the reads show to be neither stable nor lost.
+    /// Elements that are neither provably stable nor provably lost.
     pub never_read: u64,
     /// Stable elements without an acknowledged add.
     pub recovered: u64,
@@ -176,7 +176,7 @@ impl Element {
     }
 }
 
-/// Scans the reads backwards, so the first gap for an element is the last read without it.
+/// Finds, for each element, the last read that contains it and the last read that lacks it.
 fn scan_reads<'a, V: Eq + Hash>(
     reads: &[SetRead<'a, V>],
     names: &mut Interner<&'a V>,

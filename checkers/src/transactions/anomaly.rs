@@ -13,7 +13,7 @@ pub enum AnomalyKind {
     DuplicateElements,
     /// Read-modify-write transactions order the versions of a register in a cycle.
     CyclicVersions,
-    /// Two reads of a list are not prefixes of one list.
+    /// Two reads of a list disagree, so that neither is a prefix of the other.
     IncompatibleOrder,
     /// Aborted read: a committed transaction read a write of an aborted one.
     G1a,

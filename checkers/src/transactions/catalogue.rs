@@ -45,7 +45,8 @@ pub(super) struct Key<'h> {
     pub canonical_read_by: u32,
 }
 
-/// The keys and versions of a history. It is not generic, so its users are compiled once.
+/// The keys and versions of a history. The type is not generic, so code that uses it is compiled
+/// once.
 pub(super) struct Catalogue<'h> {
     pub history: &'h dyn AnyHistory,
     pub fates: Vec<CommitStatus>,
@@ -172,7 +173,7 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Names<'h, K, V> {
         Ok((names, catalogue))
     }
 
-    /// The micro-operations of a transaction; with the values read if it is committed.
+    /// The micro-operations of a transaction. If it committed, they include the read results.
     pub fn micro_ops(&self, operation: u32) -> &'h [MicroOp<K, V>] {
         micro_ops(&self.history.operations()[to_usize(operation)])
     }

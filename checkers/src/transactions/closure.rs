@@ -44,7 +44,7 @@ impl Closure {
         }
     }
 
-    /// The closure of a graph without cycles, whose nodes are sorted topologically.
+    /// Builds the closure of an acyclic graph. `sorted` lists its nodes in topological order.
     pub fn of(graph: &Graph, sorted: &[u32]) -> Closure {
         let mut closure = Closure::new(graph.nodes());
         let words = closure.words;

@@ -43,7 +43,8 @@ impl Subgraph {
         self.from[to_usize(member)]..self.from[to_usize(member) + 1]
     }
 
-    /// The shortest cycle of the first class in `classes` that has one. Prefers weaker orders.
+    /// Tries `classes` in turn, and returns the shortest cycle of the first class that occurs.
+    /// Prefers cycles that need a weaker order.
     pub fn worst_cycle(
         &self,
         classes: &[CycleClass],

@@ -1,5 +1,5 @@
-//! The edges of the direct serialization graph (Adya 3.1, definition 10). An edge is *certain* if
-//! every version order that matches the history implies it.
+//! The edges of the direct serialization graph (Adya 3.1, definition 10). A history may allow
+//! several version orders. An edge is *certain* if it exists under all of them.
 
 use super::catalogue::{NONE, UnsupportedHistory, to_u32, to_usize};
 use super::model::IndexedHistory;
@@ -19,7 +19,7 @@ pub(super) enum EdgeKind {
     Session,
     /// `from` completed before `to` started.
     RealTime,
-    /// A reader observed `from`, but read the version of `to` for a key that both wrote.
+    /// `from` and `to` wrote the same key. A reader observed `from`, but read the version of `to`.
     Seen,
 }
 

@@ -104,7 +104,8 @@ impl Encoding {
 /// tried.
 const VISITS: usize = 400_000;
 
-/// The nodes of a shortest cycle through some of the first nodes of a strong component.
+/// Returns the nodes of a short cycle in a strongly connected component. Tries only the first few
+/// nodes as starting points.
 fn shortest_loop(graph: &Graph, component: &[u32]) -> Vec<u32> {
     let mut best: Vec<u32> = Vec::new();
     for &start in component.iter().take(1 + VISITS / component.len()) {

@@ -5,8 +5,8 @@
 //!
 //! - A version can be overwritten once all its readers are scheduled.
 //! - Under snapshot isolation, at most one writer of a key is between its snapshot and its commit.
-//! - An enabled event that overwrites nothing is scheduled at once.
-//! - Other events are tried by earliest deadline ([`super::windows`]).
+//! - If an enabled event overwrites nothing, the search schedules it immediately.
+//! - The search tries the other events in deadline order ([`super::windows`]).
 //! - The search backtracks at a dead end, and never visits a frontier twice.
 //!
 //! Each decision considers only a few candidates. This makes the search incomplete, but avoids
@@ -47,7 +47,8 @@ struct Frontier {
     current: Vec<u32>,
     /// For each open key, whether a writer is between its snapshot and its commit.
     held: Vec<bool>,
-    /// The number of unscheduled readers of each version, then of each key's initial state.
+    /// The number of unscheduled readers per version. Entries for the initial state of each key
+    /// follow at the end.
     unread: Vec<u32>,
     versions: usize,
     /// The scheduled events, each with the versions that it overwrote.
@@ -201,7 +202,7 @@ impl Frontier {
         if version == NONE { self.versions + to_usize(key) } else { to_usize(version) }
     }
 
-    /// Whether the open keys allow a ready event to be scheduled.
+    /// Whether the state of the open keys lets the search schedule this ready event.
     fn is_enabled(&self, event: u32) -> bool {
         let effects = &self.events[to_usize(event)];
         effects.begins.iter().all(|&key| !self.held[to_usize(key)] || effects.ends.contains(&key))

@@ -159,7 +159,8 @@ impl<'h> IsolationChecker<'h> {
         Graph::of(arcs.nodes, &all)
     }
 
-    /// The strongly connected components of the admitted edges, `order` and `more`.
+    /// The strongly connected components of a graph with three kinds of edges: the admitted
+    /// dependencies, the edges of `order`, and `more`.
     fn components(
         &self,
         order: Order,
@@ -204,7 +205,8 @@ impl<'h> IsolationChecker<'h> {
         self.locals(self.components(order, &|_| true, &[]), order, &[])
     }
 
-    /// A cycle among `more` and the certain edges that `condition` considers.
+    /// Looks for a cycle in `more` plus the certain edges. Ignores certain edges that are
+    /// irrelevant to `condition`.
     fn forced_cycle(&self, condition: Condition, order: Order, more: &[Edge]) -> Option<Vec<Edge>> {
         let admits = move |link| match link {
             EdgeKind::Rw => false,
@@ -337,8 +339,8 @@ impl<'h> IsolationChecker<'h> {
             )
     }
 
-    /// Components of the edges that are certain or possible, with the choices within them. Every
-    /// cycle under any order of versions lies in one of them.
+    /// The components of the graph of all certain and possible edges, each with its choices.
+    /// Whatever the version order, every cycle lies within one component.
     fn possible_components(&self, order: Order) -> Vec<Component> {
         let locals = self.possible_locals(order);
         let mut components: Vec<Component> = locals.into_iter().map(Component::of).collect();
@@ -402,7 +404,7 @@ impl<'h> IsolationChecker<'h> {
         }
     }
 
-    /// A cycle in `local` that `condition` forbids, of the most severe class.
+    /// Finds the most severe cycle in `local` that violates `condition`.
     fn local_breach(
         &self,
         local: &Subgraph,

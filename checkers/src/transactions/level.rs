@@ -28,13 +28,14 @@ pub enum IsolationLevel {
     /// PL-CS: read committed, and no other write comes between a transaction's read and write of a
     /// key (Adya 4.2.3). Every read counts as a cursor read.
     CursorStability,
-    /// Read committed, and once a transaction observes another one, its later reads do too (Bailis
-    /// et al. VLDB 2014; the Read Committed axiom of Biswas and Enea 2019).
+    /// Read committed, plus one rule. Once a transaction has observed transaction T, its later
+    /// reads also observe T (Bailis et al. VLDB 2014; the Read Committed axiom of Biswas and Enea
+    /// 2019).
     MonotonicAtomicView,
     /// A transaction observes either all or none of another one's writes (Biswas and Enea 2019,
     /// Read Atomic).
     ReadAtomic,
-    /// A transaction that observes another one also observes its causal predecessors (Biswas and
+    /// A transaction that observes transaction T also observes T's causal predecessors (Biswas and
     /// Enea 2019, Causal Consistency, without sessions).
     Causal,
     /// Causal consistency with process order.
@@ -86,13 +87,13 @@ pub(super) enum Condition {
     Cursor,
     /// A read reflects every transaction that an earlier read observed.
     Monotonic,
-    /// A read reflects every transaction that any read of its transaction observed.
+    /// If one read of a transaction observes transaction T, all of its reads reflect T.
     Atomic,
     /// A read reflects the whole causal past of its transaction.
     Causal,
     /// Reads are from a prefix of the commits.
     Prefix,
-    /// No cycle with at most one anti-dependency.
+    /// Every cycle has at least two anti-dependencies.
     Single,
     /// `Prefix`, and the prefix includes all earlier conflicting writers.
     Snapshot,
@@ -214,7 +215,8 @@ impl IsolationLevel {
         }
     }
 
-    /// Whether every history at this level is also at `other`. A level implies itself.
+    /// Whether every history that satisfies this level also satisfies `other`. A level implies
+    /// itself.
     pub fn implies(self, other: IsolationLevel) -> bool {
         self.order() >= other.order() && self.condition().implies(other.condition())
     }

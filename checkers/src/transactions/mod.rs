@@ -49,7 +49,7 @@
 //! |---|---|
 //! | read uncommitted | a cycle of ww |
 //! | read committed | a cycle of ww and wr |
-//! | cursor stability | also a version between one that a transaction read and the one it wrote |
+//! | cursor stability | the same, and any write between a transaction's read and write of a key |
 //! | consistent view, parallel snapshot isolation | a cycle with at most one rw |
 //! | prefix | a cycle of snapshots and commits, ww between commits |
 //! | snapshot isolation | a cycle without two rw in a row |

@@ -195,8 +195,8 @@ fn offsets(txns: usize, readings: &[VersionRead]) -> Vec<u32> {
     offsets
 }
 
-/// The known version order of a key. It is empty if the reads contradict each other. Only read
-/// uncommitted accepts such a history, and that level ignores reads.
+/// The known version order of a key, or an empty order if the reads contradict each other. Such a
+/// history can pass only the level read uncommitted, which ignores reads.
 fn key_order(
     catalogue: &mut Catalogue<'_>,
     key: usize,

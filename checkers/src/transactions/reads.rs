@@ -11,7 +11,8 @@ use super::micro_op::{MicroOp, Seen};
 /// A read of one version by a committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct VersionRead {
-    /// The operation index at first. Later replaced by the number of the committed transaction.
+    /// The reader. Holds its operation index until the committed transactions are numbered, and its
+    /// transaction number afterwards.
     pub txn: u32,
     pub key: u32,
     /// The version, or [`NONE`] for the initial state.
@@ -54,7 +55,8 @@ impl Reads {
     }
 }
 
-/// The first index of each anomaly in a canonical list. Shorter reads are not affected.
+/// The index at which each anomaly first occurs in a canonical list. A read that ends before that
+/// index does not have the anomaly.
 #[derive(Clone, Copy)]
 struct ListAnomalies {
     garbage: usize,
@@ -93,7 +95,7 @@ pub(super) fn survey<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     reader.reads
 }
 
-/// Resolves the canonical list of a key once, for all reads that are prefixes of it.
+/// Maps the canonical list of a key to versions. All reads of a prefix share the result.
 fn canonical_list<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     names: &Names<'_, K, V>,
     catalogue: &mut Catalogue<'_>,
@@ -192,7 +194,8 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Reader<'_, 'h, K, V> {
         });
     }
 
-    /// The version that a list ends in: [`NONE`] if it is empty, `None` if it is garbage.
+    /// The version of the list's last element. Returns [`NONE`] for an empty list, and `None` for a
+    /// garbage read.
     fn read_list(&mut self, index: u32, key: u32, elements: &'h [V]) -> Option<u32> {
         if self.names.canonical[to_usize(key)].get(..elements.len()) != Some(elements) {
             return self.read_odd_list(index, key, elements);

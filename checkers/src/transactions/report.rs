@@ -25,7 +25,8 @@ impl IsolationReport {
         &found.expect("a report has a verdict for every level").1
     }
 
-    /// The satisfied levels that no stronger satisfied level implies.
+    /// The strongest levels that the history satisfies. There may be several, because the levels
+    /// are only partially ordered.
     pub fn strongest(&self) -> Vec<IsolationLevel> {
         let holds = |level: IsolationLevel| self.verdict(level).is_pass();
         let stronger = |level: IsolationLevel| {

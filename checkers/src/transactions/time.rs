@@ -63,9 +63,9 @@ fn session_pairs(txns: &[Txn], members: &[u32], mut pair: impl FnMut(u32, u32)) 
     }
 }
 
-/// Edges between indices of the sorted `members` whose transitive closure is `order`. For real
-/// time, one sweep maintains the frontier: the completed transactions without a completed
-/// successor.
+/// Returns edges whose transitive closure is `order`. They refer to indices in `members`, which is
+/// sorted. Real-time edges come from one pass in time order. The pass tracks the completed
+/// transactions that have no completed successor yet.
 pub(super) fn edges(txns: &[Txn], members: &[u32], order: Order) -> Vec<Edge> {
     let mut edges = Vec::new();
     let mut push = |from, to, link| edges.push(Edge { from, to, link, version: NONE });

@@ -16,16 +16,16 @@ use super::model::IndexedHistory;
 use super::options::SearchBudget;
 use super::reads::VersionRead;
 
-/// A read from one writer, by a transaction that also observed `seen`, another writer of the key.
+/// A transaction read a key from one writer, but also observed the writer `seen` of that key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Observation {
     pub reading: VersionRead,
     pub seen: u32,
 }
 
-/// The observations that constrain the commit order; `None` if the budget runs out. Transitive
-/// observations are computed only within `components`, because a violation always lies on a
-/// possible cycle. For session levels, the components must include process-order edges.
+/// Returns the observations that constrain the commit order, or `None` if the budget runs out. A
+/// violation always lies on a possible cycle, so it is enough to find transitive observations
+/// within `components`. For session levels, the components must include process-order edges.
 pub(super) fn observations(
     model: &IndexedHistory<'_>,
     components: &[Subgraph],
@@ -66,7 +66,8 @@ pub(super) fn edges(model: &IndexedHistory<'_>, observations: &[Observation]) ->
     edges
 }
 
-/// Direct observations. `sees(a, b)` is true if read `b` constrains read `a` of its transaction.
+/// Finds direct observations. For two reads of one transaction, `sees(a, b)` says whether `b`
+/// constrains `a`.
 fn direct(model: &IndexedHistory<'_>, sees: impl Fn(usize, usize) -> bool) -> Vec<Observation> {
     let mut observations = Vec::new();
     for txn in 0..to_u32(model.txns.len()) {
@@ -192,7 +193,7 @@ fn find_in_block(
             *steps_left = steps_left.checked_sub(u64::from(to_u32(high - low)))?;
             for &seen in &writers[low..high] {
                 let column = to_usize(seen) - block.start;
-                // The writer's own causal past already precedes it.
+                // No edge is needed if `seen` is already in the causal past of `from`.
                 if seen != from_place
                     && pasts.has(reader, column)
                     && (from_place == NONE || !pasts.has(from_place, column))

@@ -1,9 +1,11 @@
 //! Estimates the time window in which each transaction must take effect. The windows only guide the
 //! greedy search, and never cause a failure.
 //!
-//! Each window starts as the transaction's interval, and two rules narrow it. A reader comes after
-//! its writer. No other write falls in a version's forward zone (Gibbons and Korach 1997), which
-//! runs from the earliest completion to the latest start of its writer and readers.
+//! Each window starts as the transaction's interval. Two rules narrow it:
+//!
+//! - A reader comes after its writer.
+//! - No other write falls in a version's *forward zone* (Gibbons and Korach 1997). Among the
+//!   version's writer and readers, the zone runs from the first completion to the last start.
 
 use crate::sorting::sort_by_words;
 
@@ -12,7 +14,7 @@ use super::dependencies::{Edge, EdgeKind};
 use super::graph::{Graph, topological_order};
 use super::model::IndexedHistory;
 
-/// Narrowing one window can narrow others, so it is repeated.
+/// Narrowing takes several rounds, because one narrowed window can narrow others.
 const ROUNDS: usize = 4;
 
 pub(super) struct Windows {

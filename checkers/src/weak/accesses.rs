@@ -35,7 +35,7 @@ pub(super) enum ReadSource {
     Write(AccessId),
 }
 
-/// A register history without failed writes and without reads that have no result.
+/// The accesses of a register history. Omits failed writes and unanswered reads.
 #[derive(Clone, Debug)]
 pub(super) struct Accesses {
     pub items: Vec<IndexedAccess>,

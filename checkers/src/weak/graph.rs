@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::accesses::{AccessId, Accesses, NONE, ReadSource};
 
-/// The number of cycle members from which to search for a shorter cycle.
+/// The search for a shorter cycle starts from at most this many members of the first cycle.
 const CYCLE_TRIES: usize = 64;
 
 /// Why one access comes before another.
@@ -14,7 +14,8 @@ pub(super) enum LinkReason {
     Session,
     /// `to` read the value that `from` wrote.
     Read,
-    /// Both write one register. This read follows `from` but returned the value of `to`.
+    /// `from` and `to` write the same register. The given read comes after `from`, but returned the
+    /// value of `to`.
     Overwritten(AccessId),
     /// `from` read a value that `to` overwrites.
     ReadBeforeWrite,
@@ -34,7 +35,8 @@ pub(super) struct Link {
     pub from: AccessId,
     pub to: AccessId,
     pub why: LinkReason,
-    /// 0 for a premise. A derived link ranks above the links that it was derived from.
+    /// 0 for a link that comes directly from the history. A derived link has a higher rank than its
+    /// premises.
     pub rank: u32,
 }
 
@@ -52,7 +54,7 @@ pub(super) enum SessionOrder {
     Nothing,
     /// Writes precede later writes.
     Writes,
-    /// Reads precede later reads and writes, and so do the sources of those reads.
+    /// A read and its source precede the session's later reads and writes.
     WritesAfterReads,
     /// Writes precede later writes, and the given session is totally ordered.
     WritesAndOwn(u32),
@@ -61,7 +63,8 @@ pub(super) enum SessionOrder {
 }
 
 impl SessionOrder {
-    /// Whether the graph orders the observer's reads. If not, their sources stand in for them.
+    /// Whether the graph orders the observer's reads. If not, the view uses each read's source
+    /// instead of the read.
     pub fn has_own_reads(self) -> bool {
         match self {
             SessionOrder::Nothing | SessionOrder::Writes | SessionOrder::WritesAfterReads => false,
@@ -242,8 +245,8 @@ impl<'a> AccessGraph<'a> {
         Ok(sorted)
     }
 
-    /// The shortest non-empty path from `from` to any of `to`, over links below `rank`. Empty if
-    /// there is none.
+    /// The shortest non-empty path from `from` to any access in `to`. Uses only links with a rank
+    /// below `rank`. Returns an empty list if there is no path.
     pub fn path(&self, from: AccessId, to: &[AccessId], rank: u32) -> Vec<Link> {
         let mut onward: Vec<Option<Link>> = vec![None; self.accesses.len()];
         let mut queue: VecDeque<AccessId> = to.iter().copied().collect();

@@ -184,7 +184,7 @@ impl<'a> WeakChecker<'a> {
         numbers: &[AccessId],
     ) -> Result<(), Inconsistency> {
         let mut last_write = None;
-        // The session's writes that it later read, each with the last such read.
+        // Own writes that the session later read, each paired with the last read that returned it.
         let mut returned: Vec<(AccessId, AccessId)> = Vec::new();
         for &number in numbers {
             match (self.accesses.item(number).is_write, sources[number as usize], last_write) {

@@ -59,7 +59,7 @@ impl ConsistencyLevel {
         }
     }
 
-    /// Whether every history at this level is at the other one too.
+    /// Whether every history that satisfies this level also satisfies `other`.
     pub fn implies(self, other: ConsistencyLevel) -> bool {
         self == other || self.directly_implies().iter().any(|&weaker| weaker.implies(other))
     }

@@ -78,7 +78,7 @@ mod view;
 pub use convergence::{EVENTUAL_CONVERGENCE, eventually_converges};
 pub use level::{ConsistencyLevel, ParseConsistencyLevelError};
 pub use registers::{RegisterAccess, Registers};
-// Only `judge` uses it, which the unit tests leave out.
+// Only `judge` needs this, and unit tests do not compile `judge`.
 #[cfg(not(test))]
 pub(crate) use sequential::judge_parts;
 pub use sequential::{sequential, sequential_registers};

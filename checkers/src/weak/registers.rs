@@ -58,7 +58,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Registers for Register<V> {
     }
 }
 
-/// A delete writes the value of missing keys.
+/// A delete counts as a write of [`Kv::missing`].
 impl<K, V> Registers for Kv<K, V>
 where
     Kv<K, V>: Model<Op = KvOp<K, V>, Ret = KvRet<V>>,

@@ -6,10 +6,10 @@
 //! when a read returns another write `v` of the same register. Then `w` must precede `v`. This link
 //! can make `w` and its predecessors enter earlier, so the rule repeats until a fixed point.
 //!
-//! The view exists if the links are acyclic and no write enters before a read of its register's
-//! initial value. To build it, place each read after the writes that enter at it, in topological
-//! order. The read's source is then the latest write of its register, because all others link to
-//! it.
+//! The view exists under two conditions. The links must be acyclic, and no write may enter before a
+//! read of its register's initial value. To build the view, take the reads in order. Before each
+//! read, insert the writes that enter there, in topological order. The read's source is then the
+//! register's latest write, because the other inserted writes link to the source.
 //!
 //! This is the relation `HB_o` of Bouajjani, Enea, Guerraoui & Hamza ("On verifying causal
 //! consistency", POPL 2017, section 3.3), for the last operation `o` of the process. Here it is
@@ -22,7 +22,7 @@ use super::graph::{AccessGraph, Link, LinkReason, SessionOrder};
 
 const NEVER: u32 = u32::MAX;
 
-/// A read of the observer.
+/// A read by the *observer*, the process whose view is computed.
 #[derive(Clone, Copy, Debug)]
 struct OwnRead {
     key: u32,
@@ -34,9 +34,10 @@ struct OwnRead {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// Derived links move entry points until a fixed point. This gives the observer's own view.
+    /// Derived links can move entry points, until nothing changes. This gives the observer's own
+    /// view.
     Closed,
-    /// Derived links only accumulate, in one graph for all observers.
+    /// Derived links do not move entry points. One graph collects the links of all observers.
     Open,
 }
 
@@ -56,7 +57,7 @@ pub(super) struct Observer<'g, 'a> {
     /// The accesses that have entered, in discovery order.
     pub touched: Vec<AccessId>,
     reads: Vec<OwnRead>,
-    /// Writes whose entry point changed and must be compared with the reads again.
+    /// Writes whose entry point changed. They must be compared with the reads again.
     pending: Vec<AccessId>,
     stack: Vec<(AccessId, u32)>,
 }
@@ -154,7 +155,8 @@ impl<'g, 'a> Observer<'g, 'a> {
             }
         }
         while let Some(write) = self.pending.pop() {
-            // The first read is enough, because its source is linked to those of later reads.
+            // Check only the first read after the write enters. The loop above already linked that
+            // read's source to the sources of later reads.
             let key = self.graph.accesses.item(write).key;
             let enter = self.enter[write as usize];
             let place = self.reads.partition_point(|read| (read.key, read.index) < (key, enter));
@@ -188,13 +190,15 @@ impl<'g, 'a> Observer<'g, 'a> {
         (self.touched.len() + self.graph.found_count()) as u64
     }
 
-    /// The path from `write` to `read` in the last computed view, over links below `rank`.
+    /// The path from `write` to `read` in the last computed view. Uses only links with a rank below
+    /// `rank`.
     pub fn reasons(&self, write: AccessId, read: AccessId, rank: u32) -> Vec<Link> {
         let accesses = self.graph.accesses;
         if self.graph.order.has_own_reads() {
             return self.graph.path(write, &[read], rank);
         }
-        // The write is, or precedes, the source of this read or of an earlier read.
+        // The path leads from the write to the source of this read or of an earlier read. The write
+        // may itself be that source.
         let session = &accesses.sessions[accesses.item(read).session as usize];
         let source_of = |&read: &AccessId| match self.graph.sources[read as usize] {
             ReadSource::Write(source) => Some((source, read)),

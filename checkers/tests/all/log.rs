@@ -130,7 +130,8 @@ fn acknowledged_kept_entry_is_overwritten() {
 
 #[test]
 fn acknowledged_kept_looks_beyond_the_nearest_missing_index() {
-    // Index 2 may be missing, as it was acknowledged during the read, but index 3 may not.
+    // The read must contain index 3. Index 2 alone would not be required, because it was
+    // acknowledged during the read.
     let appended = || builder().ok("a", (0, 10), 1).ok("b", (0, 30), 2).ok("c", (0, 10), 3);
     appended().final_read((11, 20), "a").violates_only(
         LogClause::AcknowledgedKept,

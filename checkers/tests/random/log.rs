@@ -64,8 +64,8 @@ impl Simulation {
         }
     }
 
-    /// Runs `steps`, then sequential appends that produce each outcome at least twice, then two
-    /// final reads.
+    /// Runs `steps`. Then runs sequential appends that produce each outcome at least twice. Ends
+    /// with two final reads.
     fn run(steps: &[Step], may_repeat: bool) -> LogHistory<Value> {
         let mut simulation = Simulation::new(may_repeat);
         for &(kind, client, number, pause_ns) in steps {
@@ -103,7 +103,7 @@ impl Simulation {
                 self.clients[client].doing =
                     ClientState::Appending(id, value, AppendState::Submitted);
             }
-            // A no-op entry, such as a new leader appends.
+            // A no-op entry, like that of a new leader.
             (1, _) if number.is_multiple_of(2) => self.log.push(None),
             (1, _) if !self.timed_out.is_empty() => {
                 let value = self.timed_out.remove(number % self.timed_out.len());

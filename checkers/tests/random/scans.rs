@@ -49,8 +49,8 @@ fn random_history<O, R>(
     history
 }
 
-/// Compares `scan` with the linearizability checker and with the reference `breaks`, which returns
-/// `None` for a history that it cannot decide.
+/// Compares `scan` with the linearizability checker and with the reference implementation `breaks`.
+/// `breaks` returns `None` if it cannot decide.
 fn agree<M: Model>(
     model: &M,
     mut draw: impl FnMut(&mut Random) -> History<M::Op, M::Ret>,

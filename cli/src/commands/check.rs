@@ -40,7 +40,7 @@ impl CheckArgs {
                 Err(errors) => wrong.push(errors),
             }
         }
-        // Several files may extend the same one.
+        // Several files may extend the same base file. Report its errors only once.
         let mut seen = BTreeSet::new();
         warnings.retain(|warning| seen.insert(warning.to_string()));
         let of_studies = studies

@@ -1,4 +1,4 @@
-//! Both sides of `sweep --check-determinism`: a second process repeats the runs.
+//! `sweep --check-determinism`: starts a second process, which repeats the runs.
 
 use std::io;
 use std::path::Path;

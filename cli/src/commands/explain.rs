@@ -146,7 +146,7 @@ fn roles(nodes: &Nodes) -> String {
     if roles.is_empty() { String::new() } else { format!(" ({})", roles.join(", ")) }
 }
 
-/// The share of continuations that still fail, as bars, and the moment at which it rose most.
+/// Draws the share of failing continuations as bars, and reports when that share rose most.
 fn describe_causality(decided: &Causality) -> String {
     let futures = decided.futures;
     let percent = |failed: u32| u64::from(failed) * 100 / u64::from(futures);

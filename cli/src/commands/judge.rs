@@ -104,8 +104,8 @@ impl JudgeArgs {
         Ok(question)
     }
 
-    /// Suggests the models that have the operations of the first file. `judge` does not choose one
-    /// itself, because the model defines which promise is checked.
+    /// Suggests models that support the operations in the first file. The user must choose, because
+    /// the model decides which guarantee is checked.
     fn missing_model(&self) -> Result<CommandError, CommandError> {
         let path = &self.histories[0];
         let sources = self.read(path)?;

@@ -84,7 +84,7 @@ pub enum Command {
     Merge(merge::MergeArgs),
     /// Compares two results, and shows which differences are statistically significant.
     Compare(compare::CompareArgs),
-    /// Makes the page or picture of a failure, and the page or plots of a sweep.
+    /// Renders a failure as a page or picture, or a sweep as a page or plots.
     Report(report::ReportArgs),
     /// Checks operation histories from any system for linearizability, serializability and more.
     Judge(Box<judge::JudgeArgs>),

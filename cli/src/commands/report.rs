@@ -26,10 +26,10 @@ pub struct ReportArgs {
     /// files. Several results share the same plots.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Writes the page of the failure or of the results: one file that needs no network.
+    /// Writes the failure or the results as a self-contained HTML page.
     #[arg(long, value_name = "FILE", group = "output")]
     html: Option<PathBuf>,
-    /// Writes the decisive stretch of the failure as a picture.
+    /// Writes a picture of the events that led to the violation.
     #[arg(long, value_name = "FILE", group = "output", conflicts_with = "plots")]
     svg: Option<PathBuf>,
     /// Writes each plot to this folder as SVG and PNG, and its values as CSV.

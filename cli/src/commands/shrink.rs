@@ -43,7 +43,8 @@ impl ShrinkArgs {
     ) -> Result<Exit, CommandError> {
         let path = &self.file;
         let mut failure = read_failure(path, "run it, then shrink the resulting failure file")?;
-        // From here on, the scenario names exactly the input files that were allowed.
+        // Resolve the input paths now, so that shrinking reads only files that passed the access
+        // check.
         failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
         let output = self.output.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let jobs = self.jobs.map_or_else(cores, NonZeroUsize::get);

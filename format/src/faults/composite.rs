@@ -44,8 +44,8 @@ pub enum SequenceStep {
 }
 
 record! {
-    /// Injects random faults. Each run chooses their number, kinds, times and targets. Only targets
-    /// on which the kind takes effect are chosen.
+    /// Injects random faults. Each run chooses their number, kinds, times and targets. A fault only
+    /// picks a target that it can affect.
     pub struct RandomFaults {
         /// The earliest start time.
         from: Nanos,

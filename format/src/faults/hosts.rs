@@ -21,8 +21,8 @@ fault! {
         select: Targets,
         /// The crash model: which unsynced writes are lost. `everything` erases the whole disk.
         lose: CrashLoss = CrashLoss::default(),
-        /// The crash point. The fault waits up to 5 s for it. By default the host crashes
-        /// immediately.
+        /// Delays the crash until the host reaches this point in its work. The fault waits up to 5
+        /// s. By default the host crashes immediately.
         moment as "in": Option<CrashMoment>,
         /// The message kind for `"in": "send"`. Defaults to any kind.
         kind: Option<String>,
@@ -86,9 +86,9 @@ fault! {
     pub struct Slow {
         /// The affected hosts.
         select: Targets,
-        /// The relative CPU speed: 0.1 takes ten times as long. Defaults to 1. It has no effect on
-        /// handlers that take no time, so also set `step` (here or in `hosts`) unless the protocol
-        /// reports its CPU time.
+        /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
+        /// protocol reports no CPU time, also set `step`, here or in `hosts`. Otherwise there is
+        /// nothing to slow down.
         factor: Speed = Speed::FULL => omitted,
         /// Extra time per handler call, added before `factor` is applied. Defaults to 0.
         step: Nanos = Nanos::ZERO => omitted,

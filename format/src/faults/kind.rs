@@ -23,8 +23,8 @@ pub(crate) trait FaultKind: FaultDeclaration {
         self.common().duration
     }
 
-    /// The tolerance that it requires of a protocol, beyond a slow and lossy network. Excludes the
-    /// faults inside `sequence` and `random`.
+    /// The class of fault that a protocol must tolerate. `None` if tolerating a slow and lossy
+    /// network is enough. Ignores the faults inside `sequence` and `random`.
     fn fault_class(&self) -> Option<FaultClass> {
         self.manual().fault_class
     }
@@ -53,7 +53,7 @@ pub struct Manual {
     pub evidence: &'static str,
     /// The part of the world that it affects.
     pub area: Area,
-    /// The tolerance that it requires of a protocol. Some kinds override this based on their
+    /// The class of fault that a protocol must tolerate. Some kinds override this based on their
     /// fields.
     pub fault_class: Option<FaultClass>,
     /// Whether it ends other faults. `swarm` never switches off such a kind.
@@ -160,8 +160,8 @@ macro_rules! manual {
     };
 }
 
-/// Declares a fault kind: its struct, with the common fields appended, and its catalogue entry.
-/// `lasts` adds the field `for` and is its documentation.
+/// Declares the struct and the catalogue entry of a fault kind. The struct gets the common fields.
+/// If `lasts` is given, the struct also gets the field `for`, with that text as its documentation.
 macro_rules! fault {
     (
         $(#[doc = $about:literal])+

@@ -149,7 +149,7 @@ words! {
         ClockFreeze = "clock_freeze",
         /// A random minority or one host is cut off, or one host can only send or only receive.
         Partition = "partition",
-        /// A bridge, a ring of majorities, or a one-way cut.
+        /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
         PartialPartition = "partial_partition",
         /// A host's links are clogged.
         Clog = "clog",
@@ -193,7 +193,7 @@ words! {
 }
 
 impl RandomKind {
-    /// The tolerance that it requires of a protocol.
+    /// The class of fault that a protocol must tolerate.
     pub(crate) fn fault_class(self) -> Option<FaultClass> {
         Fault::manual(self.key())?.fault_class
     }
@@ -224,7 +224,7 @@ impl Fault {
         self.kind().manual().repairs
     }
 
-    /// The tolerance that it requires of a protocol, excluding nested faults.
+    /// The class of fault that a protocol must tolerate. Ignores nested faults.
     pub(crate) fn fault_class(&self) -> Option<FaultClass> {
         self.kind().fault_class()
     }

@@ -22,8 +22,8 @@ fault! {
         isolate: Option<Targets>,
         /// Drops messages in one direction. The reverse direction still works.
         one_way: Option<Direction>,
-        /// This host can reach all others, which split into two random halves that cannot reach
-        /// each other. `"random"` picks any host. Like Jepsen's `bridge`.
+        /// Splits the other hosts into two random halves that cannot reach each other. This host
+        /// stays connected to both halves. `"random"` picks any host. Like Jepsen's `bridge`.
         bridge: Option<Targets>,
         /// Each host can reach a different majority, which includes itself. The hosts form a ring
         /// in random order, and each reaches only its nearest neighbours. Needs at least four
@@ -148,8 +148,8 @@ const HALVES_HOSTS_MIN: u64 = 2;
 pub const RING_HOSTS_MIN: u64 = 4;
 
 impl Partition {
-    /// The form of the partition. Validation requires exactly one. Before validation, the first
-    /// form wins, and no form gives an empty list of groups.
+    /// The form of the partition. Validation requires exactly one. If several are set, returns the
+    /// first. If none is set, returns an empty list of groups.
     #[must_use]
     pub fn shape(&self) -> PartitionShape<'_> {
         self.shapes().into_iter().flatten().next().unwrap_or(PartitionShape::Groups(&[]))

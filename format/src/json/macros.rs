@@ -114,7 +114,7 @@ macro_rules! field {
     };
 }
 
-/// Declares an enum that is an object with exactly one key in files, the key naming the variant.
+/// Declares an enum whose JSON form is an object with one key. The key names the variant.
 macro_rules! one_key {
     (
         $(#[doc = $about:literal])+

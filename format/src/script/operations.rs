@@ -26,7 +26,8 @@ record! {
         /// not a failure. By default the step does not wait.
         wait: Option<Nanos>,
         /// Names the submission, for `ref` in `committed` and `not_committed`. The selector `$name`
-        /// matches the last host that accepted it, preferring hosts that are not isolated.
+        /// then matches the last host that accepted the submission. It prefers hosts that are not
+        /// isolated.
         bind: Option<String>,
     }
 }
@@ -68,8 +69,8 @@ record! {
         reference as "ref": String,
         /// The time limit.
         within: Nanos,
-        /// The expected outcome: `true` if every operation must be reported as done, `false` if
-        /// none may be.
+        /// If `true`, every reply must report its operation as done. If `false`, no reply may do
+        /// so.
         done: Option<bool>,
     }
 }
@@ -93,8 +94,9 @@ record! {
 }
 
 record! {
-    /// Expects hosts to apply the operation given by `op`, `ref` or `index` within a time limit.
-    /// Without those fields, expects every operation that any host has applied so far.
+    /// Expects hosts to apply an operation within a time limit. Choose the operation with `op`,
+    /// `ref` or `index`. By default, the step checks all operations that any host has applied so
+    /// far.
     pub struct Committed {
         /// How many hosts must have applied it.
         on: u32,

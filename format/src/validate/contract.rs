@@ -64,7 +64,7 @@ fn named_members(targets: &Targets, at: &Cursor<'_>) -> Vec<usize> {
     named.filter(|host| (*host as u64) < members).collect()
 }
 
-/// Whether `join` can happen after `left`. False only if fixed times put it first.
+/// Whether `join` can happen after `left`. False only if fixed times schedule `join` first.
 fn joins_later(join: &Fault, left: &Fault) -> bool {
     let at = |fault: &Fault| fault.common().and_then(|common| common.at);
     !matches!((at(join), at(left)), (Some(joined), Some(left)) if joined < left)

@@ -74,7 +74,7 @@ pub(crate) fn check_effect_on_streams(kind: &str, at: &Cursor<'_>) {
     }
 }
 
-/// Validates link settings. A setting's prerequisite may come from `general`.
+/// Validates link settings. If one setting requires another, `general` may supply it.
 fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &Cursor<'_>) {
     for (key, latency) in [("latency", link.latency), ("reorder_by", link.reorder_by)] {
         if let Some(latency) = latency {

@@ -122,8 +122,8 @@ fn check_params(at: &Cursor<'_>) {
             let at = at.at(Path::root().key("hosts").index(index).key("params"));
             let (own, at) = own_params(name, own, at);
             check_bug(name, entry, own, &at);
-            // Overrides are checked after merging, which would repeat any error in the shared
-            // params.
+            // Check overrides only if the shared params are valid. Otherwise each override would
+            // repeat the same error.
             if is_right {
                 at.options(entry.params.as_ref(), &scenario.params_of_host(name, host));
             }

@@ -34,11 +34,12 @@ pub struct PrimaryBackup {
     epoch: Epoch,
     /// `None` until this host has a snapshot from the current epoch.
     store: Option<Store>,
-    /// When each peer's last message arrived, and whether the peer had a store then.
+    /// For each peer: the arrival time of its last message, and whether it had a store at that
+    /// time.
     heard: VecMap<NodeId, (Duration, bool)>,
     /// On the primary: the number of changes that each backup has acknowledged.
     held: VecMap<NodeId, u64>,
-    /// On the primary: pending replies, each with the change that all backups must reach first.
+    /// On the primary: pending replies. Each waits until the backups acknowledge the given change.
     waiting: VecDeque<(u64, OpId, Waiter)>,
     /// On a backup: read results that await the primary's confirmation.
     reads: VecMap<OpId, KvRet>,
@@ -93,7 +94,7 @@ pub enum BackupMessage {
     Copy(Epoch, Box<Store>),
     /// Asks the primary to confirm a read.
     MayRead(Epoch, OpId),
-    /// Confirms that the state which the backup read is fully replicated.
+    /// Confirms a read: the backup has read only fully replicated changes.
     Read(Epoch, OpId),
 }
 
@@ -267,8 +268,8 @@ impl PrimaryBackup {
         self.send_ack(ctx);
     }
 
-    /// Replaces a silent primary if this is the first live host with a store. If no host has a
-    /// store, the first live host starts with an empty one.
+    /// The first live host that has a store replaces a silent primary. If no host has a store, the
+    /// first live host starts with an empty one.
     fn take_over(&mut self, ctx: &mut Context<'_, Self>) {
         let others: Vec<NodeId> = self.live_peers(ctx).collect();
         let somebody_has = others.iter().any(|host| self.heard[host].1);

@@ -10,8 +10,8 @@ use seedbed_services::{Kv, KvOp};
 /// A last-writer-wins register with logical timestamps (Shapiro et al. 2011, specification 8). A
 /// write supersedes every write that its host has seen. One of two concurrent writes is lost.
 ///
-/// Hosts do not persist writes from peers. Right after a restart, a new write can therefore lose to
-/// one that the host saw before the crash.
+/// Hosts do not persist writes from peers, so a crash erases them. Such a write can later return
+/// and override a write made just after the restart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LwwRegister {
     written: (u64, Replica),

@@ -114,7 +114,7 @@ impl Crdt for OrSet {
     }
 
     fn merge(&mut self, other: &Self) {
-        // A dot that only one side has survives unless the other side has seen and removed it.
+        // If only one side has a dot, keep it unless the other side has already removed it.
         for (value, dots) in &mut self.adds {
             let theirs = other.adds.get(value);
             dots.retain(|dot| {

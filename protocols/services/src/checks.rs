@@ -202,8 +202,9 @@ impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Specification<S, T> {
         is_linearizable(self, &printable::<S>(records), Budget::default(), Rules::ALL).0
     }
 
-    /// Finds the shortest prefix that is not linearizable. A closure gives no hints about its
-    /// operations, so a minimal proof would have to list most of that prefix.
+    /// Finds the shortest prefix that is not linearizable. The explanation is not a minimal proof.
+    /// The specification is an opaque closure, so such a proof would have to list most of the
+    /// prefix.
     fn explain(&self, records: &[HistoryRecord<S>]) -> Verdict {
         let ends: Vec<usize> = (0..records.len()).collect();
         let last = ends.partition_point(|end| self.accepts(&records[..=*end]) != Some(false));

@@ -68,8 +68,8 @@ pub(crate) fn translated<Asked, Answered, O, R>(
     history
 }
 
-/// The checker process of a record. Clients and generations are numbered from 1. Each operator
-/// becomes one generation of `Process::OPERATOR`.
+/// Maps the client of a record to the checkers' `Process`. Clients and generations are numbered
+/// from 1. Each operator becomes one generation of `Process::OPERATOR`.
 pub(crate) fn process_of<O, R>(record: &Record<O, R>) -> Process {
     if record.op.client.is_operator() {
         let generation = record.op.client.index() as u32 + 1;

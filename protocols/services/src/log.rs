@@ -7,9 +7,10 @@
 //! An operator can change the membership or transfer leadership. Protocols without these features
 //! reject the request.
 //!
-//! A read returns one host's committed log. The host must reject the read unless it is sure to have
-//! every entry committed before the read began. After heal, every client reads every host, retrying
-//! until it succeeds. These final reads must contain all acknowledged appends.
+//! A read returns one host's committed log. The result must include every entry committed before
+//! the read began. A host that cannot guarantee this must reject the read. After heal, every client
+//! reads every host, retrying until it succeeds. These final reads must contain all acknowledged
+//! appends.
 
 mod operator;
 

@@ -152,7 +152,6 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
 /// Like [`options!`](crate::options!), but adds the options `clients`, `rate` and `timeout`, and a
 /// method `plan` that runs an [`OperationMix`] with them. See
 /// [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
-/// See [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
 #[macro_export]
 macro_rules! workload_options {
     (

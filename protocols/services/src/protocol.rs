@@ -57,7 +57,7 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     const TAKES_INPUTS: bool = false;
     /// The message kinds that a role must receive under `sweep --require-reached`, such as
     /// `&[("candidate", &["vote", "vote-reply"])]`. A role is the name of a [`Protocol::status`] or
-    /// one of [`Protocol::roles`]. By default, any host may be the one that receives a kind.
+    /// one of [`Protocol::roles`]. By default, it is enough that any host receives each kind.
     const RECEIVES: &'static [(&'static str, &'static [&'static str])] = &[];
 
     /// The properties that must hold at all times. If one event violates several, they are reported
@@ -145,19 +145,19 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         Tolerance { crashes: hosts, ..Tolerance::default() }
     }
 
-    /// The ranges on the disk of `host` in which the protocol is sure to detect one flipped bit.
-    /// Within the contract, bit rot is limited to one bit per range. `None` allows rot anywhere.
-    /// Scenarios that go beyond the contract ignore these ranges.
+    /// Byte ranges on the disk of `host`. The protocol always detects a single flipped bit in each
+    /// of them. Within the contract, bit rot is limited to one bit per range. `None` allows rot
+    /// anywhere. Scenarios that go beyond the contract ignore these ranges.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let _ = (world, host);
         None
     }
 
-    /// Whether `property` still holds beyond the tolerance for `fault_class`. If not,
+    /// Whether `property` still holds when faults of `fault_class` exceed the tolerance. If not,
     /// the property is not checked. `property` is an invariant's name or [`CLIENTS_FINISHED`].
     ///
-    /// By default, all properties survive too many crashes, which only stall progress. No property
-    /// survives any other excess.
+    /// By default, all properties still hold if too many hosts crash, because crashes only stall
+    /// progress. If any other class of fault exceeds the tolerance, no property is checked.
     fn promises_beyond(params: &Self::Params, fault_class: FaultClass, property: &str) -> bool {
         let _ = (params, property);
         match fault_class {

@@ -48,8 +48,8 @@ macro_rules! operations {
 
 /// A service with the workloads and checks that scenarios need to test it.
 ///
-/// Unlike an invariant, a checker runs only if the scenario names it. So does a workload. This
-/// example needs `"workloads": [{"swaps": {}}]` and `"checks": ["linearizable"]`.
+/// Unlike invariants, checkers and workloads run only if the scenario names them. This example
+/// needs `"workloads": [{"swaps": {}}]` and `"checks": ["linearizable"]`.
 ///
 /// ```
 /// # use {seedbed_services::*, seedbed_sim::*};
@@ -72,7 +72,8 @@ pub trait Tested: Service + Sized {
     const ABOUT: &'static str = "";
 
     /// The type-erased service, for the registry. If several crates use the service, override this
-    /// with the same body. Its checkers are then compiled only once, in the defining crate.
+    /// method with a copy of the default body. The service's checkers are then compiled only once,
+    /// in the defining crate.
     fn erased() -> &'static dyn AnyService {
         crate::erase::service::<Self>()
     }
@@ -131,7 +132,8 @@ pub trait Tested: Service + Sized {
         None
     }
 
-    /// For totally ordered services: the last index covered, if the item stands for a snapshot.
+    /// For totally ordered services: if the item represents a snapshot, returns the snapshot's last
+    /// index.
     fn caught_up(item: &Self::Item) -> Option<u64> {
         let _ = item;
         None

@@ -62,7 +62,7 @@ fn a_stale_read_is_not_linearizable() {
     assert!(matches!(judge("linearizable", &story("old")), Verdict::Fail(_)));
 }
 
-/// This includes the keys that are missing from the result.
+/// A `ReadAll` counts as a read of every key, including keys that are missing from its result.
 #[test]
 fn a_read_of_all_keys_counts_for_each() {
     let story = |found| {

@@ -6,8 +6,8 @@
 //!
 //! Hosts retry until they get a reply, and a late duplicate must not undo newer writes. The server
 //! therefore keeps a persistent duplicate request cache, like an NFS server (Juszczak, USENIX
-//! 1989). It records a request only after the operation is durable, because a crash may keep either
-//! of two unsynced writes.
+//! 1989). It records a request only after the operation is durable, because a crash could otherwise
+//! keep the cache entry but lose the operation.
 //!
 //! # Not implemented
 //!
@@ -87,7 +87,7 @@ pub struct Directory {
 #[derive(Debug, Default, Serialize)]
 struct FileServer {
     files: VecMap<String, Extents>,
-    /// Orders writes.
+    /// The serial number that orders writes.
     serial: u64,
     /// The duplicate request cache. A reply is `None` until its operation is durable.
     #[serde(skip)]

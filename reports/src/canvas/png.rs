@@ -120,7 +120,8 @@ impl Canvas for PngCanvas {
 
     fn fill(&mut self, positions: &[Position], colour: Colour, opacity: f64) {
         if let Some((from, until)) = upright_rectangle(positions) {
-            // Exclusive ranges: pixels shared by adjacent rectangles would be blended twice.
+            // The ranges exclude their ends. Otherwise adjacent rectangles would blend their shared
+            // pixels twice.
             for y in from.1..until.1 {
                 for x in from.0..until.0 {
                     self.blend(i64::from(x), i64::from(y), colour, opacity as f32);

@@ -4,9 +4,9 @@
 //! resamples the runs with replacement up to 1,000 times and takes the middle 95% of the resulting
 //! ratios.
 //!
-//! For n > 10,000 runs, each resample has only m = 10,000, and deviations are scaled by `sqrt(m /
-//! n)` (Bickel, Goetze and van Zwet, 1997). The random seed is fixed, so the same results always
-//! give the same intervals.
+//! With n > 10,000 runs, each resample draws only m = 10,000 of them. Scaling the deviations by
+//! `sqrt(m/n)` corrects for this (Bickel, Goetze and van Zwet, 1997). The random seed is fixed, so
+//! the same results always give the same intervals.
 
 use serde::Serialize;
 
@@ -198,8 +198,7 @@ mod tests {
         assert!((0.065..0.1).contains(&width), "{width}");
     }
 
-    /// 100 times more runs give a tenth of the width, despite subsampling: 4 standard errors of
-    /// 0.2%.
+    /// With 40,000 runs the standard error is 0.2%. The interval must be about 0.8% wide.
     #[test]
     fn intervals_of_many_runs_are_as_narrow_as_theory_says() {
         let ratio = unpaired(&spread(100.0, 40_000, 1), &spread(100.0, 40_000, 2)).mean.unwrap();
@@ -238,7 +237,7 @@ mod tests {
         assert_eq!((half.ratio, half.low, half.high), (0.5, 0.5, 0.5));
     }
 
-    /// With 11 of 20 finite values the median exists, but in many resamples it does not.
+    /// 11 of the 20 values are finite. The sample has a finite median, but many resamples do not.
     #[test]
     fn many_infinite_values_make_the_interval_unbounded() {
         let (mut one, mut other) = ([1.0; 20], [2.0; 20]);

@@ -42,7 +42,7 @@ pub struct Key {
     pub point: Point,
 }
 
-/// The runs of one scenario, protocol and point in both results.
+/// Compares the runs that have the same scenario, protocol and settings in both results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct GroupComparison {
     /// The scenario, protocol and point.
@@ -103,7 +103,7 @@ pub struct QuantityComparison {
     pub mean_ratio: Option<Ratio>,
 }
 
-/// One result's runs for one key.
+/// The runs of one group in one of the two results.
 #[derive(Debug, Default)]
 struct Side {
     outcomes: BTreeMap<u64, RunOutcome>,
@@ -255,7 +255,7 @@ fn changes(one: &Side, other: &Side) -> Vec<Change> {
     let mut found: BTreeMap<(&RunOutcome, &RunOutcome), Change> = BTreeMap::new();
     for (seed, from) in &one.outcomes {
         let Some(to) = other.outcomes.get(seed).filter(|to| *to != from) else { continue };
-        // Seeds come in order: the first is the lowest.
+        // Seeds are sorted, so the first one is the lowest.
         let change = found.entry((from, to)).or_insert_with(|| Change {
             from: from.clone(),
             to: to.clone(),

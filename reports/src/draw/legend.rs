@@ -21,8 +21,8 @@ pub(super) struct Entry {
     pub role: Role,
 }
 
-/// One entry per curve. Published data in the style of a measured curve is omitted, because a note
-/// explains it.
+/// One entry per curve. Published data gets no entry if it shares the style of a measured curve. A
+/// note explains such data instead.
 pub(super) fn entries(figure: &Figure) -> Vec<Entry> {
     let drawn = figure.curves.iter().filter(|curve| !curve.points.is_empty());
     let has_twin = |curve: &&Curve| {

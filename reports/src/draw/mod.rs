@@ -16,7 +16,7 @@ pub fn to_svg(figure: &Figure) -> String {
     svg(figure, &format!("The values are in {}.csv. ", figure.name))
 }
 
-/// Renders a figure as SVG for a page, which has no CSV file beside it.
+/// Renders a figure as SVG for an HTML page. The description does not refer to a CSV file.
 pub(crate) fn to_inline_svg(figure: &Figure) -> String {
     svg(figure, "")
 }

@@ -16,19 +16,19 @@ const LINE_MAX: usize = 32;
 
 /// An arrow or a note.
 struct SequenceRow {
-    /// Empty for a note across all lanes; `text` is then only its content.
+    /// Empty for a note across all lanes. In that case, `text` has no Mermaid syntax around it.
     lanes: Vec<usize>,
     text: String,
 }
 
-/// The story's steps, messages and faults. Without a story, the start of the run.
+/// Exports the story's steps, messages and faults. Without a story, exports the start of the run.
 #[must_use]
 pub fn mermaid(graph: &EventGraph, story: Option<&Story>) -> String {
     let mut rows = rows(graph, story);
     if let Some(story) = story {
         rows.extend(story.waits.iter().map(|wait| note(graph, wait.from, &wait.text)));
         rows.push(banner(&format!("VIOLATION at {}: {}", seconds(story.time_ns), story.title)));
-        // A long story keeps its end.
+        // If the story is too long, drop its earliest rows.
         rows.reverse();
         truncate(&mut rows, "earlier row");
         rows.reverse();

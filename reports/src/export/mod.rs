@@ -44,7 +44,7 @@ fn event_text(graph: &EventGraph, event: &Event) -> String {
     if let Some(operation) = event.ended.map(|it| &graph.operations[it]) {
         parts.push(format!("{} ends with {}", operation.id, operation.outcome));
     }
-    // These messages have no arrival that could show them.
+    // An unhandled message has no receive event, so mention it at the sender.
     for message in event.produced.iter().map(|it| &graph.messages[*it]) {
         if message.handled.is_none() {
             let (to, fate) = (&graph.lanes[message.to].name, message.fate.phrase());

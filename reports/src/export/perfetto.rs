@@ -87,8 +87,8 @@ impl ChromeTrace {
         self.push_slice(track, &format!("VIOLATION: {}", story.title), at, at, &args);
     }
 
-    /// A flow finds its slices by time. Each event therefore starts after the end of its cause and
-    /// of its lane's previous event, even if they are simultaneous.
+    /// Perfetto attaches flow arrows to slices by timestamp, so simultaneous events need distinct
+    /// times. Each event starts only after its cause and the previous event of its lane have ended.
     fn add_events(&mut self, graph: &EventGraph, tracks: &[usize]) {
         let mut starts: Vec<u64> = Vec::with_capacity(graph.events.len());
         for event in &graph.events {

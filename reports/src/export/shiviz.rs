@@ -37,7 +37,7 @@ pub fn shiviz(graph: &EventGraph, story: Option<&Story>) -> String {
     log
 }
 
-/// The format has no escapes. A text must not start a line, or an HTML tag in the viewer.
+/// Replaces characters that could start a new line or an HTML tag. The format cannot escape them.
 fn sanitize(letter: char) -> char {
     match letter {
         '<' => '\u{2039}',

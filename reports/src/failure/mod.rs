@@ -23,7 +23,7 @@ use seedbed_scenarios::explain::Explanation;
 pub use self::page::page;
 pub use self::picture::picture;
 
-/// The styles of the still and of the interactive diagram.
+/// The styles of both the static and the interactive diagram.
 const DIAGRAM_CSS: &str = include_str!("assets/diagram.css");
 
 /// One run on the page of a failure.

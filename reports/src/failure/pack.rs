@@ -1,7 +1,7 @@
 //! Packs a run for the page's script: JSON, deflated, in base64. `data.js` unpacks it.
 //!
-//! Long lists are tables of columns. A column holds the differences between its numbers, and each
-//! of its texts once. A missing index is -1.
+//! Long lists become tables, stored by column. Numbers are delta-encoded. A text column stores each
+//! distinct text once and refers to it by index. A missing index is -1.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -104,7 +104,8 @@ impl Packer {
         self.indices("producer", &|row| Some(messages[row].producer));
         self.indices("sent", &|row| Some(messages[row].sent));
         self.indices("handled", &|row| messages[row].handled);
-        // Times compress badly, so the script takes all others from the events.
+        // Times compress badly, so store the end time only for unhandled messages. The script takes
+        // the other times from the events.
         self.numbers("end", &|row| messages[row].handled.map_or(arrows[row].until_ns, |_| 0));
         self.texts("kind", &|row| messages[row].short_kind().to_owned());
         self.texts("text", &|row| messages[row].content().to_owned());
@@ -146,7 +147,7 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     base64(&miniz_oxide::deflate::compress_to_vec_zlib(packer.json.as_bytes(), DEFLATE_LEVEL))
 }
 
-/// Without padding, which `atob` does not need.
+/// Encodes base64 without padding, because `atob` does not need it.
 fn base64(bytes: &[u8]) -> String {
     const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::new();

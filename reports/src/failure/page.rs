@@ -1,4 +1,4 @@
-//! The HTML of a failure. Its script replaces the still diagram with an interactive one.
+//! The HTML page of a failure. Its script replaces the static diagram with an interactive one.
 
 use seedbed_scenarios::explain::Explanation;
 use seedbed_scenarios::text::{count_of, seconds};
@@ -31,7 +31,7 @@ pub fn page(runs: &[PageRun]) -> String {
     document(title, &format!("{DIAGRAM_CSS}{PAGE_CSS}"), &body)
 }
 
-/// The run's part of the address, such as `original-run`.
+/// The URL fragment of the run, such as `original-run`.
 fn anchor(run: &PageRun) -> String {
     run.label.to_lowercase().replace(' ', "-")
 }

@@ -10,9 +10,9 @@ use super::timeline::Timeline;
 
 /// Hosts outside the story are shown if the diagram then has at most this many lanes.
 const LANES_USUAL: usize = 10;
-/// The maximum number of lanes, unless more lanes have steps.
+/// The maximum number of lanes. Lanes with steps of the story may exceed it.
 const LANES_MAX: usize = 14;
-/// The number of colours for message kinds. Further kinds share one more.
+/// The number of message kinds with their own colour. All other kinds share one extra colour.
 const COLOURS: usize = 5;
 const FAULT_ROWS_MAX: usize = 4;
 
@@ -39,11 +39,11 @@ pub(super) struct Arrow {
     pub from_ns: u64,
     pub until_ns: u64,
     pub class: String,
-    /// The path at its end.
+    /// The SVG path of the arrowhead.
     pub tip: &'static str,
-    /// Whether it ends soon after the sender, because it never reached the receiver.
+    /// Whether the arrow is cut short because the message never reached the receiver.
     pub is_stub: bool,
-    /// Empty unless the story speaks of it.
+    /// Empty unless the story mentions the message.
     pub labels: Vec<String>,
 }
 
@@ -54,7 +54,7 @@ pub(super) struct Scene<'a> {
     /// The lanes that are shown, from the top.
     pub lanes: Vec<usize>,
     pub bands: Vec<Band>,
-    /// The needed faults come first, so that their labels find room.
+    /// Faults needed to reproduce the failure come first, so that their labels are placed first.
     pub faults: Vec<Band>,
     pub fault_rows: usize,
     /// The spans in which a fault affects a lane.
@@ -101,7 +101,8 @@ impl<'a> Scene<'a> {
             && self.timeline.shows(sent_ns, message.arrived_ns.unwrap_or(sent_ns))
     }
 
-    /// The messages with labels. Those that steps receive come first, so that they find room.
+    /// The messages to label, in order of priority. Messages received in a step of the story come
+    /// first.
     pub fn labelled(&self) -> Vec<usize> {
         let received = |is_decisive: bool| {
             let steps = self.story.steps.iter().filter(move |it| it.is_decisive == is_decisive);
@@ -184,8 +185,8 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The signs of the diagram: a sample of 34 by 14 pixels, and its meaning. With `is_still`,
-    /// it omits the signs that do not occur in the decisive stretch.
+    /// The symbols of the diagram, each as a sample of 34 by 14 pixels with its meaning. With
+    /// `is_still`, returns only the symbols that occur in the decisive stretch.
     pub fn legend(&self, is_still: bool) -> Vec<(String, &str)> {
         let arrow = |class: &str, tip| arrow_markup(class, tip, (0.0, 7.0), (30.0, 7.0));
         let mut legend = Vec::new();
@@ -217,7 +218,7 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// A late message has a ring, in the gap next to its receiver.
+/// The SVG of an arrow. A late message gets a ring near the receiver's lane.
 pub(super) fn arrow_markup(class: &str, tip: &str, from: (f64, f64), (x, y): (f64, f64)) -> String {
     let length = libm::hypot(x - from.0, y - from.1);
     let angle = libm::atan2(y - from.1, x - from.0).to_degrees();
@@ -234,7 +235,7 @@ pub(super) fn arrow_markup(class: &str, tip: &str, from: (f64, f64), (x, y): (f6
     )
 }
 
-/// The end of a message's arrow, and its meaning.
+/// The arrowhead of a message, and its meaning.
 fn tip(message: &Message) -> (&'static str, &'static str) {
     match message.fate {
         Fate::Cut => (BARRIER, "cut"),
@@ -247,7 +248,7 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
     }
 }
 
-/// The name that a request and its reply share, if their kinds follow the usual pattern.
+/// The common name of a request and its reply, without the suffix `-request` or `-reply`.
 fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
     let stem = message.short_kind().trim_end_matches("-reply");
     let request = message.reply_to.map(|it| graph.messages[it].short_kind());
@@ -261,7 +262,8 @@ fn is_reply(message: &Message) -> bool {
     message.kind.ends_with("-reply")
 }
 
-/// The end of bands that outlast the run. They continue, so that their labels have room.
+/// The end time for bands that are still open when the run ends. It is far in the future, so that
+/// their labels have room.
 fn open_end(graph: &EventGraph) -> u64 {
     2 * graph.end_ns + 1_000_000_000
 }

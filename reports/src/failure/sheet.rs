@@ -5,7 +5,8 @@ use crate::canvas::{escape_xml, text_width};
 /// The font size of labels in `diagram.css`.
 pub(super) const FONT: f64 = 11.5;
 
-/// Texts lie above all shapes. `x` is a left edge, and `y` is a vertical centre.
+/// An SVG drawing in which texts are drawn on top of all shapes. `x` is a left edge, and `y` is a
+/// vertical centre.
 #[derive(Default)]
 pub(super) struct Sheet {
     pub shapes: String,
@@ -33,7 +34,7 @@ impl Sheet {
         self.reserve(x - radius, y, 2.0 * radius, 2.0 * radius);
     }
 
-    /// The number of the step with this index.
+    /// Draws a step's number in a circle. `index` counts from 0.
     pub fn badge(&mut self, index: usize, is_decisive: bool, x: f64, y: f64) {
         self.circle(if is_decisive { "badge decisive" } else { "badge" }, x, y, 9.5);
         self.text("number", x, y, &(index + 1).to_string());

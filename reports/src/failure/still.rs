@@ -12,7 +12,7 @@ const LEFT: f64 = 64.0;
 pub(super) const RIGHT: f64 = WIDTH - MARGIN;
 const BAND: f64 = 18.0;
 const FAULT_ROW: f64 = 21.0;
-/// Above this number, messages outside the story are thinned out.
+/// With more arrows than this, the diagram omits some messages outside the story.
 const ARROWS_MAX: usize = 240;
 
 struct Still<'a> {
@@ -46,7 +46,7 @@ pub(super) fn draw(scene: &Scene<'_>, sheet: &mut Sheet, top: f64) -> f64 {
     still.legend(bottom + 42.0, omitted)
 }
 
-/// Spots for a label along a span.
+/// Candidate positions for a label along a span.
 fn along((left, right): (f64, f64), y: f64) -> Vec<(f64, f64)> {
     (0..=((right - left) / 4.0) as u32).map(|step| (left + 4.0 * f64::from(step), y)).collect()
 }
@@ -94,7 +94,7 @@ impl Still<'_> {
         (start < end).then(|| [start, end].map(|share| (x + share * dx, y + share * dy)))
     }
 
-    /// Returns the number of omitted messages.
+    /// Draws the arrows, and returns the number of omitted messages.
     fn arrows(&mut self) -> usize {
         let arrows = &self.scene.arrows;
         let lines: Vec<_> = (0..arrows.len()).filter_map(|it| Some((it, self.line(it)?))).collect();
@@ -191,7 +191,7 @@ impl Still<'_> {
                 continue;
             };
             let spots = |width: f64| {
-                // Beside a flat line, the label moves off the line.
+                // If the arrow is mostly horizontal, shift the label vertically to clear it.
                 let lift = if to.0 - from.0 > (to.1 - from.1).abs() {
                     9.0_f64.copysign(to.1 - from.1)
                 } else {

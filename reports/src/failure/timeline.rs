@@ -2,7 +2,7 @@
 
 use seedbed_scenarios::explain::{EventGraph, Story};
 
-/// The share of the width before the first moment.
+/// The share of the width for the margin before the decisive stretch.
 const LEAD: f64 = 0.04;
 /// The share of the width after the violation. The final statuses are written there.
 const TAIL: f64 = 0.12;
@@ -53,7 +53,8 @@ impl Timeline {
         self.position(from_ns) <= 1.0 && self.position(until_ns) >= 0.0
     }
 
-    /// The roundest time between two positions, and its label.
+    /// Picks a tick between two positions. Returns the time with the most trailing zeros, and its
+    /// label.
     pub fn tick(&self, from: f64, until: f64) -> Option<(u64, String)> {
         let [from, until] =
             [from, until].map(|it| interpolate(&self.positions, &self.times_ns, it));
@@ -66,7 +67,7 @@ impl Timeline {
     }
 }
 
-/// Outside the knots, the map continues with its mean slope.
+/// Interpolates linearly. Outside the range of `from`, extrapolates with the mean slope.
 fn interpolate(from: &[f64], to: &[f64], value: f64) -> f64 {
     let (low, high) = match from.partition_point(|knot| *knot < value) {
         next if next == 0 || next == from.len() => (0, from.len() - 1),

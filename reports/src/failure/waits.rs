@@ -11,7 +11,7 @@ const HEIGHT: f64 = 110.0;
 /// Further lanes appear only in the text.
 const LANES_MAX: usize = 9;
 
-/// Draws the lanes in a row. Arcs above it point right, and arcs below it point left.
+/// Draws the lanes in a row. Arcs above the row point right, and arcs below the row point left.
 pub(super) fn wait_graph(graph: &EventGraph, waits: &[Wait]) -> String {
     let mut lanes = Vec::new();
     for lane in waits.iter().map(|it| &it.from).chain(waits.iter().flat_map(|it| &it.to)) {
@@ -25,7 +25,7 @@ pub(super) fn wait_graph(graph: &EventGraph, waits: &[Wait]) -> String {
     for wait in waits {
         for (from, to) in wait.to.iter().filter_map(|to| centre(wait.from).zip(centre(*to))) {
             let (side, reach) = ((to - from).signum(), (to - from) / WIDTH);
-            // Longer arcs end further in, which keeps the arrowheads apart.
+            // The end point shifts with the length of the arc, which keeps the arrowheads apart.
             let (from, to) = (from + 10.0 * side, to - 16.0 * side + 28.0 * reach);
             let y = middle - 12.0 * side;
             let (bend_x, bend_y) = ((from + to) / 2.0, y - 14.0 * side - 75.0 * reach);

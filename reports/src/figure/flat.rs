@@ -28,7 +28,7 @@ impl Figure {
         let is_drawn = |curve: &&Curve| curve.role != Role::Quantiles && !curve.points.is_empty();
         let curves: Vec<&Curve> = self.curves.iter().filter(is_drawn).collect();
         let first = curves.first()?;
-        // Agreement with a publication is worth a picture.
+        // Keep the plot if it compares the results with published data.
         if curves.iter().any(|curve| curve.role == Role::Published) {
             return None;
         }
@@ -75,7 +75,7 @@ fn name_of(curve: &Curve) -> String {
     if curve.name.is_empty() { String::new() } else { format!("{} at ", curve.name) }
 }
 
-/// Rounds to three significant digits, or to a whole number if that has more.
+/// Rounds to three significant digits. Values of 100 or more keep all their integer digits.
 fn number(value: f64) -> String {
     if value >= 100.0 {
         return grouped(value.round() as u64);

@@ -1,5 +1,5 @@
-//! Curve styles. A name has the same style in every plot, unless another curve would look like it.
-//! Styles vary in dash pattern and marker as well as in colour.
+//! Curve styles, which vary in colour, dash pattern and marker. A name has the same style in every
+//! plot, unless two curves in a plot would look alike.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +55,8 @@ const MARKS: [Mark; 7] = [
     Mark::Plus,
 ];
 
-/// The number of distinct styles. The three lengths are pairwise coprime.
+/// The number of distinct styles. Every combination occurs, because the lengths of the three lists
+/// are pairwise coprime.
 const STYLE_COUNT: usize = COLOURS.len() * DASHES.len() * MARKS.len();
 
 impl Style {
@@ -150,8 +151,9 @@ impl StyleMap {
         StyleMap { slots }
     }
 
-    /// The styles for the curves of one plot. The first 8 names differ in colour, and the first 40
-    /// in colour or dash pattern. A name keeps its style unless another name looks like it.
+    /// The styles for the curves of one plot. The first 8 curves differ in colour. The first 40
+    /// differ in colour or dash pattern. A curve keeps its usual style unless it would look like
+    /// another curve.
     #[must_use]
     pub fn distinct(&self, names: &[&str]) -> StyleMap {
         let mut slots: BTreeMap<String, usize> = BTreeMap::new();

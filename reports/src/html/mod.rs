@@ -1,8 +1,8 @@
-//! The frame and the look that all HTML pages share.
+//! The skeleton and the styles of all HTML pages.
 
 use crate::canvas::escape_xml;
 
-/// Colours for light and dark, and typography.
+/// The typography, and the colours of the light and dark themes.
 pub(crate) const BASE_CSS: &str = include_str!("base.css");
 
 /// Allows inline content only, so a page cannot make a request.

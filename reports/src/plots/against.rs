@@ -152,7 +152,7 @@ fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<P
     let sample = group.quantities.get(quantity)?;
     let number = |thousandths: u64| sample.quantile(thousandths, group.runs);
     let y = number(500)? / unit.size;
-    // Where more than a tenth of the runs have no number, the band is open above.
+    // If more than a tenth of the runs have no value, the band has no upper end.
     let high = number(900).unwrap_or(f64::INFINITY);
     let band = number(100).map(|low| (low / unit.size, high / unit.size));
     Some(Point { x, y, band })

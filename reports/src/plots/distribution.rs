@@ -13,7 +13,7 @@ use super::unit::Unit;
 /// The marked quantiles, in thousandths, with their labels.
 const MARKED: [(u64, &str); 3] = [(500, "p50"), (900, "p90"), (990, "p99")];
 
-/// The name of the plot of first times.
+/// The name of the plot that shows when each milestone was first reached.
 pub(crate) const CONVERGENCE: &str = "convergence";
 
 /// Horizontal lines at the marked quantiles.
@@ -66,7 +66,8 @@ pub(super) fn distribution(
     }
 }
 
-/// The milestones for the two convergence plots: those that the scenario names, or else all.
+/// Selects the milestones for the two convergence plots. Uses all milestones if the scenario names
+/// none.
 fn chosen_milestones<'a>(
     context: &PlotContext<'a>,
     quantities: &'a [Quantity],
@@ -84,13 +85,14 @@ fn chosen_milestones<'a>(
         && !criteria.milestones().is_empty()
     {
         first = criteria.milestones();
-        // Only a check requires that a milestone holds again.
+        // Only milestones in `checks` must hold again after the heal.
         after_heal.retain(|name| checked.iter().any(|other| other == name));
     }
     [first, after_heal]
 }
 
-/// Plots the milestones of a single group: one figure for first times, one for times after heal.
+/// Plots the milestones of a single group. One figure shows when they were first reached. The other
+/// shows how long they took after the heal.
 pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Vec<Figure> {
     let [member] = context.members.as_slice() else { return Vec::new() };
     let [first, after_heal] = chosen_milestones(context, quantities);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::figure::Style;
 
-/// Maps labels to styles. Only labels over the same parameters share a plot. Each such category
-/// therefore starts again with the first styles, which are the most distinct.
+/// Maps labels to styles. Labels that name the same parameters form a *category*. A plot shows only
+/// one category, so each category can reuse the first styles, which are the most distinct.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LabelStyles {
     slots: BTreeMap<String, usize>,

@@ -106,8 +106,8 @@ fn incomplete(results: &Results) -> Vec<String> {
     hints
 }
 
-/// Drops exact duplicates. Numbers other figures with the same name, so that their files do not
-/// overwrite each other.
+/// Drops exact duplicates. If different figures share a name, adds a number to it so that their
+/// files do not overwrite each other.
 fn deduplicate(figures: Vec<Figure>) -> Vec<Figure> {
     let mut kept: Vec<Figure> = Vec::new();
     for mut figure in figures {
@@ -153,7 +153,7 @@ fn add_figures(context: &PlotContext<'_>, figures: &mut Vec<Figure>) {
     }
     for path in context.numeric_paths() {
         for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, context)) {
-            // A milestone that fewer than half of the runs reach has no median.
+            // A milestone has no median if fewer than half of the runs reach it.
             let figure = against::against(context, quantity, &path, None);
             figures.extend(Some(figure).filter(|figure| !figure.is_empty()));
         }

@@ -61,7 +61,8 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     figures
 }
 
-/// The p10, p50 and p90 times over runs at which `share` of the hosts had reached the milestone.
+/// The time at which `share` of the hosts had reached the milestone, as p10, p50 and p90 over all
+/// runs.
 struct Step {
     share: f64,
     /// In nanoseconds, or `None` if too few runs reached this share.

@@ -1,4 +1,4 @@
-//! Aggregates the runs of one scenario, protocol and point.
+//! Aggregates runs with the same scenario, protocol and settings.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub enum Quantity {
     Milestone(String),
     /// The time from heal until a milestone held, in nanoseconds.
     AfterHeal(String),
-    /// A measure.
+    /// A number computed from a run, such as the time without a leader.
     Measure(String),
 }
 
@@ -50,7 +50,7 @@ pub struct ViolationCount {
     pub first_position: u64,
 }
 
-/// The aggregated runs of one scenario, protocol and point.
+/// The aggregate of all runs with the same scenario, protocol and settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
     /// The index of the group's source.

@@ -285,7 +285,8 @@ fn read_lines(
     Ok(())
 }
 
-/// Finds or creates the group of a line. Searches backwards, because it is usually the last one.
+/// Finds or creates the group of a line. Searches backwards, because a line usually belongs to the
+/// last group.
 fn group_of<'a>(
     line: &Line,
     source: usize,

@@ -1,4 +1,4 @@
-//! The faults that took effect, and the milestones and messages that were or were not reached.
+//! Shows which faults took effect, and which milestones and messages occurred.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,12 @@ use seedbed_scenarios::sweep::{Overview, unreached};
 use crate::canvas::escape_xml;
 use crate::figure::grouped;
 
-/// The runs with one fault or milestone.
+/// Counts the runs in which a given fault or milestone occurred.
 #[derive(Default)]
 struct Coverage {
     runs: u64,
-    /// All runs of the units that name it or had it.
+    /// The denominator for `runs`. A unit's runs count if the unit names the fault or milestone, or
+    /// if it occurred there.
     of: u64,
     /// How often a fault took effect.
     times: u64,
@@ -124,7 +125,7 @@ pub(super) fn unreached_section(overview: Overview<'_>) -> String {
     )
 }
 
-/// The same counts in two lines, which keeps hundreds of scenarios small.
+/// The counts of [`tables`] in two lines, which keeps a page with hundreds of scenarios small.
 pub(super) fn lines(overview: Overview<'_>) -> String {
     let line = |(noun, rows): (&str, CoverageMap<'_>)| {
         let parts = rows.iter().map(|(name, row)| format!("{name} ({})", grouped(row.runs)));

@@ -31,8 +31,8 @@ pub struct FailureLinks {
 /// Finds the links of a failure file. Returns `None` if the file does not exist.
 pub type FindLinks<'a> = &'a dyn Fn(&Path) -> Option<FailureLinks>;
 
-/// Renders the page. `overviews` has one entry per source of `results`, which is `None` for a
-/// summary. A non-empty `wanted` restricts the plots to those scenarios.
+/// Renders the page. `overviews` has one entry per source of `results`. The entry is `None` if the
+/// source is a summary. A non-empty `wanted` restricts the plots to those scenarios.
 #[must_use]
 pub fn page(
     results: &Results,
@@ -65,7 +65,7 @@ fn plot_section(results: &Results, wanted: &[String]) -> String {
     let count = scenarios.len();
     let mut shared = Vec::new();
     for (index, (name, mut figures)) in scenarios.into_iter().enumerate() {
-        // Convergence comes first, so that it is never cut.
+        // Put the convergence plot first, so that the size limit never drops it.
         let first = figures.iter().position(|it| it.name.ends_with(plots::CONVERGENCE));
         figures.rotate_left(first.unwrap_or(0));
         if count == 1 {

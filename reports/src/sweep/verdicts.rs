@@ -12,7 +12,7 @@ use crate::figure::grouped;
 use crate::plots::count_of;
 use crate::results::Source;
 
-/// A longer list starts closed, unless it needs attention.
+/// A longer list is initially collapsed, unless it needs attention.
 const OPEN_MAX: usize = 8;
 /// Messages are abridged to this many characters.
 const MESSAGE_MAX: usize = 400;
@@ -88,7 +88,8 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
     html
 }
 
-/// The worst result, the gaps of the sweep, and the number of runs with each verdict.
+/// Renders the worst result, warnings about missing runs or skipped files, and the number of runs
+/// per verdict.
 fn headline(source: &Source, overview: Overview<'_>, expected: u64) -> String {
     let worst = Standing::WORST_FIRST.into_iter().find(|it| !it.units(overview).is_empty());
     let worst = worst.unwrap_or(Standing::Open);
@@ -170,7 +171,8 @@ fn card(
     html + "</article>\n"
 }
 
-/// One line with the unit's findings below it. It opens to show faults and milestones.
+/// Renders a unit as one line, followed by its findings. The reader can expand the line to see
+/// faults and milestones.
 fn scenario(overview: Overview<'_>, unit: usize) -> String {
     let (judgement, tally) = (&overview.judgements[unit], &overview.tallies[unit]);
     let mut counts = count_of(tally.runs, "run");

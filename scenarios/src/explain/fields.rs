@@ -1,4 +1,4 @@
-//! Picks the state changes that are worth telling.
+//! Selects the state changes that a story shows.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +12,12 @@ const CHANGES_MAX: usize = 3;
 /// The maximum number of characters in a value.
 const VALUE_MAX: usize = 40;
 
-/// Ranks the fields of a protocol's state. A field that changes rarely says more than a counter.
+/// Ranks the fields of a protocol's state. Fields that change rarely rank higher.
 pub(super) struct FieldRanking {
     /// How often fields with each name changed in the run.
     counts: BTreeMap<String, usize>,
-    /// The beginnings of the words in the property's name. A field with such a name ranks higher.
+    /// Word stems from the name of the violated property. A field ranks higher if its name matches
+    /// one.
     stems: Vec<String>,
 }
 
@@ -33,7 +34,8 @@ fn values(change: &Change) -> impl Iterator<Item = &String> {
     change.before.iter().chain(&change.after)
 }
 
-/// Whether the field belongs to the topic, or the topic enters or leaves its value.
+/// Whether the field's path mentions the topic, or the change adds or removes a mention in its
+/// value.
 pub(super) fn mentions(change: &Change, topic: &Topic) -> bool {
     topic.is_in(&change.path) || values(change).filter(|value| topic.is_in(value)).count() == 1
 }
@@ -76,7 +78,7 @@ impl FieldRanking {
         FieldRanking { counts, stems: stems(property).map(str::to_owned).collect() }
     }
 
-    /// The most telling changes of an event, best first.
+    /// The most relevant state changes of an event, best first.
     pub(super) fn best<'a>(&self, event: &'a Event, topic: &Topic) -> Vec<&'a Change> {
         let lengths = event.changes.iter().filter_map(|it| it.path.strip_suffix("length"));
         let truncated: Vec<&str> = lengths.collect();
@@ -85,7 +87,8 @@ impl FieldRanking {
         for (index, change) in event.changes.iter().enumerate().filter(|_| !event.is_snapshot) {
             let is_overwritten = values(change).count() == 2;
             let is_mentioned = mentions(change, topic);
-            // Fields come and go with a status, a restart, and the recorded part of a long list.
+            // Fields appear and disappear as a side effect of status changes, restarts and list
+            // truncation.
             let is_incidental = event.status.is_some()
                 || is_restart
                 || truncated.iter().any(|it| change.path.starts_with(it));
@@ -106,7 +109,7 @@ impl FieldRanking {
             ranked.push((32 + cost - merit, index));
         }
         ranked.sort_unstable();
-        // The same change in each element of a list is told once.
+        // If several elements of a list change in the same way, show only one.
         let mut best: Vec<&Change> = Vec::new();
         for (_, index) in ranked.iter().take_while(|(rank, _)| *rank < ranked[0].0 + 10) {
             let change = &event.changes[*index];
@@ -118,7 +121,7 @@ impl FieldRanking {
         best
     }
 
-    /// The most telling changes as text, such as `term 2 → 3, voted_for n1 → none`.
+    /// The most relevant changes as text, such as `term 2 → 3, voted_for n1 → none`.
     pub(super) fn describe(&self, event: &Event, topic: &Topic) -> Option<String> {
         let texts = self.best(event, topic).into_iter().map(|Change { path, before, after }| {
             let path = short_path(path);

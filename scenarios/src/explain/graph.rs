@@ -37,7 +37,7 @@ pub struct Lane {
     pub events: Vec<usize>,
 }
 
-/// The start of an event.
+/// The kind of input or fault that started an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Trigger {
@@ -73,7 +73,8 @@ pub enum Trigger {
 /// One step of a host or client.
 #[derive(Clone, Debug, Default)]
 pub struct Event {
-    /// The number in the trace. A fault that affects several hosts gives them the same number.
+    /// The event number in the trace. If a fault affects several hosts, their events share one
+    /// number.
     pub number: u64,
     /// The time.
     pub time_ns: u64,
@@ -170,7 +171,7 @@ pub struct Message {
     pub is_copy: bool,
     /// Whether the network changed its content or its receiver.
     pub is_damaged: bool,
-    /// The message from `to` that `producer` handled.
+    /// The request that this message answers. Set if `producer` handled a message from `to`.
     pub reply_to: Option<usize>,
     /// Whether it is a reply whose receiver has restarted or changed its term since the request.
     pub is_late: bool,
@@ -204,7 +205,8 @@ pub struct FaultSpan {
     pub kind: String,
     /// Its description, such as `partition {n1}|{n2 n3} for 2s`.
     pub text: String,
-    /// The affected lanes; for a partition, those outside its largest side. Empty for all.
+    /// The affected lanes. For a partition, these are the lanes outside its largest side. Empty if
+    /// the fault affects all lanes.
     pub lanes: Vec<usize>,
     /// The start.
     pub from_ns: u64,
@@ -254,8 +256,8 @@ impl EventGraph {
         Some(&self.messages[self.events[event].received?])
     }
 
-    /// The handler behind an event. It is the event itself, unless that only completed a sync or a
-    /// slow step.
+    /// The event that ran the handler. If `event` only completes a sync or a slow step, this is an
+    /// earlier event. Otherwise it is `event` itself.
     pub(super) fn handler(&self, event: usize) -> usize {
         let Event { trigger, cause, .. } = self.events[event];
         cause.filter(|_| matches!(trigger, Trigger::Durable | Trigger::Continue)).unwrap_or(event)

@@ -33,9 +33,9 @@ use crate::sweep::Unit;
 
 /// States are recorded for this many events before the violation, and a tenth as many after it.
 const STATES_MAX: u64 = 10_000;
-/// The maximum number of faults that are removed, one at a time.
+/// The maximum number of faults to test by repeating the run without them.
 const REMOVALS_MAX: u64 = 16;
-/// The maximum number of events in all runs without a fault.
+/// The total event budget for the runs that each omit one fault.
 const REMOVAL_EVENTS_MAX: u64 = 2_000_000;
 
 /// A failing run and its causes.
@@ -53,22 +53,24 @@ pub struct Explanation {
     pub without: Vec<FaultRemoval>,
 }
 
-/// The account of a failure. Fields of type `usize` are indices into the [`EventGraph`].
+/// The explanation of a failure in words. Fields of type `usize` are indices into the
+/// [`EventGraph`].
 #[derive(Clone, Debug, Default)]
 pub struct Story {
     /// The violation in one sentence.
     pub title: String,
-    /// The most telling circumstances, in one or two sentences.
+    /// How the violation came about, in one or two sentences.
     pub how: String,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
     pub violation: Option<usize>,
-    /// The time of the violation. For a wrong history, its last contradicting operation ends then.
+    /// The time of the violation. If a history check failed, this is the end of the last
+    /// conflicting operation.
     pub time_ns: u64,
     /// The lanes that take part, in order.
     pub lanes: Vec<usize>,
     /// The steps in order.
     pub steps: Vec<Step>,
-    /// The messages that the steps speak of.
+    /// The messages that the steps mention.
     pub messages: Vec<usize>,
     /// The operations that contradict each other, or that never succeeded.
     pub operations: Vec<usize>,
@@ -92,11 +94,11 @@ pub struct Step {
     pub text: String,
     /// Up to three short lines: state changes, and messages that were sent or lost.
     pub details: Vec<String>,
-    /// Whether it is the violation, or [`Story::how`] speaks of it.
+    /// Whether this step is the violation, or is mentioned in [`Story::how`].
     pub is_decisive: bool,
 }
 
-/// A lane that keeps asking others without progress.
+/// A host or client that keeps sending requests without making progress.
 #[derive(Clone, Debug)]
 pub struct Wait {
     /// The waiting lane.
@@ -129,7 +131,8 @@ pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Ex
     };
     let point = loader.run(unit, seed, &RunOptions::default()).violation?;
     let (mut graph, mut output, mut states) = trace(point.event);
-    // A wrong history is found at the end of the run, but its operations may be much earlier.
+    // History checks fail at the end of the run, but the conflicting operations may be much
+    // earlier.
     let last = select::violating_event(&graph, &point).map(|it| graph.events[it].number);
     if let Some(last) = last.filter(|last| last.saturating_sub(STATES_MAX / 2) < states.start) {
         drop((graph, output));

@@ -109,7 +109,7 @@ fn shorten(text: &str, topic: &Topic, room: usize) -> String {
             left = left.saturating_sub(item.len() + 2);
         } else if kept.last().is_none_or(|last| last != "...") {
             kept.push("...".to_owned());
-            // In a long list, later short items would only scatter the gaps.
+            // In a long list, skip later items even if they fit. This avoids many small gaps.
             left *= usize::from(items.len() < 8);
         }
     }
@@ -155,7 +155,7 @@ impl EventGraph {
             (Some(status), Trigger::Boot | Trigger::Restart) => {
                 parts[0] += &format!(" as {status}")
             }
-            // A node that starts to try or to lead usually says so in a note.
+            // A node that becomes candidate or leader usually reports that in a note.
             (Some(status), _) if status.rank != Rank::Idle && !event.notes.is_empty() => {}
             (Some(status), _) => parts.push(format!("becomes {status}")),
             (None, _) => {}

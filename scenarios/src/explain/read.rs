@@ -45,7 +45,7 @@ impl EventGraph {
     }
 
     fn mark_late_replies(&mut self) {
-        // The number of restarts and the term of each event's host, after the event.
+        // For each event, the restart count and the term of its host after that event.
         let mut eras: Vec<(u32, Option<u64>)> = Vec::with_capacity(self.events.len());
         for event in &self.events {
             let (restarts, term) = event.previous.map_or((0, None), |previous| eras[previous]);
@@ -140,7 +140,8 @@ impl GraphBuilder {
     }
 
     fn add_effect(&mut self, lane: usize, line: &TraceLine) {
-        // An operator may get its reply in the event of its request, but after the host's step.
+        // An operator's request and reply may share an event number. The reply must still come
+        // after the host's step.
         if self.graph.lanes[lane].name == OPERATORS {
             self.begin(lane, Trigger::Continue, line);
         }

@@ -13,7 +13,8 @@ const CHAIN_MAX: usize = 4;
 const RECENT_EVENTS: usize = 40;
 
 impl Selection<'_> {
-    /// Shows how a host got its status: when it began to try, and which replies it counted.
+    /// Adds the event that set a host's status. For a leader, may also add the start of its
+    /// election and the replies that it counted.
     pub(super) fn rise(&mut self, lane: usize) {
         let graph = self.graph;
         let Some((risen, status)) = graph.status(lane, self.last) else { return };
@@ -93,7 +94,8 @@ impl Selection<'_> {
         self.findings.insert(if message.is_late { 0 } else { self.findings.len() }, finding);
     }
 
-    /// Adds the requests of an operation that changed a host. Each of them may have taken effect.
+    /// Adds each attempt of an operation that changed a host's state. Any such attempt may have
+    /// taken effect.
     pub(super) fn attempts(&mut self, operation: usize) {
         let (graph, operation) = (self.graph, &self.graph.operations[operation]);
         let messages = operation.messages.iter().map(|it| &graph.messages[*it]);
@@ -169,7 +171,7 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds the last events that noted the topic, changed state about it, or sent or received it.
+    /// Adds the latest events that mention the topic in a note, a state change or a message.
     pub(super) fn mentions(&mut self, lanes: &[usize]) {
         let graph = self.graph;
         let mut told: Vec<(usize, &String)> = Vec::new();
@@ -184,7 +186,8 @@ impl Selection<'_> {
         for (index, event) in graph.events[..self.last].iter().enumerate().rev() {
             let is_named = lanes.contains(&event.lane);
             let note = event.notes.iter().rfind(|note| self.topic.is_in(note));
-            // One host must not use up the room of the other side. Bystanders add only decisions.
+            // Limit the notes per host, so that one host cannot fill the story. Hosts outside
+            // `lanes` contribute only notes that they wrote themselves.
             let is_new = note.is_some_and(|note| {
                 let own = told.iter().filter(|it| it.0 == event.lane || !is_named);
                 let alike = own.clone().filter(|it| is_alike(it.1, note)).count();
@@ -193,7 +196,7 @@ impl Selection<'_> {
                     false => alike == 0 && event.own_notes().any(|it| it == note),
                 }
             });
-            // A counter is told once when it rises, and once when it falls.
+            // Show at most one increase and one decrease of each field.
             let best = (is_named && note.is_none()).then(|| self.fields.best(event, &self.topic));
             let change = best.into_iter().flatten().find(|it| mentions(it, &self.topic));
             let trend = change.map(|it| (&it.path, it.before < it.after));
@@ -221,14 +224,15 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds a host's last decisions of different kinds since `start`, and returns the latest.
+    /// Adds up to three of a host's latest notes since `start`, skipping similar ones. Returns the
+    /// event of the latest.
     pub(super) fn last_notes(&mut self, lane: usize, start: usize) -> Option<usize> {
         let graph = self.graph;
         let mut told: Vec<(usize, &String)> = Vec::new();
         for index in graph.history(lane, self.last).take_while(|it| *it >= start) {
             let event = &graph.events[index];
             let Some(note) = event.own_notes().last() else { continue };
-            // Other rules tell the elections.
+            // Other rules cover elections.
             let is_rise = event.status.as_ref().is_some_and(|it| it.rank != Rank::Idle);
             let is_topical = self.topic.is_in(note);
             let mut alike = told.iter().filter(|it| is_alike(it.1, note));
@@ -255,8 +259,9 @@ impl Selection<'_> {
             matches!(trigger(*it), Crash | DiskError | Pause | Restart | Resume | Stop)
         });
         let Some(latest) = events.next() else { return };
-        // A restart can lose state, so it may matter long afterwards. If many faults are needed,
-        // most of them only shift the timing. A host with terms catches up from its leader.
+        // A restart can lose state, so even an early one may matter. There are two exceptions. If
+        // the failure needs many faults, most of them only shift the timing. If the protocol has
+        // terms, the host recovers its state from the leader.
         let mut needed: Vec<_> =
             graph.faults.iter().filter(|it| it.is_needed == Some(true)).collect();
         let is_victim = needed.iter().any(|fault| fault.lanes.contains(&lane));

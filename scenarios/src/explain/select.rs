@@ -34,12 +34,12 @@ pub(super) struct Selection<'a> {
     pub(super) graph: &'a EventGraph,
     /// No step comes after this event.
     pub(super) last: usize,
-    /// A message that takes longer than this is told as delayed.
+    /// The story describes a message as delayed if it takes longer than this.
     pub(super) slow_ns: u64,
     pub(super) topic: Topic,
     pub(super) fields: FieldRanking,
     pub(super) proposals: Vec<(Weight, usize)>,
-    /// The sentences of [`Story::how`], most telling first.
+    /// The sentences of [`Story::how`], most relevant first.
     pub(super) findings: Vec<String>,
     pub(super) story: Story,
 }
@@ -50,7 +50,8 @@ fn cited_operations(graph: &EventGraph, point: &ViolationPoint) -> Vec<usize> {
     (0..graph.operations.len()).filter(is_cited).collect()
 }
 
-/// The event that violated an invariant, or that ended the newest operation of a wrong history.
+/// The event that violated an invariant. If a history check failed, returns the end of the latest
+/// cited operation, or its invocation if it did not succeed.
 pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Option<usize> {
     if point.is_invariant {
         let first = graph.events.partition_point(|event| event.number < point.event);
@@ -63,7 +64,8 @@ pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Opt
     Some(last.ended.filter(|_| last.outcome == "ok").unwrap_or(last.invoked))
 }
 
-/// The first line of the message. The wrong operation replaces a checker's long sentence.
+/// The first line of the message. If a checker's line is too long, describes the conflicting
+/// operation instead.
 fn title(graph: &EventGraph, point: &ViolationPoint, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     let others = cited_operations(graph, point).len().saturating_sub(1) as u64;
@@ -109,7 +111,8 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunReco
 
     let lane_of = |name: &String| graph.lanes.iter().position(|lane| lane.name == *name);
     let mut lanes: Vec<usize> = names.iter().filter_map(lane_of).collect();
-    // Hosts with a term are explained by their status, others by the news about each other.
+    // If the protocol has terms, the story follows status changes. Otherwise it follows mentions of
+    // the hosts that the violation names.
     let has_terms =
         graph.events.iter().any(|it| it.status.as_ref().is_some_and(|it| it.epoch.is_some()));
     let actor = graph.received(last).filter(|_| !point.is_invariant).map_or(last, |it| it.sent);
@@ -132,7 +135,7 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunReco
             lanes.retain(|lane| *lane != graph.events[event].lane);
             lanes.insert(0, graph.events[event].lane);
             selection.invariant(&lanes);
-            // Decisions about other members say nothing about the named ones.
+            // If the topic names hosts, skip the latest notes, which may concern unrelated members.
             if names.is_empty() {
                 let start = if has_terms { selection.start(Weight::Helpful) } else { 0 };
                 for lane in lanes.iter().take(2) {
@@ -214,7 +217,8 @@ impl Selection<'_> {
         self.findings.push(format!("At {time}, {name} {note}."));
     }
 
-    /// A measure sums up the whole run, so the story shows the host that noted the most.
+    /// Explains a measure that is out of bounds. No single event causes that, so the story shows
+    /// the host that wrote the most notes.
     fn measure(&mut self) {
         let graph = self.graph;
         self.findings.push(
@@ -265,7 +269,8 @@ impl Selection<'_> {
             lanes.push(graph.events[*answer].lane);
             self.outage(graph.events[*answer].lane, *answer);
         }
-        // A stale server explains the failure. Otherwise, the story follows the values.
+        // If a stale server already explains the failure, there is no need to trace the written
+        // values.
         if self.start(Weight::Decisive) < self.last {
             return;
         }
@@ -302,7 +307,7 @@ impl Selection<'_> {
         }
     }
 
-    /// Shows the last round of each wait, and how the hosts reached their final status.
+    /// Shows the last attempt of each stuck request, and how the hosts reached their final status.
     fn liveness(&mut self, named: &[usize]) {
         let graph = self.graph;
         self.story.operations = Vec::from_iter(stuck_operation(graph));

@@ -11,7 +11,7 @@ const WAITS_MAX: usize = 4;
 /// The number of final messages that are examined.
 const MESSAGES_MAX: usize = 2000;
 
-/// The last operation of the first client whose last operation did not succeed.
+/// Finds the first client that ended with an unsuccessful operation, and returns that operation.
 pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
     let mut last = vec![None; graph.lanes.len()];
     for (index, operation) in graph.operations.iter().enumerate() {
@@ -22,10 +22,11 @@ pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
     last.into_iter().flatten().min_by_key(|it| (name(it).len(), name(it)))
 }
 
-/// The waits at the end of a run, each with its last request that arrived.
+/// Finds the hosts and clients that are stuck at the end of a run. Each result includes the last
+/// request that arrived.
 ///
-/// Requests are grouped by sender and kind. One stuck client comes first, then the hosts that it
-/// asks, then the hosts that those ask. Each kind appears once.
+/// Requests are grouped by sender and kind. The search starts at one stuck client and follows the
+/// requests from host to host. It reports each message kind once.
 pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
     let groups = final_requests(graph);
     let first = |group: &[usize]| &graph.messages[group[0]];
@@ -52,15 +53,16 @@ pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
     found
 }
 
-/// The messages of the second half of the time since the last fault, by sender and kind. Direct
-/// replies are left out.
+/// The recent requests, grouped by sender and kind. The window starts halfway between the last
+/// fault and the end of the run. Replies are excluded.
 fn final_requests(graph: &EventGraph) -> Vec<Vec<usize>> {
     let calm_ns = graph.faults.last().map_or(0, |fault| fault.from_ns).midpoint(graph.end_ns);
     let first = graph.messages.partition_point(|it| graph.events[it.sent].time_ns < calm_ns);
     let mut is_reply = Vec::with_capacity(graph.messages.len());
     let mut groups: Vec<Vec<usize>> = Vec::new();
     for (index, message) in graph.messages.iter().enumerate() {
-        // In an endless exchange, requests and replies alternate.
+        // In an endless exchange, each message answers the previous one. Count every second one as
+        // a request.
         let answers = message.reply_to.is_some_and(|request| is_reply.get(request) == Some(&false));
         is_reply.push(answers || graph.lanes[message.to].is_client);
         let is_open = message.operation.is_some_and(|it| graph.operations[it].ended.is_none());
@@ -94,7 +96,7 @@ fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usi
     let mut to: Vec<usize> = requests.iter().map(|it| graph.messages[*it].to).collect();
     to.sort_unstable();
     to.dedup();
-    // The receivers with the same outcome, and the last request to one of them.
+    // Group the receivers by outcome, and keep the last request of each group.
     let mut outcomes: Vec<(String, Vec<String>, usize)> = Vec::new();
     for lane in &to {
         let mut sent = settled().filter(|it| graph.messages[**it].to == *lane);

@@ -54,7 +54,7 @@ pub(crate) fn build(
             }
         }
     }
-    // Later entries may have replaced a variant on all its hosts.
+    // Drop params that no host uses because later entries replaced them.
     variants.retain(|variant| Rc::strong_count(variant) > 1);
     check_fault_params(protocol, scenario, &variants)?;
     let network = build_network(scenario, &topology);

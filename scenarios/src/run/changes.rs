@@ -35,7 +35,7 @@ pub(super) fn diff(path: &str, old: Option<&Value>, new: Option<&Value>, out: &m
     }
 }
 
-/// Whether a value is shown as one field. Lists of scalars are, so that a set reads `[n1 n3]`.
+/// Whether to show a value as one field. This includes lists of scalars, such as `[n1 n3]`.
 fn is_leaf(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().all(|item| !item.is_array() && !item.is_object()),

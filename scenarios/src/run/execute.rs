@@ -125,8 +125,8 @@ fn simulate(
     run.into_output(protocol.name(), recorder)
 }
 
-/// Whether a property is checked. Beyond the contract, the protocol must still guarantee it, or the
-/// scenario must expect its violation.
+/// Whether a property is checked. Beyond the contract, it is checked only if the protocol still
+/// guarantees it or the scenario expects its violation.
 fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
     let is_expected = match &scenario.expect {
         Expect::Violation(expected) => expected.property == property,

@@ -52,7 +52,7 @@ impl FlowRow {
     }
 }
 
-/// Bins that grow by round factors.
+/// The time bins of a series. They are widened when a run needs too many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bins {
     width_ns: u64,

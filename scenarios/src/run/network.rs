@@ -15,7 +15,7 @@ use crate::format::{
     Selector, Size, Targets,
 };
 
-/// The link settings for each directed pair of zones that has its own.
+/// Link settings by source and destination zone. Pairs without settings of their own are absent.
 type ZonePairs = BTreeMap<(u16, u16), LinkConfig>;
 
 pub(super) fn build_network(scenario: &Scenario, topology: &Topology) -> NetworkConfig {
@@ -93,8 +93,8 @@ fn place(topology: &Topology, names: &[&str]) -> ZonesConfig {
     config
 }
 
-/// The latency between zones. The scenario's value has priority, then its value for the opposite
-/// direction, then the measured `wan` preset.
+/// The latency for each pair of zones. Uses the scenario's value if there is one. Falls back to the
+/// opposite direction, and then to the `wan` preset.
 fn zone_pairs(settings: &NetworkSettings, names: &[&str], everywhere: &LinkConfig) -> ZonePairs {
     let mut pairs = ZonePairs::new();
     let mut set = |from: &str, to: &str, latency: &Latency| {
@@ -166,7 +166,8 @@ impl LinkEnd {
     }
 }
 
-/// Appends the links of an entry. Those between zones with their own class come last, and so win.
+/// Appends the links of one entry of `network.links`. If a pair of zones has its own settings, its
+/// links inherit them. Those links are appended last, so they take precedence.
 fn overlay_links(
     links: &mut Vec<(Links, LinkConfig)>,
     pairs: &ZonePairs,

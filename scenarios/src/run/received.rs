@@ -3,8 +3,8 @@
 use seedbed_sim::{Kernel, VecMap};
 use serde::{Deserialize, Serialize};
 
-/// Maps a role in the scenario and a status to the kinds handled in that status. A node without a
-/// status has the name of its role there.
+/// The handled message kinds, keyed by the host's role and then by the node's status. If a node has
+/// no status, its role is also the second key.
 pub type Received = VecMap<String, VecMap<String, KindSet>>;
 
 /// A set of message kinds: one `0` or `1` per kind, in the protocol's order, without trailing

@@ -37,9 +37,11 @@ pub(crate) struct Recorder {
 struct NodeTrace {
     /// Its last event that ran a handler or crashed it.
     last_step: Option<u64>,
-    /// Its last event that could release messages that waited for a sync.
+    /// Its latest sync completion, sync failure or resume. Only these events release messages that
+    /// wait for a sync.
     last_release: Option<u64>,
-    /// The events of the failed syncs that the node has not been told of, in order.
+    /// The events in which syncs failed, in order. An entry is removed when the node learns of the
+    /// failure.
     failed_syncs: Vec<u64>,
     /// The event that invoked each open operation.
     operations: VecMap<u64, u64>,
@@ -47,11 +49,12 @@ struct NodeTrace {
     timers: VecMap<u64, u64>,
     /// The event that started each pending sync.
     syncs: VecMap<u64, u64>,
-    /// The event that produced each message that has not left. Invariant: an entry counts only at
-    /// `last_release`, because a discarded message leaves its entry behind and ids are reused.
+    /// Maps each unsent message to the event that produced it. Entries can be stale, because
+    /// discarded messages stay here and ids are reused. So a send trusts an entry only during the
+    /// event `last_release`.
     queued: VecMap<u64, u64>,
     status: Option<Status>,
-    /// A crash keeps this, so that the next boot shows the lost state as a difference.
+    /// The last recorded state. It survives a crash, so that the next boot can show what was lost.
     state: Option<Value>,
 }
 
@@ -161,7 +164,7 @@ impl Recorder {
     /// Finds the cause of a line among the earlier events of its host.
     fn link_locally(&mut self, host: NodeId, what: TraceEvent<'_>, line: &mut TraceLine) {
         let node = slot_of(&mut self.nodes, host.number()).get_or_insert_default();
-        // A step that takes time has its effects in a later event.
+        // The effects of a slow handler appear in a later event.
         let step = node.last_step.unwrap_or(line.event);
         if let TraceEvent::Durable { .. } | TraceEvent::SyncFailed { .. } | TraceEvent::Resume =
             what

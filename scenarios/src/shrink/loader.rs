@@ -13,7 +13,8 @@ use crate::sweep::{Point, Reachable, Runner, Unit, plan_units};
 pub trait ScenarioLoader: Runner {
     /// Loads a scenario. Returns `None` if it is invalid.
     ///
-    /// Input paths are not restricted, so the scenario must derive from one that was loaded before.
+    /// This does not check access to input files. Pass only scenarios derived from one that has
+    /// already passed that check.
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit>;
 }
 

@@ -179,7 +179,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Applies every reduction for as long as it helps. False if none did.
+    /// Applies the reductions until none shrinks the scenario further. Returns whether any
+    /// succeeded.
     fn reduce(&mut self, more_seeds: u64) -> bool {
         let mut has_helped = false;
         for reduction in REDUCTIONS {

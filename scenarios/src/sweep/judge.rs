@@ -170,7 +170,7 @@ pub fn judge(slot: &UnitInfo, tally: &UnitTally, whole: bool) -> Judgement {
         }
     }
     if whole && tally.runs >= standard.seeds {
-        // A run that reached a limit has measured only a part.
+        // Skip the bounds if a run reached a limit, because its measures are incomplete.
         if tally.unknown == 0 {
             judge_measures(standard, tally, &mut findings);
         }

@@ -166,7 +166,7 @@ fn copy_page(failure: &Path, copy: &Path) {
     }
 }
 
-/// The number of missing runs, and the first of them. A sweep without a seed count misses none.
+/// The number of missing runs, and the first of them. `None` if the sweep has no fixed seed count.
 fn missing(
     slots: &[UnitInfo],
     seeds: &Seeds,

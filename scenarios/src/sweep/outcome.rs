@@ -182,8 +182,8 @@ fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) 
     }
 }
 
-/// Judges every unit. If the sweep has stopped early, an expected violation stays open until it
-/// is found or all of its seeds have run.
+/// Judges every unit. If the sweep stopped early, a unit that expects a violation may stay
+/// undecided. It is decided once the violation is found or all its seeds have run.
 pub(super) fn judge_all(
     slots: &[UnitInfo],
     tally: &Tally,

@@ -51,8 +51,8 @@ const LEVELS_MAX: u64 = 20;
 /// Histograms of the time until a share of the hosts reached a milestone, in nanoseconds. Each
 /// share is a *level*. A run only counts for the levels that it reached.
 ///
-/// Runs can differ in their number of hosts. Each number of levels has separate histograms, so the
-/// order of runs does not matter.
+/// Runs with different host counts can have different numbers of levels. Such runs use separate
+/// histograms, so the result does not depend on the order of runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Reach {

@@ -23,8 +23,8 @@ pub struct Overview<'a> {
 }
 
 impl Overview<'_> {
-    /// The expected or the unexpected failures by signature, the most frequent first. Each group
-    /// comes with the index of the unit that has its shortest run.
+    /// Groups either the expected or the unexpected failures by signature, the most frequent first.
+    /// Each group includes the unit index of its shortest run.
     #[must_use]
     pub fn failure_groups(&self, expected: bool) -> Vec<(usize, FailureGroup)> {
         let mut groups: VecMap<&str, (usize, FailureGroup)> = VecMap::new();
@@ -43,7 +43,8 @@ impl Overview<'_> {
         groups
     }
 
-    /// The path that the failure file of a run has in the output folder `out`, if it was kept.
+    /// The path of a run's failure file in the output folder `out`. The sweep may not have kept
+    /// that file.
     #[must_use]
     pub fn failure_file(&self, out: &Path, unit: usize, seed: u64) -> PathBuf {
         let UnitInfo { scenario, protocol, point, .. } = &self.judgements[unit].slot;
@@ -54,7 +55,8 @@ impl Overview<'_> {
     }
 }
 
-/// Counts and judges the runs of a results file. Missing runs count as a sweep that stopped early.
+/// Counts and judges the runs of a results file. If runs are missing, treats the sweep as stopped
+/// early.
 ///
 /// # Errors
 /// Fails if the file is unreadable or invalid.

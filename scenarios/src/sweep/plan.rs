@@ -42,7 +42,8 @@ pub struct UnitInfo {
     pub point: Point,
     /// The pass criteria.
     pub standard: Arc<Criteria>,
-    /// The names that its protocol should reach. `None` before a sweep, and in older results.
+    /// The milestones and message kinds that runs should reach. `None` before a sweep, and in older
+    /// results.
     pub reachable: Option<Arc<Reachable>>,
 }
 
@@ -51,7 +52,8 @@ pub trait Runner: Sync {
     /// Runs a unit with a seed.
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput;
 
-    /// The names that a sweep of `protocol` should reach. A wrapper must forward this call.
+    /// The milestones and message kinds that a sweep of `protocol` should reach. A runner that
+    /// wraps another must forward this call.
     fn reachable(&self, _protocol: &str) -> Option<Reachable> {
         None
     }

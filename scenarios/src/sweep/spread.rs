@@ -8,7 +8,7 @@ use super::over_time::OverTime;
 use crate::histogram::Histogram;
 use crate::run::{RunRecord, Verdict};
 
-/// The histograms of one scenario, protocol and point.
+/// Histograms over the runs with the same scenario, protocol and settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Spread {
@@ -88,7 +88,7 @@ impl Spread {
         }
     }
 
-    /// Adds other runs of the same scenario, protocol and point.
+    /// Adds other runs with the same scenario, protocol and settings.
     pub fn merge(&mut self, other: &Spread) {
         self.runs = self.runs.saturating_add(other.runs);
         merge_all(&mut self.milestones, &other.milestones);
@@ -183,7 +183,7 @@ mod tests {
             let loads = rows.iter().map(|row| row.record.measures["load"] * 1000.0);
             let loads: Histogram = loads.map(|load| load.round() as u64).collect();
             assert_eq!(spread.measures["load"], MeasureSpread { parts: 1000, histogram: loads });
-            // Seeds from 5: the first that ends in 7 is the third.
+            // The seeds start at 5, so seed 7 is the third run.
             let violation = &spread.violations["safe"];
             assert_eq!((violation.first_position, violation.first_seed), (2, 7));
             let failing = rows.iter().filter(|row| row.record.verdict == Verdict::Fail);

@@ -141,7 +141,7 @@ impl Header {
         canonical::line(&self.0)
     }
 
-    /// Adds the names that the protocol of each unit should reach.
+    /// Adds the milestones and message kinds that each protocol should reach.
     pub(super) fn with_reachable(&self, slots: &[UnitInfo]) -> Header {
         let mut header = self.0.clone();
         for slot in slots {
@@ -359,7 +359,8 @@ impl PartStore {
         fs::rename(self.folder.join(format!("{PART}.new")), &path).map_err(StoreError::io(&path))
     }
 
-    /// Writes the part file again if it was removed. Its rows are still in the open file.
+    /// Recreates the part file if it was deleted. The rows are still readable through the open
+    /// handle.
     pub(super) fn restore(&mut self) -> Result<(), StoreError> {
         let path = self.folder.join(PART);
         if path.exists() {

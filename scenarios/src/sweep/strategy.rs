@@ -52,8 +52,8 @@ impl Strategy {
         }
     }
 
-    /// Whether the strategy applies to a scenario. PCT delays links until the heal, so it needs a
-    /// heal and would break the deadlines of a script.
+    /// Whether the strategy applies to a scenario. PCT delays links until the heal, so the scenario
+    /// must have a heal. It must not have a script, because the delays would break its deadlines.
     #[must_use]
     pub fn suits(self, scenario: &Scenario) -> bool {
         let heals = scenario.end.as_ref().is_some_and(|end| end.heal_at.is_some());

@@ -25,7 +25,8 @@ pub struct UnitTally {
     pub unknown: u64,
     /// Runs that failed.
     pub fail: u64,
-    /// The number of runs among the first `within_seeds` seeds of an expected violation.
+    /// If a violation is expected, the number of finished runs among the first `within_seeds`
+    /// seeds.
     pub early: u64,
     /// The position and seed of the first such run that found the violation.
     pub shown: Option<(u64, u64)>,
@@ -69,7 +70,7 @@ pub struct FailureGroup {
 }
 
 impl FailureGroup {
-    /// Adds the runs of `other`. Returns whether it has the shortest run.
+    /// Adds the runs of `other`. Returns whether `other` has the shortest run.
     pub(super) fn merge(&mut self, other: &FailureGroup) -> bool {
         let is_shorter = self.runs == 0 || (other.events, other.seed) < (self.events, self.seed);
         self.runs += other.runs;

@@ -10,13 +10,14 @@ use super::plan::UnitInfo;
 use super::tally::UnitTally;
 use crate::run::{Received, add_received};
 
-/// The names that a sweep of a protocol should reach. They are stored in the results header, so
+/// The milestones and message kinds that a sweep should reach. The results header stores them, so
 /// that `merge` does not need the protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reachable {
     /// The protocol's own milestones. The kernel's milestones depend on the scenario's faults.
     milestones: Vec<String>,
-    /// Invariant: in the order of the digits of a [`KindSet`](crate::run::KindSet).
+    /// The message kinds. Invariant: entry `i` matches digit `i` of a
+    /// [`KindSet`](crate::run::KindSet).
     kinds: Vec<String>,
     /// `Protocol::RECEIVES`.
     receives: VecMap<String, Vec<String>>,
@@ -41,10 +42,12 @@ pub struct Unreached {
     pub milestones: Vec<String>,
     /// Message kinds that no host has received.
     pub kinds: Vec<String>,
-    /// By role: further kinds that `Protocol::RECEIVES` requires of it.
+    /// For each role, the kinds from `Protocol::RECEIVES` that it never received. Omits those
+    /// already in `kinds`.
     pub by_role: VecMap<String, Vec<String>>,
-    /// By status: kinds that hosts with the same role in the scenario have received only in another
-    /// status. These are not required, because they may be impossible.
+    /// For each status, the kinds that never arrived in that status. A kind is listed only if a
+    /// host with the same scenario role received it in another status. These kinds are optional,
+    /// because the combination may be impossible.
     pub by_role_optional: VecMap<String, Vec<String>>,
 }
 
@@ -85,7 +88,7 @@ impl Unreached {
             |name: &String| units.iter().any(|(it, _)| !it.standard.unreachable.contains(name));
         let mut received = Received::new();
         units.iter().for_each(|(_, tally)| add_received(&mut received, &tally.received));
-        // The filter takes a role in the scenario and a status.
+        // `by` filters the receivers by their scenario role and their status.
         let is_received = |kind: &String, by: &dyn Fn(&str, &str) -> bool| {
             let Some(kind) = reachable.kinds.iter().position(|it| it == kind) else { return false };
             received.iter().any(|(role, statuses)| {

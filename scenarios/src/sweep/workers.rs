@@ -217,7 +217,8 @@ impl Work<'_> {
             // Hold the lock during the callbacks. If one exits the process, no row is half-written.
             let mut collected = self.locked();
             if let Some(store) = &mut collected.store {
-                // The folder may still be being deleted. A persistent error is reported at the end.
+                // Another process may still be deleting the folder. The sweep reports a persistent
+                // error at its end.
                 let _ = store.restore();
             }
             let running = |(job, watch): (&Job, &Stopwatch)| ActiveRun {

@@ -232,7 +232,8 @@ fn a_typo_in_any_key_of_the_sample_is_reported() {
     assert!(keys.len() > 100, "only {} keys were tried", keys.len());
 }
 
-/// Changes one letter per occurrence of a key, and each letter at most twice in the whole library.
+/// Misspells one letter in each occurrence of a key. Across the library, each letter of a key is
+/// tried at most twice.
 #[test]
 fn a_typo_in_a_library_scenario_is_reported() {
     let catalog = seedbed_protocols::standard()

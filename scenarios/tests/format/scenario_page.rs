@@ -37,7 +37,7 @@ fn link(definition: &str) -> String {
     }
 }
 
-/// Explains each definition that the page links to, including those that the explanations add.
+/// Explains each definition that the page links to, recursively.
 fn value_types(page: &mut Page<'_>) {
     let mut pending: Vec<&String> = page.schema["$defs"].as_object().unwrap().keys().collect();
     while let Some(index) = pending.iter().position(|name| page.text.contains(&link_to(name))) {

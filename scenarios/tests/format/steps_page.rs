@@ -110,7 +110,7 @@ pub fn steps_page() -> String {
     page
 }
 
-/// The description of a step, preferring the longer one of its definition.
+/// The description of a step. Prefers the text of the step's definition, which is more detailed.
 fn about(form: &Value, inner: &Value) -> String {
     let own = one_line(&inner["description"]);
     if own.is_empty() { one_line(&form["description"]) } else { own }

@@ -1,4 +1,4 @@
-//! Every option of every protocol, workload and fault at both ends of its valid range.
+//! Tests every option of every protocol, workload and fault at both ends of its valid range.
 //!
 //! Such a scenario is refused, or it ends with a verdict. It never panics or hangs.
 //! `BOUNDARY_EVENTS` sets the length of the runs.
@@ -13,8 +13,8 @@ use seedbed_scenarios::format::{Catalog, Fault, Nanos, load_text, schema};
 use seedbed_scenarios::run::RunOptions;
 use serde_json::{Value, json};
 
-/// Copies of `value`, each with one option at one end of its range. Panics at a number without a
-/// range.
+/// Returns copies of `value`. Each copy sets one option to its minimum or maximum. Panics if a
+/// numeric option has no range.
 fn at_boundaries(value: &Value, schema: &Value, root: &Value) -> Vec<Value> {
     let value = if value.is_null() { &schema["default"] } else { value };
     if let Some(range) = schema["range"]["valid"].as_str() {

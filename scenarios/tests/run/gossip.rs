@@ -28,8 +28,8 @@ fn direct_mail_reaches_all_hosts_in_one_hop() {
     assert_eq!(spread(50, params), [0.0, 0.0, 1.0]);
 }
 
-/// A host forwards a rumor from the cycle after it arrives. Here n2 receives the rumor in the first
-/// cycle and sends it back to n1 in the second.
+/// A host starts to forward a rumor one cycle after receiving it. Here n2 receives the rumor in the
+/// first cycle and sends it back to n1 in the second.
 #[test]
 fn hosts_act_once_a_cycle() {
     let [residue, copies, last_ms] = spread(2, rumors(json!({ "k": 1 })));
@@ -51,7 +51,7 @@ fn hosts_without_feedback_stop_after_k_contacts() {
     assert_eq!(spread(2, blind)[1], 3.0);
 }
 
-/// A host rejects the contacts in a cycle that exceed its connection limit.
+/// Once a host reaches its connection limit, it rejects further contacts in that cycle.
 #[test]
 fn a_connection_limit_reduces_copies_per_host() {
     let limited =

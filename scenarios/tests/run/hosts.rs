@@ -235,7 +235,7 @@ fn half_of_the_random_crashes_happen_in_a_write() {
         assert_eq!(output.record.faults["crash"], 1);
         written += u64::from(output.drawn[0].starts_with("crash n1 in a write"));
     }
-    // Three standard deviations of a fair coin.
+    // Half of the 200 crashes should wait for a write. Allow three standard deviations.
     assert!((79..=121).contains(&written), "{written} of 200");
 }
 

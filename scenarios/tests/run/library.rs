@@ -156,7 +156,8 @@ fn seeds_that_once_failed_pass() {
         ("faults/core-only.json", &[231, 20018]),
         // Two hosts outside the core alternated as leader, and neither could reach one core host.
         ("faults/deaf-host.json", &[88]),
-        // A host that could receive from the leader but not send to it never answered a read.
+        // One host could receive from the leader but not send to it. That host never answered a
+        // read.
         ("faults/unheard-host.json", &[95]),
         // The leader had compacted entries that a follower needed, and lost messages filled its
         // window.

@@ -48,7 +48,8 @@ fn a_reseed_changes_only_later_random_choices() {
     assert_eq!(run_with_reseeds(json!([{ "at": "1s", "seed": 5 }])).record, other.record);
 }
 
-/// The latency in milliseconds, by link, of the last tick to arrive among those sent in `ms`.
+/// Considers the ticks sent during `ms`. For each link, returns the latency of the last one to
+/// arrive, in milliseconds.
 fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &str), u64> {
     let sent: BTreeMap<u64, u64> =
         lines(output).iter().map(|line| (line.event, line.time_ns)).collect();

@@ -57,7 +57,7 @@ fn message_counts_match_the_trace() {
     }
 }
 
-/// A run that stops at the end of a bin has sent the bytes of all bins so far.
+/// If a run stops at the end of a bin, its byte count must equal the sum of the bins so far.
 #[test]
 fn byte_counts_match_shorter_runs() {
     let whole = with_series(storm(), 4, Some(250_000_000), TraceLevel::Off);

@@ -192,7 +192,7 @@ fn a_message_is_caused_by_its_handler_after_a_sync_or_a_slow_step() {
 
 #[test]
 fn a_message_to_oneself_has_a_cause_but_no_number() {
-    // A Raft node syncs its log or its vote, and then tells itself.
+    // A Raft node sends itself a message after it syncs its log or its vote.
     let mut own = raft_lines("handled");
     own.retain(|(line, _)| line.host == line.peer);
     assert!(own.len() > 20);
@@ -240,7 +240,7 @@ fn a_status_is_recorded_at_each_boot_and_each_change() {
     }
 }
 
-/// Lists the fields of a state by the rules of the document.
+/// Lists the fields of a state as `docs/reference/trace.md` specifies.
 fn flatten(path: &str, value: &Value, fields: &mut BTreeMap<String, String>) {
     let mut items: Vec<(String, &Value)> = match value {
         Value::Array(items)

@@ -127,7 +127,7 @@ fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
     })
 }
 
-/// The names of the type's own kinds, and the arms that give each message its kind.
+/// Returns the names of the type's own kinds, and the match arms for `Message::kind`.
 fn arms(cases: &[Case], sim: &Path) -> (Vec<String>, Vec<TokenStream>) {
     let mut names: Vec<String> = Vec::new();
     for case in cases {

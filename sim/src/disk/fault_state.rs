@@ -16,7 +16,7 @@ use crate::time::duration_nanos;
 struct Held {
     hold: u32,
     fault: DiskFault,
-    /// The number of operations considered, which is the position in the fault's random stream.
+    /// The position in the fault's random stream. Each matching operation advances it by one.
     decided: u64,
     /// The number of operations affected.
     hits: u32,
@@ -35,8 +35,8 @@ pub(super) struct FaultState {
     held: Vec<Held>,
     pub(super) rot: Rot,
     bad_sectors: Vec<BadSector>,
-    /// Files in which faults made the two trees differ, each with the lowest such offset. The
-    /// journal does not record these differences, but a crash must resolve them.
+    /// Files whose cached and durable contents differ because of a fault. The offset is where the
+    /// difference can start. A crash needs this list, because the journal omits these differences.
     pub(super) diverged: Vec<(FileId, u64)>,
     /// Whether a write that a sync acknowledged was lost, torn or misdirected.
     pub(super) has_lost_writes: bool,

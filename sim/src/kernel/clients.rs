@@ -16,8 +16,7 @@ use crate::time::SimTime;
 use crate::trace::{TraceEvent, format_truncated};
 use crate::value::Value;
 
-/// After this many attempts at a final operation, the next attempts may take one `attempt_timeout`
-/// longer.
+/// The timeout of a final operation grows by `attempt_timeout` each time this many attempts fail.
 const EQUAL_TRIES: u32 = 4;
 
 /// One client: its program, and the operation that it is waiting for.
@@ -44,18 +43,18 @@ pub(crate) struct Client {
     network: Option<Box<Rng>>,
 }
 
-/// The attempts at a client's operation. A final operation keeps them when it is repeated.
+/// Counts the attempts of a client's operation. Repeating a final operation does not reset them.
 #[derive(Default)]
 struct Attempts {
     /// The first [`HOSTS_NAMED`] hosts that were asked.
     hosts: Vec<NodeId>,
     sent: u64,
     refused: u64,
-    /// The host answered, but the outcome stayed unknown.
+    /// The number of answers that left the outcome unknown.
     undecided: u64,
 }
 
-/// How many hosts a report about a client names.
+/// The maximum number of hosts listed in the report about an unfinished client.
 const HOSTS_NAMED: usize = 9;
 
 enum ClientState {
@@ -424,7 +423,7 @@ impl Kernel {
     fn member_after(&self, host: NodeId) -> NodeId {
         let members = self.asked();
         let position = members.binary_search(&host).ok();
-        // Members are sorted, but a core need not be.
+        // The binary search can miss after `heal_core`, whose hosts may be unsorted.
         let position = position.or_else(|| members.iter().position(|it| *it == host)).unwrap_or(0);
         members[(position + 1) % members.len()]
     }

@@ -112,7 +112,8 @@ impl Kernel {
             };
             kept.push(due);
             timer.at = host.machine.clocks.when_monotonic(now, due);
-            // A queue entry that is too early requeues itself. Only a late entry must be replaced.
+            // Replace the queue entry only if it would fire too late. If it fires too early, the
+            // kernel requeues it then.
             if timer.ticket.is_some() && timer.queued_at > timer.at {
                 timer.ticket = None;
             }

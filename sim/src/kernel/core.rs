@@ -454,7 +454,8 @@ impl Core {
         }
     }
 
-    /// Fires the watches on message counts. Milestones and operations fire their own watches.
+    /// Fires the watches on message counts. Watches on milestones and operations fire where the
+    /// kernel records those events.
     #[cold]
     pub(crate) fn check_watches(&mut self) {
         let Core { watches, counts, pending_stops, .. } = self;
@@ -480,7 +481,7 @@ impl Core {
         self.fire_watches(&|condition| *condition == held);
     }
 
-    /// Fires the watches that wait for at most `ok` successful operations.
+    /// Fires the watches on operation counts, now that `ok` operations have succeeded.
     pub(crate) fn operations_ended(&mut self, ok: u64) {
         if !self.watches.is_empty() {
             self.fire_watches(&|it| matches!(it, Condition::Operations(count) if *count <= ok));

@@ -96,7 +96,8 @@ impl Kernel {
         self.always_slow = self.watches_steps();
     }
 
-    /// The host's first matching crash whose exact point is not chosen yet.
+    /// Returns the host's first pending crash that matches `is_it`. Skips already scheduled
+    /// crashes.
     fn armed(&self, id: NodeId, is_it: impl Fn(CrashTiming) -> bool) -> Option<PendingCrash> {
         let fault_state = self.core.hosts[id.index()].cold.as_ref()?.fault_state.as_ref()?;
         fault_state.armed.iter().find(|armed| !armed.is_scheduled && is_it(armed.point.at)).copied()
@@ -221,7 +222,7 @@ impl Kernel {
         self.core.pending_stops.push(Stop::TookEffect(hold));
     }
 
-    /// The disk operation at which this fault truncated the running step, if it did.
+    /// If this fault cut the running step short, returns the first disk operation that it cut off.
     pub(super) fn pending_cut(&self, id: NodeId, hold: HoldId) -> Option<u64> {
         let step = self.core.hosts[id.index()].cold.as_ref()?.step.as_ref()?;
         step.iter().find_map(|effect| match effect {
@@ -243,8 +244,8 @@ fn marks(list: &[RawEffect]) -> impl Iterator<Item = u64> + '_ {
     })
 }
 
-/// The effect index and disk operation at which to truncate a step, so that `kept` outputs and disk
-/// operations remain.
+/// Finds where to cut a step so that it keeps `kept` actions. An action is an output or a disk
+/// operation. Returns an index into `list` and the number of a disk operation.
 fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
     let mut left = kept;
     let mut operation = marks(list).next().unwrap_or(u64::MAX);

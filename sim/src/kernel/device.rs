@@ -41,8 +41,8 @@ impl Kernel {
         self.core.hosts[id.index()].update_ready();
     }
 
-    /// The duration of this step's reads: on a healthy device (in nanoseconds), and with current
-    /// faults.
+    /// Returns two durations for this step's reads. The first assumes a healthy disk and is in
+    /// nanoseconds. The second includes the active faults.
     fn reading_time(&mut self, id: NodeId) -> (u64, Duration) {
         let host = &mut self.core.hosts[id.index()];
         let reads = std::mem::take(&mut host.machine.reads);
@@ -164,8 +164,8 @@ impl Kernel {
         if applied {
             self.nodes.observe(Event::Durable { host: id }, &mut self.core);
         }
-        // Outputs of an earlier file or directory sync may have been queued behind the dropped
-        // ones.
+        // The dropped outputs may have blocked other outputs in the outbox. Those needed only an
+        // earlier file or directory sync, so they may be ready to leave.
         if !self.core.hosts[id.index()].is_paused() {
             self.open_gates(id);
             self.continue_stopping(id);
@@ -257,7 +257,8 @@ impl Kernel {
         let reading_ns = host.machine.disk.device_time_ns(step.usual_ns, step.reads);
         let done = self.core.now.saturating_add(step.busy).saturating_add_nanos(reading_ns);
         if done < step.done {
-            // The queue cannot remove the old event. Incarnations begin at 1, so it is discarded.
+            // The queue cannot remove the old event, so give that event incarnation 0. The kernel
+            // then discards it, because real incarnations begin at 1.
             let discarded = InternalEvent::StepEnd { host: id, incarnation: 0 };
             let end = std::mem::replace(self.core.internals.get_mut(step.slot), discarded);
             let slot = self.core.push_internal(done, end);

@@ -36,8 +36,8 @@ pub(crate) struct Timer {
     pub(crate) at: SimTime,
     /// Breaks ties between equal deadlines in the order in which timers were set.
     pub(crate) sequence: u64,
-    /// The slot of the queue entry that is due at `queued_at`. Postponing the timer changes only
-    /// `at`.
+    /// The slot of this timer's queue entry, which is due at `queued_at`. Postponing the timer
+    /// changes `at` but leaves the entry in place.
     pub(crate) ticket: Option<u32>,
     pub(crate) queued_at: SimTime,
     pub(crate) digest: u64,
@@ -61,7 +61,7 @@ pub(crate) struct ColdState {
     pub(crate) step: Option<Vec<RawEffect>>,
     /// The latest step that took time.
     pub(crate) planned_step: Option<PlannedStep>,
-    /// True if that step ended during a pause.
+    /// True if `planned_step` ended during a pause.
     pub(crate) step_over: bool,
     /// The number of active pause faults.
     pub(crate) pauses: u32,
@@ -127,7 +127,7 @@ impl HostFaultState {
 /// The end of a step that takes time. It comes earlier if the disk recovers meanwhile.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlannedStep {
-    /// Invariant: before `done`, this slot holds its [`InternalEvent::StepEnd`].
+    /// Invariant: until `done`, this slot holds the step's [`InternalEvent::StepEnd`].
     pub(crate) slot: u32,
     pub(crate) done: SimTime,
     /// The time of the step without its reads.

@@ -26,8 +26,8 @@ pub enum Limit {
 }
 
 impl Limit {
-    /// Ends the run in the middle of an event. It unwinds with the limit as its payload, so that
-    /// the event path needs no `Result`. [`Kernel::run`] turns that into [`Stop::Limit`].
+    /// Ends the run in the middle of an event by unwinding, so event handling needs no `Result`.
+    /// [`Kernel::run`] catches the unwind and returns [`Stop::Limit`].
     #[cold]
     pub(crate) fn raise(self) -> ! {
         resume_unwind(Box::new(self))
@@ -52,7 +52,7 @@ impl Limits {
 /// The part of the estimate that is kept from one check to the next.
 #[derive(Debug, Default)]
 pub(super) struct MemoryCount {
-    /// The event of the last estimate, and its result.
+    /// The event count at the last estimate, and the estimated bytes.
     last: Option<(u64, u64)>,
     /// The number of history records in `operation_bytes`.
     records: usize,
@@ -75,8 +75,8 @@ impl Kernel {
         let Some(free) = limits.memory.checked_sub(used) else {
             return self.core.pending_stops.push(Stop::Limit(Limit::Memory));
         };
-        // An estimate walks all nodes, so it must be rare. The next one is due when a quarter of
-        // the free memory would be used at the rate since the last one.
+        // An estimate visits all nodes, so it must be rare. Assume that memory keeps growing at its
+        // recent rate, and check again after a quarter of the free memory is gone.
         let (events_before, used_before) = self
             .memory
             .last
@@ -125,8 +125,8 @@ impl Kernel {
     }
 }
 
-/// The event after which limits are first checked. It comes early in a large cluster, where each
-/// boot may allocate a table of all hosts.
+/// The number of events before the first check of the limits. Large clusters need an early check,
+/// because each booting node may allocate a table of all hosts.
 pub(super) fn first_check(hosts: usize, limits: Limits) -> u64 {
     ((1 << 22) / hosts.max(1) as u64).clamp(1, 1 << 10).min(limits.events)
 }

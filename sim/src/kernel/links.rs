@@ -71,7 +71,7 @@ impl Kernel {
 }
 
 impl Core {
-    /// Charges the link for a message that is lost downstream, if the queue has room.
+    /// Uses up bandwidth for a message that will be lost later. Does nothing if the queue is full.
     pub(super) fn occupy_link(&mut self, from: NodeId, to: NodeId, size: u64) {
         if self.network.is_limited(from, to) && self.network.admits(from, to, size) {
             self.transmit_packet(from, to, Packet { slot: None, size, delay_ns: 0 });

@@ -87,8 +87,9 @@ impl Core {
         }
     }
 
-    /// The id of a message in traces. Operator requests have no send entry, so the top bit
-    /// distinguishes them from an earlier protocol message in the same slot.
+    /// The id of a message in traces. The top bit marks client and operator messages. Traces do not
+    /// record the send of an operator request. Without the bit, the request would seem to be an
+    /// earlier protocol message that used the same slot.
     pub(super) fn message_id(&self, slot: u32) -> u32 {
         slot | (u32::from(self.messages.get(slot).is_of_client()) << (u32::BITS - 1))
     }
@@ -132,8 +133,8 @@ impl Core {
 }
 
 impl Kernel {
-    /// Sends a message now, or after the sync `gate` completes. The random word is always taken
-    /// here, so words follow program order.
+    /// Sends a message now, or after the sync `gate` completes. Either way, the message draws its
+    /// random word now, so the draws follow program order.
     #[inline(always)]
     pub(super) fn send(
         &mut self,

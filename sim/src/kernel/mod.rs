@@ -78,7 +78,7 @@ pub struct Kernel {
     always_slow: bool,
     /// Whether a tracer, an observer or a fault needs to see each message that leaves.
     watches_sends: bool,
-    /// A crash that the latest send triggered and that is not yet applied.
+    /// A crash that the kernel must still apply. The latest send triggered it.
     triggered: Option<(NodeId, HoldId)>,
 }
 
@@ -402,8 +402,8 @@ impl Kernel {
         &self.core.kinds
     }
 
-    /// Each milestone's name, the time it was first reached, and the first such time after the
-    /// heal.
+    /// Returns each milestone's name and two times: when the run first reached it, and when the run
+    /// first reached it after the heal.
     pub fn milestones(
         &self,
     ) -> impl Iterator<Item = (&'static str, Option<SimTime>, Option<SimTime>)> + '_ {

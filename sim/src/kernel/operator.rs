@@ -28,7 +28,7 @@ pub(crate) struct OperatorRequest {
     id: OpId,
     op: Value,
     so_far: Submission<Value>,
-    /// Whether the history has its invocation but no completion yet.
+    /// Whether the operation is still pending in the history.
     is_open: bool,
     /// Whether an earlier attempt may have taken effect without a reply.
     is_doubtful: bool,

@@ -350,9 +350,10 @@ impl Kernel {
         let entry = timer as usize;
         match host.timers.get_mut(entry) {
             Some(old) => {
-                // Reuse the old queue entry only if it is strictly earlier: it will requeue itself.
-                // At an equal time it would keep its old sequence number. If it is already due, it
-                // may be in the inbox, ahead of events that must precede the new deadline.
+                // Reuse the old queue entry only if it is due after now and before the new
+                // deadline. The kernel requeues such an entry when it fires. An entry due exactly
+                // at the deadline would keep its old sequence number. An entry that is already due
+                // may be in the inbox, where it would overtake earlier events.
                 let usable = now < old.queued_at && old.queued_at < at;
                 let (ticket, queued_at) = (old.ticket.filter(|_| usable), old.queued_at);
                 *old = Timer { ticket, queued_at, ..set };
@@ -512,7 +513,7 @@ impl Kernel {
             other => unreachable!("{other:?} cannot be in an inbox"),
         };
         let timer = &self.core.hosts[host.index()].timers[entry as usize];
-        // A timer that was reset has a different ticket.
+        // If the node has set the timer again, `ticket` no longer names this slot.
         if timer.ticket == Some(slot) && timer.armed {
             return self.fire_timer(slot, host, entry);
         }

@@ -233,8 +233,8 @@ impl Kernel {
         }
     }
 
-    /// Sends a reset from `gone` to `peer`, which takes the link's mean latency. Returns true if
-    /// the stream was open.
+    /// Sends a reset from `gone` to `peer`. The reset arrives after the link's mean latency.
+    /// Returns true if the stream was open.
     fn reset(&mut self, gone: NodeId, peer: NodeId) -> bool {
         let now = self.core.now;
         let peer_is_up = self.is_up(peer);

@@ -59,7 +59,7 @@ impl Kernel {
         self.core.counts.misdirected += 1;
         let what = TraceEvent::Misdirected { message_id: slot, meant, to };
         self.core.trace(Some(from), what, &"");
-        // A message that waits on the intended link is released with that link.
+        // If the intended link is clogged, the message waits until that clog ends.
         (if rerouted == fate { (from, meant) } else { (from, to) }, rerouted)
     }
 

@@ -18,9 +18,9 @@ pub(super) struct LinkIndex {
 
 #[derive(Clone, Debug, Default)]
 struct Row {
-    /// The receivers of the pairs that begin at this node, each with the number of its set.
+    /// The explicit links from this node, as (receiver, set number).
     pairs: VecSet<(NodeId, u32)>,
-    /// The products that have this node on their smaller side.
+    /// The products whose [`Product::smaller_side`] contains this node, with their set numbers.
     products: Vec<(Product, u32)>,
 }
 
@@ -105,7 +105,8 @@ pub(super) struct HeldLinks<T> {
 }
 
 impl<T> HeldLinks<T> {
-    /// Changes the links of a hold. A hold that exists keeps its effect, which may have state.
+    /// Changes the links of a hold. An existing hold ignores `effect`, so that its current effect
+    /// keeps its state.
     pub(super) fn replace(&mut self, hold: u32, old: &Links, new: &Links, effect: T) {
         self.index.replace(hold, old, new);
         if new.is_empty() {

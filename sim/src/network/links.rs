@@ -1,4 +1,5 @@
-//! Sets of directed links, stored as products of sets of nodes.
+//! Sets of directed links, stored as products. A *product* is a set of senders and a set of
+//! receivers. It stands for the links from each sender to each receiver.
 //!
 //! A partition of a million hosts cuts 5 * 10^11 links, but it has only two products.
 
@@ -19,7 +20,7 @@ pub struct NodeSet(Arc<NodeSetData>);
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct NodeSetData {
-    /// The first field, so that comparing different sets usually stops here.
+    /// This field comes first, so that `==` usually detects different sets without reading them.
     digest: u64,
     given: Vec<NodeId>,
     sorted: Vec<NodeId>,
@@ -75,8 +76,8 @@ impl Product {
         self.from.contains(&link.0) && self.to.contains(&link.1) && is_link(&link)
     }
 
-    /// Each link has an end in this set. Work that visits only this side costs O(1) for the links
-    /// of one host.
+    /// The senders or the receivers, whichever set is smaller. For the links of a single host, this
+    /// set has just one node, so visiting it is cheap.
     pub(super) fn smaller_side(&self) -> &NodeSet {
         if self.is_keyed_by_sender() { &self.from } else { &self.to }
     }
@@ -111,7 +112,7 @@ impl Links {
     /// Every link between `nodes` and `peers`, in both directions.
     pub fn around(nodes: &NodeSet, peers: &NodeSet) -> Links {
         let mut links = Links::between(nodes, peers);
-        // The directions of a single node cannot overlap, so `peers` needs no copy.
+        // With a single node, no link is both outgoing and incoming. `peers` then needs no copy.
         if nodes.len() == 1 {
             links.add(peers, nodes);
         } else {
@@ -169,13 +170,14 @@ impl Links {
         extracted
     }
 
-    /// The pairs, and a few links of each product. These include a link between hosts, one from a
-    /// client and one to a client, if the product has them.
+    /// Returns all explicit pairs and a few sample links of each product. Where possible, the
+    /// samples include a link between hosts, a link from a client and a link to a client.
     pub(crate) fn samples(&self) -> impl Iterator<Item = LinkId> {
         self.pairs.iter().copied().chain(self.products.iter().flat_map(Product::samples))
     }
 
-    /// The indices of the hosts that are an end of at least `min` links. There are `hosts` hosts.
+    /// Returns the indices of the hosts with at least `min` links in this set, in either direction.
+    /// `hosts` is the total number of hosts.
     pub(crate) fn hosts_with_degree(&self, min: usize, hosts: usize) -> Vec<usize> {
         let degree = |node, peers: &NodeSet| peers.len() - usize::from(peers.contains(node));
         // A scenario may isolate many hosts one by one, so this case must not visit all hosts.
@@ -232,8 +234,8 @@ impl Serialize for Links {
 #[derive(Debug)]
 pub struct LinkFilter {
     products: Vec<Product>,
-    /// Operands and results of [`NodeSet::split`]. Many holds share the set of all hosts, and must
-    /// share its parts too.
+    /// Caches the results of [`NodeSet::split`]. Many holds share the set of all hosts. Without the
+    /// cache, each hold would get its own copy of the two parts.
     splits: Vec<([NodeSet; 2], [NodeSet; 2])>,
 }
 

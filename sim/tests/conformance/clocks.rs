@@ -97,7 +97,7 @@ fn timers_follow_a_change_of_drift() {
     }
 }
 
-/// This covers timers that have fired and timers that wait for a paused host.
+/// An expired timer has either fired already, or waits for its paused host to resume.
 #[test]
 fn clock_faults_do_not_reschedule_expired_timers() {
     let (mut world, readings) = readers();

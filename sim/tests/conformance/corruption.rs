@@ -104,7 +104,7 @@ fn distance(one: &[u8], other: &[u8]) -> u32 {
     one.iter().zip(other).map(|(one, other)| (one ^ other).count_ones()).sum()
 }
 
-/// A message with an invalid kind cannot be delivered. `by_kind` counts the kinds as sent.
+/// A message with an invalid kind cannot be delivered. `by_kind` counts the original kinds.
 #[test]
 fn an_out_of_range_kind_is_undecodable() {
     let report = transmit(3000, |it| always(&mut it.network.everywhere), []);

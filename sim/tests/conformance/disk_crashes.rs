@@ -184,9 +184,9 @@ fn a_slow_disk_loses_no_acknowledged_data() {
     assert_eq!((&*sectors(&bytes), acked), ("AAA", false), "the crash interrupts the sync");
 }
 
-/// A `strict` crash undoes a creation or rename without a directory sync, even if the file's data
-/// was synced. After a directory sync, names survive under every crash model. See Pillai et al.,
-/// OSDI 2014.
+/// Without a directory sync, a `strict` crash undoes a creation or rename. Syncing the file's data
+/// does not prevent this. After a directory sync, names survive under every crash model. See Pillai
+/// et al., OSDI 2014.
 #[test]
 fn a_crash_loses_unsynced_names() {
     let names = |order: u64, model: CrashModel| {

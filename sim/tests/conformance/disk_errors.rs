@@ -1,4 +1,5 @@
-//! Failed syncs: how they affect gated outputs, and how nodes receive the error.
+//! Failed syncs: how nodes receive the error, and what happens to *gated* outputs. An output is
+//! gated while it waits for a sync.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,7 +18,7 @@ fn next_sync_fails(world: &mut World, millis: u64) {
     assert!(world.stop_at(millis).inject(fault).is_some());
 }
 
-/// The crash is the default handling. The supervisor restarts the host after one second.
+/// By default, a disk error crashes the host. The supervisor restarts it after one second.
 #[test]
 fn a_failed_sync_drops_its_gated_outputs_and_crashes_the_host() {
     let mut world = World::new(2, |state, ctx, event| {
@@ -48,8 +49,8 @@ fn a_failed_sync_drops_its_gated_outputs_and_crashes_the_host() {
     assert_eq!(world.sim.messages().in_flight_at_end, 0);
 }
 
-/// A later sync also vouches for all earlier writes. Its outputs must therefore be dropped, even if
-/// its own writes would succeed.
+/// Outputs after a sync may acknowledge any earlier write. When one sync fails, the kernel must
+/// therefore also drop the outputs that wait for later syncs.
 #[test]
 fn a_failed_sync_drops_the_outputs_of_later_syncs() {
     let mut world = World::obeying(2, |ctx, _, order| {
@@ -79,8 +80,8 @@ fn a_paused_host_receives_the_error_when_it_resumes() {
     assert!(!world.sim.is_up(N1));
 }
 
-/// A long step calls `sync` while an earlier sync is in flight. That sync fails during the step, so
-/// only the outputs from before the call leave the host.
+/// A long step calls `sync` while an earlier sync is in flight. The earlier sync fails during the
+/// step. Only the outputs from before the call leave the host.
 #[test]
 fn a_failed_sync_drops_the_gated_outputs_of_a_running_step() {
     let mut world = World::obeying(2, |ctx, _, order| {

@@ -110,7 +110,7 @@ fn a_recovered_disk_drains_its_backlog_at_normal_speed() {
     assert_eq!(world.sim.view().durable(N1).len("log"), Some(15));
 }
 
-/// Syncs requested before the fault stay ahead of the syncs that the release reschedules.
+/// Ending the fault reschedules the slow syncs. They must not overtake syncs from before the fault.
 #[test]
 fn a_recovered_disk_keeps_the_order_of_its_syncs() {
     let mut world = World::tuned(2, |_| {}, writer());

@@ -14,7 +14,8 @@ const MS: u64 = 1_000_000;
 const BATCH: u64 = 1000;
 const DELAY_NS: u64 = 300 * MS;
 const HELD_NS: u64 = 700 * MS;
-/// The delay that a rule adds. Each subset of these three delays has a distinct sum.
+/// The delay that a rule adds. The three delays are chosen so that a message's total delay shows
+/// which of them applied.
 const RULE_NS: u64 = 100 * MS;
 /// A rule affects one in this many messages.
 const RULE_EVERY: u64 = 4;
@@ -53,7 +54,8 @@ const KINDS: [Kind; 12] = [
     Kind::Rule,
 ];
 
-/// Pairs with indistinguishable effects. Together they drop every message that either drops alone.
+/// Pairs of faults whose effects look the same. If one fault drops a message when it runs alone,
+/// the pair drops that message too.
 const ALIKE: [[Kind; 2]; 2] = [[Kind::Loss, Kind::Bursts], [Kind::Cut, Kind::CutKinds]];
 
 /// The share of messages that each random fault affects.
@@ -181,8 +183,8 @@ fn all_affected(kind: Kind, report: &Report, plain: &Report) -> Vec<Option<bool>
     pairs.map(|(outcome, plain)| affected(kind, outcome, plain)).collect()
 }
 
-/// Asserts that a throttle delays each message by its own transmission time plus that of the
-/// earlier messages in its batch. Lost, cut and duplicated messages also use the link.
+/// Asserts that a throttled message waits until the link has transmitted it and all earlier
+/// messages of its batch. Lost, cut and duplicated messages also use the link.
 fn assert_throttle_delays(report: &Report, plain: &Report) {
     for (batch, outcomes) in report.outcomes.chunks(BATCH as usize).enumerate() {
         let mut bytes = 0;

@@ -63,8 +63,8 @@ fn a_crash_in_a_step_keeps_a_prefix() {
         let left = world.sim.view().disk(N1).read("log").ok().map(std::borrow::Cow::into_owned);
         *outcomes.entry((heard, left)).or_default() += 1;
     }
-    // The effects in order: 1 the message, 2 the file creation, 3 "a", 4 and 5 the broadcast, 6
-    // "b". The crash may also lose any of the disk operations that happened.
+    // The effects are (1) the message, (2) the file creation, (3) the write of "a", (4, 5) the
+    // broadcast and (6) the write of "b". The crash may also lose any disk operation that ran.
     let b: fn(&[u8]) -> Option<Vec<u8>> = |bytes| Some(bytes.to_vec());
     let share = |wanted: &dyn Fn(usize, &Option<Vec<u8>>) -> bool| {
         let met = outcomes.iter().filter(|((heard, left), _)| wanted(*heard, left));
@@ -103,7 +103,7 @@ fn a_crash_in_a_step_waits_for_a_step_with_an_output() {
     assert_eq!(world.sim.now(), at(43));
 }
 
-/// Gated outputs wait for the disk and are lost in a crash, so they reveal only durable state.
+/// A crash drops the outputs that still wait for a sync, so they never reveal unsynced state.
 #[test]
 fn a_crash_in_a_step_drops_gated_outputs() {
     for salt in 0..50 {

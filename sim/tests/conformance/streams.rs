@@ -200,7 +200,7 @@ fn a_long_cut_breaks_the_stream() {
     world.assert_fates();
 }
 
-/// This includes the direction that is not cut.
+/// A break drops messages in both directions, even if only one direction is cut.
 #[test]
 fn a_break_drops_messages_in_flight() {
     let slow = Distribution::Constant(20_000 * MILLISECOND);
@@ -245,7 +245,7 @@ fn a_link_that_loses_everything_breaks_the_stream() {
     world.assert_fates();
 }
 
-/// Both faults last much longer than `dead_link`.
+/// The clog and the pause both last much longer than `dead_link`.
 #[test]
 fn clogs_and_pauses_do_not_break_a_stream() {
     let mut world = World::of_streams(2, |config| config.inbox = 2);
@@ -406,7 +406,8 @@ fn the_node_harness_delivers_disconnects() {
     assert_eq!(at(0), harness.now());
 }
 
-/// The end of a clog retransmits the lost message. Rules must not count it a second time.
+/// When a clog ends, the stream retransmits the lost message. Message rules must not count it
+/// again.
 #[test]
 fn a_retransmission_after_a_clog_is_not_a_new_message() {
     let mut world = World::of_streams(2, |_| {});

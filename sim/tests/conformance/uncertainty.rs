@@ -106,8 +106,8 @@ fn the_interval_misses_the_true_time_if_drift_exceeds_the_bound() {
     assert!(seen.iter().any(|seen| !seen.holds()));
 }
 
-/// A step invalidates the interval until the next poll. A strobe invalidates it whenever the offset
-/// applies.
+/// After a clock step, the interval misses the true time until the next poll. During a strobe, it
+/// misses the true time whenever the clock is offset.
 #[test]
 fn a_step_lasts_until_the_next_poll() {
     let seen = readings(0, 2, Some((60_000, ClockFault::Step(50_000_000))));

@@ -59,7 +59,7 @@ fn a_link_uses_the_settings_of_its_zone_pair() {
     assert_eq!(times(4, two_zones(), Vec::new()), expected);
 }
 
-/// This holds even if the link's settings equal `everywhere`.
+/// A link's own settings override those of its zones, even if they equal `everywhere`.
 #[test]
 fn link_settings_override_zone_settings() {
     let [n2, n3] = [NodeId::host(1), NodeId::host(2)];

@@ -161,8 +161,8 @@ impl Reference {
                 let mut covered: BTreeSet<usize> = all()
                     .filter(|slot| self.entries[*slot].op.names().iter().any(inside))
                     .collect();
-                // A pending name change also covers earlier name changes that share its file or one
-                // of its names. Repeat until a fixed point.
+                // If the sync covers a name change, it also covers earlier name changes with the
+                // same file or a common name. Repeat until the set stops growing.
                 loop {
                     let rests_on = |early: &usize, late: &usize| {
                         let (early_op, late_op) =

@@ -145,7 +145,7 @@ fn datagrams_in_flight_survive_a_crash() {
     assert_eq!(world.seen(99), ["15ms n2 has 1 of n1", "25ms n1 has 2 of n2"]);
 }
 
-/// The inbox is dropped too. Both cases count as `host_down`.
+/// A crash drops the messages in the inbox and those that arrive later. All count as `host_down`.
 #[test]
 fn messages_to_a_crashed_host_are_dropped() {
     let mut world = World::obeying(2, |ctx, me, order| match me {
@@ -162,7 +162,7 @@ fn messages_to_a_crashed_host_are_dropped() {
     assert_eq!((messages.sent, messages.delivered, messages.host_down), (3, 1, 2));
 }
 
-/// Crashing or pausing a crashed host has no effect. Neither has a cut without links.
+/// Crashing or pausing a crashed host has no effect. A cut without links has no effect either.
 #[test]
 fn fault_without_effect_returns_no_hold() {
     let mut world = World::obeying(1, |_, _, _| {});

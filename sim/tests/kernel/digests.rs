@@ -159,7 +159,7 @@ fn bit_without_effect_changes_the_digest() {
     }
 }
 
-/// This holds even if the fault never affects a message.
+/// A fault's settings change the digest even if the fault never affects a message.
 #[test]
 fn every_setting_of_a_fault_changes_the_digest() {
     let shape = |change: &dyn Fn(&mut Shaping)| {

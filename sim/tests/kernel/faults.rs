@@ -160,7 +160,7 @@ fn single_links_of_a_cut_or_clog_can_be_freed() {
     assert_eq!(world.seen(20), ["7ms n1 has 1 of n2"]);
 }
 
-/// Releasing that hold later does not affect a second crash.
+/// Releasing the hold of the first crash does not end a second crash.
 #[test]
 fn restart_ends_the_hold_of_a_crash() {
     let mut world = senders();
@@ -324,7 +324,7 @@ fn heal_core_keeps_faults_outside_the_core() {
     assert_eq!(world.seen(130).iter().filter(|line| line.contains("has 4 of n4")).count(), 4);
 }
 
-/// This holds even if no fault is active.
+/// The choice of core changes the digest even if no fault is active.
 #[test]
 fn choice_of_core_changes_the_digest() {
     let digest = |core: &[NodeId]| {

@@ -37,8 +37,8 @@ fn describe(seen: &Observation<'_, Puppet>, world: &View<'_, Puppet>) -> String 
     format!("{}ms {what}", world.now().nanos() / 1_000_000)
 }
 
-/// Invariants observe the node right after the handler, deliveries after the busy time, and outputs
-/// after the sync gate.
+/// Invariants observe the node right after the handler returns. They observe deliveries when the
+/// busy time ends, and outputs when the preceding sync completes.
 #[test]
 fn each_observation_is_reported_at_its_time() {
     let mut world = World::new(2, |state, ctx, event| {

@@ -67,8 +67,8 @@ fn everywhere_waits_until_all_hosts_have_booted() {
     assert_eq!(times(&world, "up").0, Some(SimTime::ZERO + last));
 }
 
-/// A milestone that holds at the heal is reached immediately. The others have no second time until
-/// they hold again.
+/// If a milestone holds at the heal, the run reaches it again immediately. Any other milestone gets
+/// its time after the heal only when it next holds.
 #[test]
 fn milestones_are_evaluated_again_after_the_heal() {
     let mut world = states(3);

@@ -364,8 +364,8 @@ where
     })
 }
 
-/// It observes that protocol's deliveries, replies and messages. Other nesting levels stay hidden,
-/// even if they use the same types.
+/// A lifted invariant observes the deliveries, replies and messages of its own protocol. It does
+/// not see other nesting levels, even if they use the same types.
 #[test]
 fn lifted_invariant_observes_only_its_protocol() {
     let (mut sim, _) = world::<Store<Store<Journal>>>(2);

@@ -76,7 +76,8 @@ pub struct PuppetParams<S: Numbers> {
     log: Log,
 }
 
-/// A state with this bit set is also the stamp, so invariants skip steps that leave it unchanged.
+/// If its state has this bit set, a puppet returns the state from `Node::stamp`. Invariants then
+/// skip steps that leave the state unchanged.
 pub const STAMPED: u64 = 1 << 63;
 
 /// The node. Its state is a number that the closure may change.

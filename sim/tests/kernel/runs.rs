@@ -28,7 +28,7 @@ fn run_returns_at_each_wake_up_in_order() {
     assert_eq!(world.sim.run(at(9)), Stop::Idle);
 }
 
-/// A condition that already holds fires immediately. An unwatched condition never fires.
+/// A watch fires immediately if its condition already holds. A cancelled watch never fires.
 #[test]
 fn run_returns_when_a_condition_holds() {
     let mut world = World::obeying(2, |ctx, _, order| {

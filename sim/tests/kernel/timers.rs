@@ -83,7 +83,7 @@ fn decode(word: u64) -> Order {
 #[derive(Default)]
 struct NaiveModel {
     queue: BTreeMap<(u64, u64), ModelEvent>,
-    /// The sequence number of the latest setting of each active timer.
+    /// For each active timer, the sequence number from when it was last set.
     set: BTreeMap<u8, u64>,
     inbox: Vec<ModelEvent>,
     numbers: u64,

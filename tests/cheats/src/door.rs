@@ -20,7 +20,7 @@ pub struct DoorParams {
     plans: Vec<Vec<Signal>>,
 }
 
-/// The messages. `Kick` marks a place that the protocol does not declare.
+/// The messages. Handling `Kick` reports a milestone that the protocol does not declare.
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[serde(rename_all = "kebab-case")]
 pub enum Signal {

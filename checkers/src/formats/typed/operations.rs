@@ -39,13 +39,13 @@ struct KeyedContent<'a> {
 
 #[derive(Clone)]
 enum Payload<'a> {
-    /// In `json-lines`.
+    /// An operation in the format `json-lines`.
     Json { op: Fragment<'a>, ret: Option<Fragment<'a>> },
-    /// In the other formats.
+    /// An operation in any other format.
     Call(Cow<'a, UntypedCall>),
 }
 
-/// JSON within a line.
+/// A JSON value that is part of a line.
 #[derive(Clone, Copy)]
 struct Fragment<'a> {
     text: &'a str,
@@ -246,7 +246,8 @@ impl Payload<'_> {
         match self {
             Payload::Call(call) => O::translate(call)
                 .or_else(|problem| {
-                    // Retry with the whole value: the stripped key may belong to the result.
+                    // The stripped "key" may have been part of the result. Retry with the whole
+                    // value.
                     let whole = call.end.as_ref().and_then(|end| end.whole_value.clone());
                     let (TranslateError::Completion(_), Some(whole)) = (&problem, whole) else {
                         return Err(problem);

@@ -1,4 +1,4 @@
-//! A value with writes and appends whose arguments are all distinguishable.
+//! Checks writes and appends to one value, if all their arguments are distinguishable.
 
 use std::fmt;
 
@@ -7,8 +7,11 @@ use super::{Access, CallInterval, Contradiction, Decision};
 use crate::models::{Append, Call};
 use crate::sorting::{sort_by_key, sort_by_words};
 
-/// Checks a value that starts as `missing`. Returns `None` unless `missing` is empty, `access`
-/// recognizes every call, and no written or appended value is a prefix of another.
+/// Checks a value that starts as `missing`. Returns `None` unless all of these hold:
+///
+/// - `missing` is empty.
+/// - `access` recognizes every call.
+/// - No written or appended value is a prefix of another.
 ///
 /// Each read then splits into writes and appends in exactly one way. A write starts an *epoch*, and
 /// the longest read of an epoch gives the order of its appends. An append that was never read is
@@ -78,7 +81,7 @@ struct PrefixCode<'a> {
 impl<'a> PrefixCode<'a> {
     fn of(mut tokens: Vec<Token<'a>>) -> Option<PrefixCode<'a>> {
         sort_by_key(&mut tokens, |token| token.bytes);
-        // In sorted order, a prefix of any token is also a prefix of its direct successor.
+        // If token A is a prefix of any other token, A is a prefix of the next one in sorted order.
         let is_prefix_free =
             tokens.windows(2).all(|pair| !pair[1].bytes.starts_with(pair[0].bytes));
         let is_empty = tokens.first().is_some_and(|first| first.bytes.is_empty());
@@ -93,12 +96,14 @@ impl<'a> PrefixCode<'a> {
     }
 }
 
-/// Stages of an epoch: its write is 0, its k-th append is 2k, and reads of k appends 2k + 1.
+/// The position of a call within its epoch. The write has stage 0, and the k-th append has stage
+/// 2k. A read that saw k appends has stage 2k + 1.
 fn stage(appends: usize, is_read: bool) -> u32 {
     u32::try_from(appends * 2 + usize::from(is_read)).expect("fewer than 2^31 appends")
 }
 
-/// One cluster per epoch, starting with the initial epoch, and whether each token was read.
+/// Returns one cluster per epoch, starting with the initial epoch. Also returns whether each token
+/// was read.
 fn epochs(
     code: &PrefixCode<'_>,
     reads: Vec<ReadBytes<'_>>,

@@ -34,8 +34,8 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
     }
     sort_by_words(&mut reads, |(_, members)| (members.len() as u64, 0));
     let mut cluster = Cluster::default();
-    // For each value: the stage of its add, and the last read that contains it. The add comes just
-    // before the smallest such read.
+    // For each value, the stage of its add and the last read that contains the value. The add comes
+    // just before the smallest read that contains the value.
     let mut stages = vec![(0_u32, usize::MAX); adds.len()];
     let mut stage = 0;
     let mut before: Option<(usize, &[V])> = None;
@@ -135,7 +135,8 @@ pub fn element_once<V: Eq>(calls: &[Call<'_, SetOp<V>, SetRet<V>>]) -> Option<De
     {
         return Some(decision);
     }
-    // The value is present at least from the first completion to the last invocation of these.
+    // These calls prove that the value is present from their first completion to their last
+    // invocation.
     let known = || seen.iter().copied().chain([add]);
     let first = known().min_by_key(|&call| intervals[call].until_ns).expect("the add is known");
     let last = known().max_by_key(|&call| intervals[call].invoked_ns).expect("the add is known");

@@ -60,8 +60,8 @@ pub(super) struct Cell {
     readers: u32,
 }
 
-/// Registers whose reads have known sources, for some keys. On those keys, a write waits until the
-/// current value has no remaining readers.
+/// A state machine of registers. A key is *known* if the sources of all its reads are known. A
+/// write to a known key waits until the current value has no remaining readers.
 pub(super) struct RegisterMachine<'a> {
     accesses: &'a Accesses,
     sources: &'a [ReadSource],
@@ -70,7 +70,7 @@ pub(super) struct RegisterMachine<'a> {
     /// For each write of a known key, how many reads return it.
     readers: Vec<u32>,
     known: Vec<Cell>,
-    /// The interned value of each other key; [`NONE`] for the initial value.
+    /// The interned value of each key that is not known; [`NONE`] for the initial value.
     values: Vec<u32>,
     value_key: u128,
 }

@@ -7,9 +7,13 @@ use super::super::clocks::{Clocks, WritesByKey};
 use super::super::graph::{AccessGraph, LinkReason, Neighbours, SessionOrder};
 use super::super::inconsistency::Inconsistency;
 
-/// Adds links until a fixed point is reached. Another write that precedes a read also precedes its
-/// source. A read precedes the writes that follow its source. Reads with an unknown source add no
-/// links.
+/// Adds links until nothing changes. Suppose that a read returned write `v`, and `w` is another
+/// write of that register:
+///
+/// - If `w` precedes the read, `w` precedes `v`.
+/// - If `w` follows `v`, `w` follows the read.
+///
+/// Reads with an unknown source add no links.
 ///
 /// # Errors
 /// A cycle, if the links form one.

@@ -1,8 +1,8 @@
 //! The search for one order of all operations.
 //!
-//! A search node consists of the position of each session and the state. Each step applies the next
-//! operation of one session. A read-only operation is applied as soon as it matches the state,
-//! because no other operation depends on it. Visited nodes are skipped.
+//! A search node consists of the state and each session's position. Each step applies the next
+//! operation of one session. The search applies a read-only operation as soon as its result matches
+//! the state, because no other operation depends on a read. The search skips visited nodes.
 
 use crate::budget::{Budget, Spent};
 use crate::hashing::mix;
@@ -41,8 +41,8 @@ impl Session {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum InterleavingResult {
     Order,
-    /// No order exists. Holds the length of the longest valid prefix, and each session's next
-    /// operation after it.
+    /// No order exists. Holds the length of the longest valid prefix, and the operation at which
+    /// each session got stuck.
     Nothing {
         longest: usize,
         blocked: Vec<u32>,

@@ -11,8 +11,9 @@ pub fn cases(long: u64) -> u64 {
     (long * times()).div_ceil(20)
 }
 
-/// The minimum count of an outcome that occurs `long` times in `.ci/long`: half the expected count.
-/// In a default run, this rounds to 0 for rare outcomes.
+/// The minimum count that a test should require of an outcome. `long` is the outcome's count in
+/// `.ci/long`. The minimum is half the count expected in this run, so it can be 0 for rare
+/// outcomes.
 pub fn at_least(long: u64) -> u64 {
     long * times() / 40
 }

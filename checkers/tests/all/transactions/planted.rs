@@ -56,7 +56,8 @@ fn wrong(lines: &[&str]) -> Vec<(String, String)> {
     report.anomalies.iter().map(named).collect()
 }
 
-/// Asserts that `planted` has the anomaly, explained with `text`, and that `near_miss` does not.
+/// Asserts that `planted` has the anomaly `kind` with the explanation `text`. `near_miss` must not
+/// have that anomaly.
 fn check_planted(kind: &str, text: &str, planted: &[&str], near_miss: &[&str]) {
     let found = wrong(planted);
     let witness = found.iter().find(|(name, _)| name == kind);

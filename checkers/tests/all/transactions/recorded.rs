@@ -1,4 +1,5 @@
-//! Recorded version orders. Without one, a level holds exactly if it holds for some version order.
+//! Tests recorded version orders. A history must pass without a recorded order if and only if it
+//! passes with some recorded order.
 
 use std::collections::BTreeMap;
 

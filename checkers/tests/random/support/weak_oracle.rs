@@ -249,8 +249,8 @@ fn causality(accesses: &[Access], sources: &[Option<usize>]) -> Option<Before> {
     (0..accesses.len()).all(|place| before[place] >> place & 1 == 0).then_some(before)
 }
 
-/// Whether the writes have a total order that respects causality, such that each read returns the
-/// last write to its key in its causal past.
+/// Looks for a total order of the writes that respects causality. Each read must return the last
+/// write to its key among the writes in the read's causal past.
 fn converges(accesses: &[Access], sources: &[Option<usize>], before: &Before, writes: u32) -> bool {
     fn arrange(
         order: &mut Vec<usize>,

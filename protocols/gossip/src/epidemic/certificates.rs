@@ -1,8 +1,9 @@
 //! Death certificates: tombstones that keep withdrawn values from coming back (section 2).
 //!
-//! A host that simply deleted a value would learn it again from a peer, so it records the
-//! withdrawal. To save space, most hosts drop the certificate after a while. A few *keepers* retain
-//! a *dormant* copy. If a keeper sees the value again, it reactivates and spreads the certificate.
+//! If a host simply deleted a value, it would learn the value again from a peer. The host therefore
+//! records the withdrawal in a certificate. To save space, most hosts drop the certificate after a
+//! while. A few *keepers* retain a *dormant* copy. If a keeper sees the value again, it reactivates
+//! and spreads the certificate.
 
 use std::time::Duration;
 

@@ -31,7 +31,7 @@ struct RumorMeasure {
     reached: Hosts,
     begun: SimTime,
     last: SimTime,
-    /// The sum of the times until each host knew it.
+    /// The time that the value took to reach each host, summed over the hosts.
     sum_ns: u128,
 }
 

@@ -17,13 +17,14 @@
 //!
 //! A rumor is *hot* at a host while the host spreads it. The host stops after `k` consecutive
 //! contacts (*counter*), or with probability 1/k after each contact (*coin*). With *feedback*, a
-//! contact counts only if the peer already knew the rumor. In the *blind* variant, all count.
+//! contact counts only if the peer already knew the rumor. In the *blind* variant, every contact
+//! counts.
 //!
 //! # Cycles
 //!
-//! In the paper, all hosts act in lockstep cycles. The option `synchronous` reproduces this: a host
-//! forwards a value from the next cycle on, and treats it as new until then. Without the option,
-//! cycles start at random offsets and a received value is known immediately.
+//! In the paper, all hosts act in lockstep cycles. The option `synchronous` reproduces this. A host
+//! then treats a received value as new until the cycle ends, and forwards it only in later cycles.
+//! Without the option, cycles start at random offsets and a received value is known immediately.
 //!
 //! # How this differs from the paper
 //!

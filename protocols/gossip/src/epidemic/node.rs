@@ -21,9 +21,9 @@ pub struct Epidemic {
     known: Vec<(u64, u64)>,
     /// The rumors that this host is still spreading.
     hot: Vec<Rumor>,
-    /// The last cycle with incoming contacts, and their number.
+    /// The last cycle in which peers contacted this host, and how many contacts it had.
     contacts: (u64, u32),
-    /// The retries left in this cycle for refused contacts.
+    /// How many more refused contacts this host may retry in this cycle.
     hunts: u32,
     /// Whether the cycle timer is set.
     is_awake: bool,
@@ -268,7 +268,7 @@ impl Epidemic {
     }
 
     /// Whether `fact` is new to this host. In synchronous mode, a value stays new until the cycle
-    /// ends. Nothing is new about a value that already has a death certificate.
+    /// ends. Returns false if the value already has a death certificate.
     fn is_new(&self, ctx: &Context<'_, Self>, fact: Update) -> bool {
         let value = fact.value;
         let is_withdrawn = fact.withdrawn_ns.is_some();
@@ -388,7 +388,8 @@ impl Epidemic {
         let mut facts = Vec::new();
         for place in 0..self.hot.len() {
             let fact = self.fact(ctx, self.hot[place].value);
-            // This also skips a rumor whose death certificate has expired: its value is unknown.
+            // A value counts as new again after its death certificate expires, so this check also
+            // skips such rumors.
             if !self.is_new(ctx, fact) {
                 facts.push(fact);
                 self.hot[place].told |= is_blind;

@@ -19,7 +19,8 @@ pub struct Plumtree {
     #[serde(skip)]
     params: Params,
     known: VecSet<u64>,
-    /// Values learned through repair. Their first copy from the tree must not cause a prune.
+    /// Values learned through repair. When the tree first delivers one of them, the host must not
+    /// prune the link as it would for a duplicate.
     repaired: VecSet<u64>,
     /// An order-independent digest of the known values.
     pub(super) digest: u64,

@@ -157,7 +157,7 @@ impl Heartbeat {
         Heartbeat { params: params.clone(), count, others, digest, is_gone: false }
     }
 
-    /// Announces the leave to the live members that it knows, and stops its heartbeats.
+    /// Tells all known live members that this member is leaving, and stops the heartbeats.
     fn leave(&mut self, ctx: &mut Context<'_, Self>) {
         (self.is_gone, self.count) = (true, self.count + 1);
         for other in self.live_peers() {
@@ -166,8 +166,8 @@ impl Heartbeat {
         self.deliver_own_status(ctx, MemberStatus::Left);
     }
 
-    /// Corrects a sender that lists this member as alive or dead. The first announcement may have
-    /// been lost, or may have reached only members that also left.
+    /// Announces the leave again if a peer still lists this member as alive or dead. The first
+    /// announcement may have been lost, or may have reached only members that also left.
     fn repeat_leave(&self, ctx: &mut Context<'_, Self>, to: NodeId, message: &HeartbeatMessage) {
         let (HeartbeatMessage::Beats(beats) | HeartbeatMessage::Answer(beats)) = message;
         let member = ctx.me();
@@ -187,8 +187,8 @@ impl Heartbeat {
         living.map(|(member, _)| *member).collect()
     }
 
-    /// The counters of live members and of members that left recently. Includes the counter of
-    /// `to`, which may have lost it in a restart.
+    /// The counters of live members and of members that left recently. Also includes the receiver's
+    /// own counter, in case `to` has restarted and lost it.
     fn beats(&self, ctx: &Context<'_, Self>, to: NodeId) -> Vec<Beat> {
         let own = Beat { member: ctx.me(), count: self.count, has_left: self.is_gone };
         // Stop gossiping a leave well before forgetting it. Otherwise members would keep learning

@@ -50,7 +50,7 @@ fn updates<'a>(
 ///
 /// Observes outgoing messages.
 fn own_word() -> Box<dyn Invariant<Swim>> {
-    // The highest incarnation in which each member announced that it is alive, or has left.
+    // For each member: the highest incarnation that it has announced as alive, and as left.
     let mut alive: HostMap<u32> = HostMap::default();
     let mut left: HostMap<u32> = HostMap::default();
     let about = "only a member itself raises its incarnation or announces its leave";
@@ -218,8 +218,8 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
     })
 }
 
-/// Checks that a member is declared dead only after the same incarnation was suspected for `least`,
-/// the shortest suspicion timeout (section 4.2; daos-stack/daos#18635).
+/// Checks that a suspicion of the same incarnation precedes each declared death (section 4.2;
+/// daos-stack/daos#18635). The suspicion must last for `least`, the shortest suspicion timeout.
 ///
 /// Observes the membership changes that hosts deliver.
 fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
@@ -262,7 +262,7 @@ fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
 fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     // The target of each host's latest indirect probe.
     let mut asked: VecMap<NodeId, NodeId> = VecMap::new();
-    // Hosts that had no possible helper at some point since their last probe began.
+    // Hosts that, at some point in their latest probe, had no peer to ask for help.
     let mut alone: VecSet<NodeId> = VecSet::new();
     // (accuser, member, incarnation). A restarted host may receive its own earlier suspicion.
     let mut accused: VecSet<(NodeId, NodeId, u64)> = VecSet::new();

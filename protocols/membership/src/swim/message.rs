@@ -16,7 +16,7 @@ pub struct SwimMessage {
     pub body: Body,
     /// The sender's incarnation.
     pub incarnation: u32,
-    /// The sender's claim about the receiver, if the receiver should refute it.
+    /// The sender's claim about the receiver. Present only if the receiver should refute the claim.
     pub about_you: Option<Claim>,
     /// The piggybacked updates.
     pub news: Vec<Update>,

@@ -455,7 +455,8 @@ impl Swim {
             && (known.standing, claim.standing) == (MemberStatus::Suspect, MemberStatus::Alive)
     }
 
-    /// Handles a known claim. It is gossiped again only if a new member confirms a suspicion.
+    /// Handles a claim that this member already knows. Gossips it again only if it is a suspicion
+    /// from a new accuser.
     fn on_duplicate(&mut self, ctx: &mut Context<'_, Self>, update: Update) {
         let Update { member, claim, by } = update;
         match claim.standing {
@@ -534,8 +535,8 @@ impl Swim {
         if self.params.bug == Some(Bug::NoRefutation) {
             return;
         }
-        // This member may have left in the claimed incarnation and forgotten that in a restart.
-        // Only the next incarnation is sure to be new.
+        // This member may have left in the claimed incarnation, and a restart would have erased
+        // that fact. Only the next incarnation is certain to be unused.
         let claim = Claim::alive(claim.incarnation.saturating_add(1));
         self.table.set(me, Some(claim));
         self.degrade_health(1);

@@ -5,7 +5,8 @@ use serde::Serialize;
 
 use seedbed_services::host_map::HostMap;
 
-/// The members with a pending update, ordered by fewest transmissions (section 4.1), then newest.
+/// The members with a pending update. The update sent least often comes first (section 4.1), and
+/// the newest wins a tie.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct UpdateQueue {
     #[serde(skip)]

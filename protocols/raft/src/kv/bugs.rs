@@ -62,7 +62,7 @@ pub(super) fn lower_applied(machine: &Machine) -> Vec<u8> {
     Machine { applied: machine.applied.saturating_sub(1), ..machine.clone() }.encode()
 }
 
-/// Replaces the stored reply of a duplicate with its result on the current state.
+/// Answers a duplicate request from the current state instead of returning the stored reply.
 pub(super) fn recompute_reply(machine: &mut Machine, id: OpId, op: &KvOp) {
     if machine.sessions.latest(id.client) == Some(id.number) {
         let answer = machine.keys.clone().apply(op);
@@ -80,7 +80,7 @@ pub(super) fn read_local(server: &Kv, ctx: &mut Context<'_, Kv>, id: OpId, op: K
     ctx.reply(id, server.machine.read(&op));
 }
 
-/// Replies with the result on a copy of the state, without waiting for the commit.
+/// Executes the request on a copy of the state and replies without waiting for the commit.
 pub(super) fn reply_early(server: &Kv, ctx: &mut Context<'_, Kv>, request: &Request) {
     if server.raft.is_leader() {
         let mut copy = server.machine.clone();

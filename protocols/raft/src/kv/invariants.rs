@@ -1,7 +1,7 @@
 //! The invariants that the store adds to Raft's.
 //!
-//! Both compare against a reference state machine. The reference applies each entry once, when the
-//! first host commits it.
+//! Both invariants compare the hosts with a reference state machine. The reference applies each
+//! entry once, when the first host commits it.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -53,7 +53,7 @@ impl Reference {
         }
     }
 
-    /// Applies the entries that `server` is the first to commit.
+    /// Applies the committed entries of `server` that the reference has not applied yet.
     fn catch_up(&mut self, server: &Kv) {
         let raft = server.raft();
         while self.machine.applied() < raft.commit() {
@@ -75,7 +75,7 @@ impl Reference {
         }
     }
 
-    /// Replays the log to describe how the state of `host` differs from its result.
+    /// Replays the log and describes how the state of `host` differs from the replayed state.
     #[cold]
     fn mismatch(&self, host: NodeId, node: &Kv) -> Broken {
         let found = node.machine();
@@ -120,7 +120,7 @@ impl Reference {
     }
 }
 
-/// After the same entries, all hosts have the same keys and sessions, even if they loaded a
+/// Hosts that have applied the same entries have the same keys and sessions, even if they loaded a
 /// snapshot. Each operation takes effect once (thesis, section 6.3).
 ///
 /// Checks a host's state machine whenever its applied index changes.

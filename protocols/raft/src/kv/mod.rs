@@ -24,14 +24,15 @@
 //!
 //! # Reads
 //!
-//! A server answers a read from local state once it has applied every entry that was committed
-//! before the read arrived. Raft's barrier ([`seedbed_services::LogOp::Barrier`]) ensures this with
-//! a heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
+//! A server answers a read from local state. It must first apply all entries committed before the
+//! read arrived. Raft's barrier ([`seedbed_services::LogOp::Barrier`]) ensures this with a
+//! heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
 //!
 //! # Snapshots
 //!
-//! When Raft's log reaches the snapshot threshold, the server passes it the encoded state machine,
-//! and Raft compacts the log. A server that restarts or lags far behind loads such a snapshot.
+//! When Raft's log reaches the snapshot threshold, the server passes the encoded state machine to
+//! Raft, and Raft compacts the log. A server that restarts or lags far behind loads such a
+//! snapshot.
 //!
 //! # How this differs from the thesis
 //!

@@ -91,8 +91,8 @@ impl Node for Kv {
         self.run_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Append(command)));
     }
 
-    /// Invariants read Raft's state and the state machine, which changes only with the applied
-    /// index.
+    /// Covers the state that invariants read: Raft's state and the state machine. The state machine
+    /// changes only when the applied index does.
     fn stamp(&self) -> Option<u64> {
         let mut stamp = Digest::from_value(self.raft.stamp()?);
         stamp.fold(self.machine.applied());
@@ -173,7 +173,7 @@ impl Kv {
             (Answer::Done(_) | Answer::Once(_), Some(read)) => {
                 Answer::Done(self.machine.read(&read))
             }
-            // The second barrier of a retried read: the client already has its reply.
+            // A retried read completed a second barrier. The first one already produced the reply.
             (Answer::Done(LogRet::Done) | Answer::Once(LogRet::Done), None) => return,
             // The entry is applied. Its reply is missing only if the client has since sent a later
             // request.

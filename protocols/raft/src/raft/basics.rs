@@ -49,8 +49,8 @@ pub struct Raft {
     /// The highest index delivered to the application. Invariant: equals `commit` after every step.
     pub(super) delivered: Index,
     pub(super) role: Role,
-    /// The id of the last ReadIndex request. Ids are unique across restarts, because an old reply
-    /// that matched a new request would cause a stale read.
+    /// The id of the last ReadIndex request. Ids are unique across restarts. Otherwise an old reply
+    /// could match a new request and cause a stale read.
     pub(super) serial: u64,
     /// The last contact with a leader of any term, on the monotonic clock.
     pub(super) heard_at: Option<Duration>,
@@ -84,7 +84,7 @@ pub struct Follower {
     pub leader: Option<NodeId>,
     /// The hosts that granted a pre-vote, while a pre-vote is in progress.
     pub pre_votes: Option<VecSet<NodeId>>,
-    /// The hosts that reported an active leader from which this host receives nothing.
+    /// The hosts that refused this host's pre-vote because they have an active leader.
     pub(super) told: VecSet<NodeId>,
     /// A snapshot that the leader is sending.
     pub(super) incoming: Option<IncomingSnapshot>,
@@ -230,7 +230,7 @@ impl Raft {
         if message.is_candidacy() && self.has_active_leader(ctx) {
             return self.ignore_candidate(ctx, from, &message);
         }
-        // This applies regardless of the message's term.
+        // Record the sender's report of an active leader, regardless of the message's term.
         if let (Message::PreVoteReply { has_leader: true, .. }, Role::Follower(follower)) =
             (&message, &mut self.role)
         {
@@ -316,8 +316,8 @@ impl Raft {
             Message::AppendEntries(append @ Append { prev_index, .. }) => {
                 planted!(self, StaleAppendAccepted => return bugs::accept_stale(self, ctx, append));
                 planted!(self, StaleAppendResetsTimer => self.reset_election_timer(ctx));
-                // Do not echo the round. The sender may be leader again, and an old round must not
-                // confirm a round of its new term.
+                // Do not echo the round number. If the sender has been re-elected, it could mistake
+                // the old number for a round of its new term.
                 let round = 0;
                 planted!(self, StaleRoundConfirmed => let round = append.round);
                 let index = self.log.last_index() + 1;

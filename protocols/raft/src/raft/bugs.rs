@@ -343,7 +343,7 @@ pub(super) fn hide_term(node: &mut Raft, ctx: &mut Ctx<'_>, from: NodeId, messag
 
 // Commitment.
 
-/// The highest index that half of the voters have, rounding the half down.
+/// The highest index stored on at least n / 2 of the n voters, rounded down.
 pub(super) fn reached_by_half(members: &Members, held: impl Fn(NodeId) -> Index) -> Index {
     let mut all: Vec<Index> = members.voters.iter().map(|host| held(*host)).collect();
     all.sort_unstable_by(|a, b| b.cmp(a));
@@ -357,7 +357,7 @@ pub(super) fn next_entry_is_old(node: &Raft) -> bool {
 
 // Replication.
 
-/// Skips only the compacted entries, so that all later entries are truncated.
+/// Treats only compacted entries as already present, so the follower truncates all later ones.
 pub(super) fn skip(base: Index, prev_index: Index, entries: &[Entry]) -> usize {
     base.saturating_sub(prev_index).min(entries.len() as u64) as usize
 }

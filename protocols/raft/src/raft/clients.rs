@@ -3,8 +3,8 @@
 //! The leader replies to a write when its entry commits. Reads bypass the log and have two
 //! conditions. The leader must have committed an entry of its own term, so that its commit index is
 //! current. It must also confirm its leadership, either with a heartbeat round that starts after
-//! the read arrives or with a *lease*. A lease is the time after a confirmed round during which the
-//! followers vote for no other host.
+//! the read arrives or with a *lease*. After a confirmed round, the followers vote for no other
+//! host for some time. That time is the lease.
 //!
 //! A follower requests the leader's commit index (`read-index`), and replies once its own commit
 //! index reaches it.
@@ -37,8 +37,8 @@ impl Raft {
         planted!(self, FailedWriteTakenBack => bugs::undo_failed_write(self, ctx, index));
     }
 
-    /// Replies to the clients whose entries are committed. A leader never truncates its log, so the
-    /// entry at a client's index is still that client's.
+    /// Replies to the clients whose entries are committed. A leader never truncates its log, so no
+    /// other entry can have replaced a client's entry.
     pub(super) fn answer_waiting(&mut self, ctx: &mut Ctx<'_>) {
         let commit = self.commit;
         let Role::Leader(Leader { waiting, .. }) = &mut self.role else { return };
@@ -51,7 +51,8 @@ impl Raft {
     }
 }
 
-/// Bounds the pending reads at a follower, which would accumulate if the leader's replies are lost.
+/// The maximum number of pending reads at a follower. Reads accumulate when the leader's replies
+/// are lost.
 const READS_WAITING_MAX: usize = 64;
 
 /// A read that a leader has not answered yet.
@@ -147,8 +148,8 @@ impl Raft {
     }
 
     /// The end of the leader's lease on its monotonic clock, if it has a lease. Sending TimeoutNow
-    /// forfeits the lease for the rest of the term, because the target may be elected at any later
-    /// time.
+    /// forfeits the lease for the rest of the term, because the receiver may be elected at any
+    /// later time.
     pub fn lease_until(&self) -> Option<Duration> {
         let Leader { ref rounds, has_called, .. } = *self.as_leader()?;
         planted!(self, LeaseKeptInHandover => let has_called = false);

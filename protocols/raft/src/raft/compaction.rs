@@ -1,6 +1,6 @@
 //! Log compaction with snapshots (section 7; thesis, chapter 5).
 //!
-//! A read of the `log` service returns all applied entries, so its snapshots contain them all, as
+//! A read of the `log` service returns all applied entries, so a snapshot must contain them all, as
 //! in course labs. Such a snapshot saves only the per-record overhead. A protocol that embeds Raft
 //! supplies its own state instead, when [`Raft::is_snapshot_due`]. A host discards no entries until
 //! the snapshot is durable.

@@ -28,9 +28,9 @@ impl Raft {
         ctx.set_timer(Timer::Election, after);
     }
 
-    /// Whether this host may start elections. Learners, removed hosts and spare hosts may not. A
-    /// host whose removal is uncommitted may, although its own vote does not count: it might be the
-    /// only host with the removal entry (thesis, section 4.2.2 and figure 4.6).
+    /// Whether this host may start elections. Learners, removed hosts and spare hosts may not.
+    /// Until its removal commits, a host may still campaign, because it might be the only host with
+    /// the removal entry. Its own vote then does not count (thesis, section 4.2.2 and figure 4.6).
     pub(super) fn may_campaign(&self, me: NodeId) -> bool {
         let is_settled = self.configs.latest_index() <= self.commit;
         planted!(self, RemovedTooEarly => let is_settled = true);
@@ -104,8 +104,8 @@ impl Raft {
         let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
         let me = ctx.me();
         self.send_after_sync(ctx, me, Message::VoteReply { term, granted: true });
-        // The requests wait for the same sync. Otherwise a crash could let the host campaign twice
-        // in one term.
+        // The vote requests also wait until the term and vote are durable. Otherwise a crash could
+        // let the host campaign twice in one term.
         if !self.failed {
             self.send_to_voters(ctx, |_| Message::Vote { term, last_index, last_term, handover });
         }
@@ -205,8 +205,8 @@ impl Raft {
         self.send_after_sync(ctx, candidate, reply);
     }
 
-    /// Section 5.4.1: the log whose last entry has the later term is more up-to-date; between logs
-    /// that end with the same term, the longer one is.
+    /// Section 5.4.1: the log with the later last term is more up-to-date. If the last terms are
+    /// equal, the longer log is more up-to-date.
     fn is_up_to_date(&self, last_index: Index, last_term: Term) -> bool {
         let candidate = (last_term, last_index);
         let own = (self.log.last_term(), self.log.last_index());
@@ -229,8 +229,8 @@ impl Raft {
             && (self.is_leader() || self.heard_at.is_some_and(is_recent))
     }
 
-    /// Rejects a candidate because a leader is active. If the candidate already knows about that
-    /// leader but cannot communicate with it, the leader is notified.
+    /// Rejects a candidate because a leader is active. Also notifies the leader if the candidate
+    /// reports that it cannot communicate with the leader.
     pub(super) fn ignore_candidate(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -245,8 +245,8 @@ impl Raft {
         }
     }
 
-    /// Reports that messages from this host do not reach the leader. The host still receives
-    /// heartbeats, so it starts no election. Voters that reach both hosts notify the leader.
+    /// Tells the voters that this host's messages do not reach the leader. The voters forward the
+    /// report to the leader. This host starts no election, because it still receives heartbeats.
     pub(super) fn report_unreachable_leader(&self, ctx: &mut Ctx<'_>, leader: NodeId) {
         let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
         let term = self.term;

@@ -3,7 +3,7 @@
 //! In a transfer (`handover`; thesis, section 3.10), the leader refuses new requests, brings the
 //! target up to date, and sends it TimeoutNow. The other hosts vote although they have an active
 //! leader. The leader aborts the transfer after an election timeout, but a late TimeoutNow may
-//! still depose it.
+//! still trigger an election.
 //!
 //! In a partial network failure, a leader may keep its quorum but lose contact with one voter. That
 //! voter then receives no entries or cannot serve reads. If a follower can reach both, the leader
@@ -23,8 +23,9 @@ use super::message::Message;
 use super::metrics;
 use crate::planted;
 
-/// A sync has stalled after this number of the longest election timeouts. Shorter latency spikes
-/// cause no election, and a replacement still fits into the liveness bound of ten timeouts.
+/// A sync counts as stalled after this multiple of the longest election timeout. Shorter latency
+/// spikes cause no election. The limit leaves time to elect a new leader within the liveness bound
+/// of ten timeouts.
 const ELECTION_TIMEOUTS_UNTIL_STALLED: u32 = 4;
 
 /// Heartbeats.
@@ -70,8 +71,8 @@ impl Raft {
         }
     }
 
-    /// Whether the leader's sync has stalled while a majority without the leader responds.
-    /// Without that majority, an election would have to wait for the same disk.
+    /// Whether the leader's sync has stalled and the responding followers form a majority by
+    /// themselves. Without that majority, an election would also have to wait for the stalled disk.
     fn needs_replacement(&self) -> bool {
         planted!(self, StalledLeaderStays => return false);
         let Some(leader @ Leader { sync_age: Some(age), .. }) = self.as_leader() else {
@@ -231,7 +232,7 @@ impl Raft {
         }
     }
 
-    /// `from` reports that it can reach `host` while this leader cannot.
+    /// Handles a report that `host` can communicate with `from` but not with this leader.
     pub(super) fn on_unheard(&mut self, ctx: &mut Ctx<'_>, from: NodeId, host: NodeId) {
         let timeout = self.params.election_timeout().1;
         let heartbeat = self.params.heartbeat();

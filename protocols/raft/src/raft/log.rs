@@ -59,7 +59,7 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub struct Log {
     base: Index,
-    /// The term of the entry at `base`, 0 if that is 0.
+    /// The term of the entry at `base`, or 0 if `base` is 0.
     base_term: Term,
     entries: Vec<Entry>,
     /// The host's incarnation. A restart invalidates all cursors.
@@ -308,7 +308,7 @@ mod tests {
                     let reader = (reader as usize + draw(2) as usize) % 3;
                     let from = log.changed_since(&mut cursors[reader]) as usize - 1;
                     let copy = &mut copies[reader];
-                    // Compacted entries are padded and not compared.
+                    // Placeholders stand in for compacted entries. The comparison skips them.
                     copy.truncate(from);
                     copy.resize(copy.len().max(log.base() as usize), noop(0));
                     copy.extend_from_slice(log.from(copy.len() as u64 + 1, usize::MAX));

@@ -198,8 +198,8 @@ impl Change {
 }
 
 impl Raft {
-    /// A new target replaces the pending one, which might wait forever for an unresponsive new
-    /// host.
+    /// A new target configuration replaces the pending one. Otherwise an unresponsive new host
+    /// could block all changes forever.
     pub(super) fn on_members_request(&mut self, ctx: &mut Ctx<'_>, client: OpId, target: Members) {
         if target.voters.is_empty() {
             return ctx.refuse(client, None);
@@ -372,7 +372,7 @@ mod tests {
     }
 
     /// Section 6: agreement requires separate majorities of the old and the new voters. Three of
-    /// the five hosts may form only one of them.
+    /// the five hosts can be a majority of one set but not of the other.
     #[test]
     fn a_joint_configuration_decides_with_two_majorities() {
         let joint = members(&[3, 4, 5], &[1, 2, 3], &[6]);

@@ -177,8 +177,8 @@ pub enum AppendOutcome {
         rejected: Index,
         /// The term of the follower's entry at `prev_index`; none if its log is too short.
         term: Option<Term>,
-        /// The first index that the follower stores for that term; one past its last entry if its
-        /// log is too short.
+        /// The first index that the follower stores for that term. If its log is too short, this is
+        /// its last index plus 1.
         index: Index,
     },
 }

@@ -2,7 +2,7 @@
 //!
 //! Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)",
 //! 2014. Section numbers refer to that paper. "The thesis" is Ongaro's dissertation of the same
-//!       year.
+//! year.
 //!
 //! # Reading order
 //!
@@ -82,8 +82,8 @@
 //!
 //! # Membership
 //!
-//! Configurations are log entries. Each takes effect when it is appended, and the next change waits
-//! until it is committed. Voters change either through a joint configuration or one at a time, so
+//! Configurations are log entries. Each takes effect when it is appended, and must commit before
+//! the next change starts. Voters change either through a joint configuration or one at a time, so
 //! old and new quorums always overlap. New hosts join as learners and become voters after catching
 //! up. (Section 6; thesis, chapter 4; [`Members`].)
 //!
@@ -104,13 +104,13 @@
 //!
 //! Heartbeats do not wait for the disk, so followers cannot detect that the leader's disk hangs
 //! (hashicorp/raft#503). The leader therefore times its own writes, as hashicorp/raft#683 proposes.
-//! When a sync takes more than four of the longest election timeouts, the leader sends TimeoutNow
+//! When a sync takes more than four times the longest election timeout, the leader sends TimeoutNow
 //! to its most up-to-date voter (thesis, section 3.10) and steps down. It starts no election until
 //! that sync completes.
 //!
-//! The rule is part of `check_quorum`. It applies only while a majority without the leader
-//! responds. If most disks are slow, raise `election_timeout`: an election needs two syncs in
-//! sequence within one timeout (section 5.6).
+//! The rule is part of `check_quorum`. It applies only while the responding followers form a
+//! majority by themselves. If most disks are slow, raise `election_timeout`: an election needs two
+//! syncs in sequence within one timeout (section 5.6).
 //!
 //! # Clients
 //!
@@ -218,10 +218,10 @@ impl Protocol for Raft {
         BUGS
     }
 
-    /// A majority must be up, and disks must keep synced data. A committed entry may be on a bare
-    /// majority, so a host that silently loses it may elect a leader without it. Detected
-    /// corruption is tolerated like a crash, because the host stays down. Safety depends on clocks
-    /// only with leases (section 5.6).
+    /// A majority must be up, and disks must keep synced data. A committed entry might be on just a
+    /// bare majority of hosts. If one of those hosts silently loses the entry, a candidate without
+    /// the entry can win. Detected corruption is tolerated like a crash, because the host stays
+    /// down. Safety depends on clocks only with leases (section 5.6).
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         let minority = hosts.saturating_sub(1) / 2;
         Tolerance {
@@ -236,8 +236,8 @@ impl Protocol for Raft {
         Some(storage::checked_ranges(&world.durable(host)))
     }
 
-    /// A random majority. Other hosts can block its progress only without `pre_vote` and
-    /// `check_quorum`. A host that can send but not receive then deposes every leader (scenario
+    /// A random majority. With `pre_vote` and `check_quorum`, the other hosts cannot block its
+    /// progress. Without them, a host that can send but not receive deposes every leader (scenario
     /// `raft/faults/deaf-host`).
     fn core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
         let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
@@ -267,9 +267,10 @@ impl Protocol for Raft {
         left.contains(&property)
     }
 
-    /// Ten of the longest election timeouts. An election takes one or two. Split votes and terms
-    /// raised during a partition take a few more. The rest lets followers catch up, at one round
-    /// trip per `batch_max` entries. A longer backlog needs a longer timeout or larger batches.
+    /// Ten times the longest election timeout. An election takes one or two timeouts. Split votes
+    /// and terms raised during a partition take a few more. The rest lets followers catch up, at
+    /// one round trip per `batch_max` entries. A longer backlog needs a longer timeout or larger
+    /// batches.
     fn liveness_bound(params: &Params, _: usize) -> Duration {
         params.election_timeout().1 * ELECTION_TIMEOUTS_UNTIL_LIVE
     }

@@ -130,8 +130,8 @@ impl Params {
     }
 
     /// The lease duration on the leader's clock, from the start of a confirmed round. Followers
-    /// withhold votes for the shortest election timeout. The lease is shorter, because their clocks
-    /// may run fast and the leader's slow.
+    /// withhold votes for the shortest election timeout. The lease is shorter, because the
+    /// followers' clocks may run fast while the leader's clock runs slow.
     pub fn lease(&self) -> Duration {
         let millionths = 1_000_000 - 2 * self.clock_drift_ppm.min(DRIFT_PPM_MAX);
         self.election_timeout().0 * millionths / 1_000_000
@@ -173,8 +173,8 @@ mod tests {
         assert!(wrong(r#"{ "bug": "no-such-bug" }"#).contains("unknown variant"));
     }
 
-    /// A lease on the slowest allowed clock ends before the shortest election timeout on the
-    /// fastest.
+    /// A lease ends before any election timeout, even if the leader has the slowest allowed clock
+    /// and a follower has the fastest.
     #[test]
     fn a_lease_ends_before_any_follower_may_vote() {
         for ppm in [0, 500, 20_000, DRIFT_PPM_MAX] {

@@ -117,7 +117,7 @@ impl Raft {
         self.reset_election_timer(ctx);
     }
 
-    /// The conflict hint for a request whose previous entry is not in this log.
+    /// Computes the conflict hint when this log lacks the leader's entry at `prev_index`.
     fn conflict_at(&self, rejected: Index) -> AppendOutcome {
         match self.log.term_at(rejected) {
             None => {

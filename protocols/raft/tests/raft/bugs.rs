@@ -1,4 +1,4 @@
-//! Every planted bug is caught, by the property that its table row names.
+//! Tests that each planted bug violates the property listed for it in `BUGS`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -41,12 +41,14 @@ const BY_SCENARIO: &[Bug] = &[
 fn plan_for(bug: Bug) -> Plan {
     let mut plan = Plan::new(5);
     match bug {
-        // A vote or an entry that comes a term late, or two candidates in one term.
+        // These bugs need a vote or entry that arrives one term late, or two candidates in one
+        // term.
         Bug::StaleVoteCounted
         | Bug::VoteReplyCountedTwice
         | Bug::SameTermStepDownClearsVote
         | Bug::StaleAppendAccepted => plan = plan.hectic().plain(),
-        // With a no-op, an entry of the new term travels with those of earlier ones.
+        // Disable the no-op. Otherwise the leader sends it together with the entries of earlier
+        // terms.
         Bug::PriorTermCommit => {
             plan = plan.plain();
             plan.params.noop = false;

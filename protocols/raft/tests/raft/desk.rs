@@ -60,7 +60,7 @@ pub(super) fn candidate(params: Params, term_before: Term, terms: &[Term]) -> No
     desk
 }
 
-/// A leader of the term after `term_before`, elected by the first two others.
+/// A leader of term `term_before + 1`, elected by the first two hosts in `OTHERS`.
 pub(super) fn leader(params: Params, term_before: Term, terms: &[Term]) -> NodeHarness<Raft> {
     let mut desk = candidate(params, term_before, terms);
     for voter in &OTHERS[..2] {

@@ -261,7 +261,7 @@ fn a_leader_mends_every_log_of_figure_7() {
         submit(&mut leader, 11);
         let mut other = NodeHarness::<Raft>::new(OTHERS[0], 5, Params::default(), 1);
         other.boot();
-        // Entries of a term come from that term's leader: equal terms mean equal entries.
+        // Each term has one leader, so entries with the same index and term must be equal.
         other.message(OTHERS[3], append(7, (0, 0), entries(1, log), 0));
         let mut effects = leader.timer(Timer::Heartbeat);
         let mut rounds = 0;
@@ -283,8 +283,8 @@ fn a_leader_mends_every_log_of_figure_7() {
     }
 }
 
-/// §5.3: messages are idempotent: entries that the follower has already are ignored, and a late
-/// message does not shorten the log.
+/// §5.3: messages are idempotent. A follower ignores entries that it already has, and a late
+/// message does not shorten its log.
 #[test]
 fn entries_that_are_there_are_ignored() {
     let mut desk = follower(2, &[1, 2, 2, 2]);
@@ -312,8 +312,8 @@ fn acknowledged_entries_survive_a_crash() {
     }
 }
 
-/// §5.4.1: a voter denies its vote if its own log is more up-to-date: a later last term wins, and
-/// within one term the longer log.
+/// §5.4.1: a voter denies its vote if its own log is more up-to-date. The later last term wins. If
+/// the terms are equal, the longer log wins.
 #[test]
 fn the_less_up_to_date_is_not_elected() {
     for (last, expected) in

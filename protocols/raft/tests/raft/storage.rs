@@ -1,6 +1,6 @@
-//! Crash recovery. Under every crash model, the recovered log is a prefix of an earlier log, and
-//! has every synced entry that was not truncated. Term and vote are at least as recent as the last
-//! sync.
+//! Tests crash recovery under every crash model. The recovered log is a prefix of an earlier log.
+//! It has every synced entry that was not truncated. Term and vote are at least as recent as the
+//! last sync.
 
 use std::time::Duration;
 

@@ -98,7 +98,7 @@ fn pieces(effects: &Effects) -> Vec<SnapshotChunk> {
     .collect()
 }
 
-/// A follower has no entry at `rejected`, and its log ends before `end`.
+/// A rejection from a follower that has no entry at `rejected`. Its log ends before `end`.
 fn refused(rejected: Index, end: Index) -> Message {
     let outcome = AppendOutcome::Conflict { rejected, term: None, index: end };
     Message::AppendReply { term: 2, round: 0, outcome }
@@ -231,8 +231,8 @@ fn a_server_calls_elections_until_its_removal_is_committed() {
     assert!(!without(2));
 }
 
-/// §6, at its end; thesis §4.2.3: a server that has heard from a leader within the minimum election
-/// timeout neither updates its term for a candidate nor grants its vote.
+/// §6 (end) and thesis §4.2.3: after hearing from a leader, a server ignores candidates for the
+/// minimum election timeout. It neither updates its term nor grants its vote.
 #[test]
 fn an_active_leader_suppresses_candidates() {
     let mut desk = follower(params(), 2, &[1]);
@@ -472,8 +472,8 @@ fn a_pre_vote_changes_no_state() {
     assert_eq!((desk.node().term(), desk.node().voted_for()), (4, None));
 }
 
-/// Thesis §10.2.1: the leader writes to its disk in parallel with its followers; it may even commit
-/// an entry before its own disk has it, if a majority of followers do.
+/// Thesis §10.2.1: the leader writes to its disk in parallel with its followers. If a majority of
+/// followers have an entry, it can commit before the leader's own write is durable.
 #[test]
 fn a_majority_of_followers_commits_without_the_leader() {
     let mut desk = settled(params());

@@ -184,7 +184,8 @@ pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     if checked { Verdict::Pass } else { nothing_to_judge(CHECK, "a file creation") }
 }
 
-/// Every line of the log with the length and first byte of a record equals an appended record.
+/// Each line of the log that looks like a record must equal an appended record. A line looks like a
+/// record if it has the right length and first byte.
 pub(super) fn records_sound(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "records-sound";
     let history = file_history(records);

@@ -45,8 +45,8 @@ pub trait FileSystem: Protocol<Service = Files> {
     /// The protocol name and one-line description of MapReduce on this file system.
     const MAPREDUCE: (&'static str, &'static str);
 
-    /// Adapts the options for use inside another protocol. `first` is the role that exactly one
-    /// host has.
+    /// Adapts the options for use inside another protocol. `first` names a role of that protocol,
+    /// such as the coordinator. Exactly one host has this role.
     fn hosted(params: &Self::Params, first: &'static str) -> Self::Params {
         let _ = first;
         params.clone()
@@ -117,7 +117,7 @@ pub struct Listed {
 }
 
 impl FileOp {
-    /// The bytes that count towards the message size in addition to the encoding.
+    /// Extra bytes to add to the encoded size of a message.
     pub fn weight(&self) -> u64 {
         match self {
             FileOp::Write(_, _, content) | FileOp::Append(_, content) => content.weight(),
@@ -133,7 +133,7 @@ impl FileOp {
 }
 
 impl FileRet {
-    /// The bytes that count towards the message size in addition to the encoding.
+    /// Extra bytes to add to the encoded size of a message.
     pub fn weight(&self) -> u64 {
         match self {
             FileRet::Content(content) => content.weight(),

@@ -13,7 +13,8 @@ use super::{Kv, KvOp, KvRet, Text};
 use crate::history::{checkable, process_of};
 use crate::service::{CheckKind, HistoryRecord};
 
-/// The first number of the synthetic processes that split a `ReadAll` into one get per key.
+/// A `ReadAll` becomes one get per key, each by a synthetic process. These processes are numbered
+/// from this value.
 const READERS_FROM: u32 = 1 << 24;
 
 pub(super) fn linearizable() -> CheckKind<Kv> {

@@ -103,7 +103,8 @@ pub struct MemberUpdate {
     pub member: NodeId,
     /// The new status.
     pub standing: MemberStatus,
-    /// The member's own counter on which this update is based. A higher version is newer.
+    /// The value of the member's own counter, such as its SWIM incarnation. A higher version is
+    /// newer.
     pub version: u64,
 }
 
@@ -260,7 +261,8 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
             hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
         };
         let missing: Vec<&NodeId> = there.difference(&roll.alive).collect();
-        // Hosts added during the run get no final read, so only hosts that left count as extra.
+        // A listed host without a final read may have joined during the run. Report it as extra
+        // only if it has left.
         let extra: Vec<&NodeId> = roll.alive.intersection(&gone).collect();
         let marked_dead: Vec<&NodeId> = roll.dead.intersection(&gone).collect();
         if missing.is_empty() && extra.is_empty() && marked_dead.is_empty() {

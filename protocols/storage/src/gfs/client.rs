@@ -44,7 +44,8 @@ struct Operation {
     op: FileOp,
     /// The current step, for matching replies to requests.
     step: u32,
-    /// The first step that requested the part being read. Data from this or a later step is valid.
+    /// The step in which the client first requested the current part of a read. Replies to this
+    /// step and to later ones are valid.
     part_since: u32,
     /// How many times the operation has started over.
     tries: u32,
@@ -55,7 +56,7 @@ struct Operation {
     done: u64,
     #[serde(skip)]
     parts: Vec<Content>,
-    /// The version of the lease under which the last attempt failed.
+    /// The lease version that the last failed attempt used.
     failed: Option<u64>,
     /// The chunk to append to. `None` means the last chunk.
     index: Option<u32>,

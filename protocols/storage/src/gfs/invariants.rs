@@ -29,7 +29,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
 }
 
 /// Whether a replica durably holds a record, or `None` if there is no replica. Also true if the
-/// disk lost acknowledged writes, or if the replica is corrupt, which readers detect.
+/// disk lost acknowledged writes. A corrupt replica counts as true too, because readers detect the
+/// corruption.
 fn has(
     world: &View<'_, Gfs>,
     host: NodeId,
@@ -106,7 +107,7 @@ impl Records {
             let lease = replica.and_then(|it| it.lease.as_ref());
             let others = lease.map(|it| it.secondaries().to_vec()).unwrap_or_default();
             for host in [vec![primary], others].concat() {
-                // A faulty host may since have deleted the replica as corrupt.
+                // After a fault, the host may have found the replica corrupt and deleted it.
                 let excused = world.was_disturbed(host);
                 if !has(world, host, chunk, offset, &record).unwrap_or(excused) {
                     return broken(
@@ -164,7 +165,8 @@ impl Records {
     }
 }
 
-/// Checks that each chunk has at most one lease that is valid by its holder's clock.
+/// Checks that each chunk has at most one valid lease. The holder's clock decides when a lease
+/// expires.
 fn one_primary() -> Box<dyn Invariant<Gfs>> {
     let about = "at most one chunkserver holds a chunk's lease at a time";
     invariant::<Gfs>("one-primary", about, Watch::LEFT, |seen, world| {

@@ -199,8 +199,8 @@ pub enum Origin {
 pub enum Request {
     /// Locates a file's chunk by index. `None` means the last chunk.
     Find(String, Option<u32>),
-    /// Like `Find`, but ensures that there is a primary. The last field is the version of a lease
-    /// under which the client's last attempt failed.
+    /// Like `Find`, but ensures that there is a primary. If the client's last attempt failed, the
+    /// last field holds the lease version of that attempt.
     Lease(String, Option<u32>, Option<u64>),
     /// A namespace operation.
     Names(FileOp),

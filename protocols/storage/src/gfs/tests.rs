@@ -137,8 +137,8 @@ fn a_lease_comes_with_a_new_version() {
     assert_eq!((hosts.len(), second), (3, first + 1));
 }
 
-/// Section 3.1: the master may safely grant a new lease only after the old one is over, if it has
-/// lost communication with the primary.
+/// Section 3.1: if the master loses contact with the primary, it must wait for the old lease to
+/// expire before it grants a new one.
 #[test]
 fn a_primary_that_does_not_answer_has_its_lease_until_its_end() {
     let mut desk = master();
@@ -411,8 +411,9 @@ fn shadows_hear_of_a_change_at_once() {
     assert!(answers(&sent(desk.message(shadow, GfsMessage::Followed(2))), 2));
 }
 
-/// Otherwise reads from a slow disk would never succeed, and each retry would lengthen its queue
-/// (found by seed 6 of `papers/mapreduce/sort-workers-killed`).
+/// A client accepts a late reply to a read that it has retried. Otherwise reads from a slow disk
+/// would never succeed, and each retry would lengthen the disk's queue (found by seed 6 of
+/// `papers/mapreduce/sort-workers-killed`).
 #[test]
 fn the_late_answer_to_a_repeated_read_counts() {
     let mut desk = desk(CLIENT);

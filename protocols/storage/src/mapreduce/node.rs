@@ -257,7 +257,8 @@ impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
         }
     }
 
-    /// Submits the queued requests, including those that immediate replies add.
+    /// Submits the queued requests. An immediate reply may queue more requests, which this call
+    /// also submits.
     fn submit_requests(&mut self, ctx: &mut Context<'_, Self>, mut wants: FileRequests) {
         while let Some((call, op)) = wants.0.pop_front() {
             self.calls_made += 1;

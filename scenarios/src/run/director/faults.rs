@@ -83,7 +83,7 @@ impl Director {
         first
     }
 
-    /// The path of the first required fault that never took effect, and a message about it.
+    /// Finds the first required fault that never took effect. Returns its path and an explanation.
     pub(crate) fn vacuous(&self) -> Option<(String, String)> {
         self.faults.iter().find_map(|fault_id| {
             let why = fault_id.vacuous()?;

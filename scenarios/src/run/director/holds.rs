@@ -20,7 +20,7 @@ const LISTED_MAX: usize = 32;
 /// A trace examines at most this many links to find the hosts of a fault.
 const EXAMINED_LINKS_MAX: usize = 1 << 18;
 
-/// Healing this kind of fault restarts hosts that are down, whatever stopped them.
+/// A heal of this fault kind restarts hosts that are down, even if another kind stopped them.
 const CRASH: &str = "crash";
 
 /// A fault's hold on a host or on a set of links.
@@ -28,7 +28,8 @@ const CRASH: &str = "crash";
 pub(super) struct Hold {
     /// The injected fault. Healed links are removed from it.
     pub(super) fault: Fault,
-    /// Healing this host ends the hold. `None` for links, which heal with either endpoint.
+    /// Healing this host ends the hold. `None` for a hold on links. A link recovers when either
+    /// endpoint is healed.
     pub(super) host: Option<NodeId>,
     /// The hosts on each side of a partition, if it has sides.
     pub(super) groups: Vec<Vec<NodeId>>,
@@ -93,7 +94,7 @@ impl Hold {
             return Freed::All;
         }
         let Some(links) = self.fault.links_mut() else { return Freed::Nothing };
-        // A flapping partition may be off in the network now. Its links must still be removed here.
+        // Remove the healed links from the hold even if a flapping partition is currently off.
         world.free_links_of(*id, touching);
         if links.extract(touching).is_empty() {
             return Freed::Nothing;
@@ -146,7 +147,8 @@ pub(super) struct ActiveFault {
     pub(super) since: SimTime,
     /// The index of its entry in [`Director::spans`].
     span: usize,
-    /// Each hold with its current id, by its first id. A hold that is injected again gets a new id.
+    /// Maps the original id of each hold to its current id and the hold. The id changes when the
+    /// hold is injected again.
     pub(super) holds: BTreeMap<HoldId, (HoldId, Box<Hold>)>,
     /// Set if the fault changes while it is active.
     pub(super) phases: Option<Phases>,
@@ -287,7 +289,7 @@ impl Director {
         }
     }
 
-    /// Gives the latest span the source of the fault that it replaces.
+    /// Copies the source of the `replaced` fault to the latest span.
     pub(super) fn inherit_source(&mut self, replaced: &ActiveFault) {
         let source = self.spans[replaced.span].source;
         if let Some(span) = self.spans.last_mut() {
@@ -446,7 +448,8 @@ impl Director {
         NodeSet::new(&distinct(alone))
     }
 
-    /// Describes the active faults and the hosts that have left. A heal does not bring those back.
+    /// Describes the active faults. Also lists the hosts that have left, because a heal does not
+    /// restart them.
     pub(crate) fn describe_active(&self, world: &World) -> Vec<String> {
         let holds_now = |(id, hold): &(HoldId, Box<Hold>)| match &hold.fault {
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => !world.is_up(*host),
@@ -471,8 +474,9 @@ impl Director {
     }
 }
 
-/// The smaller side of one-way links, or else the hosts with the most links. Empty if all members
-/// are affected alike.
+/// The hosts that a trace lists for a link fault. For one-way links, these are the senders or the
+/// receivers, whichever are fewer. Otherwise they are the hosts with the most affected links. Empty
+/// if that would list all members.
 pub(super) fn hosts_of_links(links: &Links, members: &[NodeId]) -> Vec<NodeId> {
     let hosts = match links.as_product() {
         Some((from, to)) => {

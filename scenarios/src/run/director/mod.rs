@@ -133,7 +133,7 @@ pub(crate) struct Director {
     open: Vec<(HoldId, Option<NodeId>, Firing)>,
     /// Faults that take effect later, by hold.
     waiting: BTreeMap<HoldId, PendingFault>,
-    /// The fault id and firing number of the last entry of `waiting` that was counted.
+    /// The most recently counted entry of `waiting`, as `(fault id, firing number)`.
     counted: Option<(usize, u64)>,
     /// How often each kind took effect.
     pub(crate) effects: VecMap<&'static str, u64>,

@@ -11,7 +11,7 @@ use crate::format::{
     ClientCut, Direction, Partition, PartitionShape, RING_HOSTS_MIN, Selector, Targets,
 };
 
-/// Up to this many groups, a partition has two products of links for each pair of groups.
+/// With up to this many groups, a partition stores the links of each pair of groups separately.
 const PAIRED_GROUPS_MAX: usize = 8;
 
 impl Resolver<'_> {
@@ -100,7 +100,8 @@ fn links_across(groups: &[Vec<NodeId>]) -> Links {
     let mut links = Links::default();
     let mut pending = vec![groups];
     while let Some(groups) = pending.pop() {
-        // Halving keeps the number of products linear in the number of groups.
+        // Split many groups in half recursively. The number of link sets then grows linearly, not
+        // quadratically.
         let size = if groups.len() > PAIRED_GROUPS_MAX { groups.len().div_ceil(2) } else { 1 };
         pending.extend(groups.chunks(size).filter(|part| part.len() > 1));
         let sides: Vec<_> = groups.chunks(size).map(|part| NodeSet::new(&part.concat())).collect();
@@ -148,7 +149,7 @@ pub(super) fn target_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rn
     target_cut(text, links_across(&halves), Vec::new())
 }
 
-/// The number of neighbours on each side that a host in a ring needs to form a majority.
+/// How many neighbours a host must reach on each side of the ring to form a majority.
 ///
 /// If a window of `2 * reach + 1` hosts is smaller than the ring, each host has a different
 /// majority. With two or three hosts, every window is the whole ring.

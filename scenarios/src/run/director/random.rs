@@ -90,7 +90,8 @@ impl Director {
         )
     }
 
-    /// Switches to another seed. It decides future targets, and regenerates future random faults.
+    /// Switches to another seed, and regenerates the future random faults. The new seed also
+    /// decides future targets.
     pub(crate) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.streams = Streams::new(seed);
         for fault_id in 0..self.faults.len() {
@@ -404,7 +405,7 @@ fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<Fa
     })
 }
 
-/// Chooses at least `least` hosts, and otherwise at most half of the pool. The result is sorted.
+/// Chooses up to half of the pool, but never fewer than `least` hosts. The result is sorted.
 fn draw_some(least: u64, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
     let size = rng.range(least..(pool.len() as u64 / 2).max(least) + 1) as usize;
     draw_hosts(size, pool, rng)

@@ -428,7 +428,8 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 }
 
 impl SharedState<'_, '_> {
-    /// Applies the limits on events to steps, because a step need not cause an event.
+    /// Counts script steps against the event limits. Otherwise steps that cause no events could
+    /// loop forever.
     pub(super) fn count_steps(&mut self, count: u64) -> Result<(), RunEnd> {
         let (scenario, now) = (self.driver.scenario, self.driver.world.now());
         if now > self.instant.0 {
@@ -459,7 +460,7 @@ impl SharedState<'_, '_> {
     }
 }
 
-/// The path of a step without the rounds, tries and programs around it.
+/// The path of a step, without the numbers of loop rounds, retries and `beside` copies.
 fn without_rounds(path: &str) -> String {
     path.split('(').map(|part| part.split_once(')').map_or(part, |(_, after)| after)).collect()
 }

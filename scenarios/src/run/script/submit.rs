@@ -119,7 +119,7 @@ impl Program<'_, '_, '_> {
         self.poll(deadline, Duration::from_millis(1), look).await.flatten()
     }
 
-    /// Checks how many operations hosts have accepted against what the step expects.
+    /// Checks that hosts accepted as many operations as the step expects.
     fn expect_reply(
         &self,
         expect: &ExpectReply,

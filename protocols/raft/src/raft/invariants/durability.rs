@@ -144,7 +144,8 @@ impl AckChecker {
 /// quorum includes a host that has it.
 ///
 /// Checks the durable log of every host, up or down. When a leader commits, a quorum must have all
-/// committed entries. When a disk loses some, the hosts that lack them must not form a quorum.
+/// committed entries. When a disk loses committed entries, the hosts without those entries must not
+/// form a quorum.
 pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut copies = DurableCopies::default();
     // The index of each host's configuration at the end of its last step.
@@ -155,8 +156,8 @@ pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
         let mut history = shared.borrow_mut();
         match *seen {
             Observation::Handled { host, node } => {
-                // A step commits before it changes the members, so the previous configuration
-                // applies.
+                // Within a step, a leader commits entries before it changes the configuration. The
+                // commit therefore used the previous configuration.
                 let used = replace(slot_for(&mut used, host), node.configs().latest_index());
                 if node.commit() > copies.counted {
                     history.record_commits(host, node);
@@ -222,8 +223,8 @@ fn holds_all(history: &mut History, host: NodeId, world: &View<'_, Raft>) -> boo
 /// Monotone (figure 2): the term and the commit index never decrease within an incarnation. A match
 /// index never decreases within a term.
 ///
-/// A crash may roll back a term in which the host acknowledged nothing. `persist-before-send`
-/// covers the other cases.
+/// A crash may roll back the term if the host acknowledged nothing in that term.
+/// `persist-before-send` covers the other cases.
 pub(super) fn monotone() -> Box<dyn Invariant<Raft>> {
     let mut table: Vec<LastSeen> = Vec::new();
     let about = "terms, commit indices and match indices never decrease";
@@ -268,7 +269,7 @@ impl LastSeen {
         if replace(&mut self.led, term) != term {
             self.matched.clear();
         }
-        // A member that is removed and added again restarts at 0.
+        // If a member is removed and added again, its match index restarts at 0.
         for (host, known) in self.matched.iter_mut().enumerate().filter(|(_, known)| **known > 0) {
             if leader.progress.iter().all(|progress| progress.host.index() != host) {
                 *known = 0;

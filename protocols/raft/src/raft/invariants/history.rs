@@ -59,8 +59,8 @@ impl HashedLog {
     }
 
     /// Extends the log up to `index` from a snapshot. A hosted snapshot contains no entries, so the
-    /// ledger supplies them; the hosting protocol checks the snapshot's content. An entry found in
-    /// neither gets a placeholder that matches no real entry.
+    /// ledger supplies them. The hosting protocol checks the content of such a snapshot. If the
+    /// ledger also lacks an entry, the log gets a placeholder that matches no real entry.
     pub(super) fn fill(&mut self, snapshot: &Snapshot, ledger: &Ledger, index: Index) {
         let is_hosted = matches!(snapshot.content, Content::Hosted(_));
         while self.len() < index {
@@ -179,7 +179,7 @@ impl History {
         (&self.memory[owner.index()].1, self.durable[disk_of.index()].log.log())
     }
 
-    /// Adds the entries that `node` is the first to commit to the ledger.
+    /// Extends the ledger with any newly committed entries of `node`.
     pub(super) fn record_commits(&mut self, host: NodeId, node: &Raft) {
         let known = self.ledger.len() as u64;
         if node.commit() <= known {
@@ -221,8 +221,8 @@ impl History {
 
 /// The term, vote and log that recovery would read from a host's durable disk.
 ///
-/// It parses the files instead of trusting the node. It rereads only changed data, usually the tail
-/// of the newest segment.
+/// This type parses the files instead of trusting the node. It rereads only changed data, usually
+/// the tail of the newest segment.
 #[derive(Debug, Default)]
 struct DurableLog {
     state: Option<State>,

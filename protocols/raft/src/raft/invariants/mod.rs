@@ -32,7 +32,7 @@
 //! |---|---|
 //! | a stable leader is elected | `leader-elected`; scenarios with rejoining hosts |
 //! | every operation is answered, on every member | `clients-finished` |
-//! | all members have the same log, all of it committed | milestone `logs-record_match` |
+//! | all members have the same log, all of it committed | milestone `logs-agree` |
 //! | a change of members is completed | `clients-finished`, with the workload `operator` |
 //! | a lagging follower catches up, by entries or snapshot | `clients-finished` |
 //! | a leadership transfer completes or is aborted | scenario `raft/handover` |

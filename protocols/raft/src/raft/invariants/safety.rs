@@ -267,16 +267,17 @@ pub(super) fn state_machine_safety() -> Box<dyn Invariant<Raft>> {
 
 /// Electable (section 5.4.1): each host that could win an election has every committed entry.
 ///
-/// At every commit, checks whether a host without the entry could win an election if all hosts
-/// crashed now. This reads the disks and needs no actual election. The documentation of
-/// `invariants` explains why comparing pairs of logs would be wrong.
+/// At every commit, the check assumes that all hosts crash. A host without the entry must then be
+/// unable to win an election. The check reads the disks and needs no actual election. The
+/// documentation of `invariants` explains why comparing pairs of logs would be wrong.
 pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut checked: Index = 0;
     // The index of each host's configuration at the end of its last step.
     let mut used: Vec<Index> = Vec::new();
     let about = "every host that could be elected has every committed entry";
     state_invariant::<Raft>("electable", about, move |host, node, world| {
-        // A step commits before it changes the members, so the previous configuration applies.
+        // Within a step, a leader commits entries before it changes the configuration. The commit
+        // therefore used the previous configuration.
         let used = replace(slot_for(&mut used, host), node.configs().latest_index());
         if node.commit() <= checked {
             return Ok(());
@@ -347,7 +348,7 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
 /// - the leader has committed an entry of its own term;
 /// - every old quorum overlaps every new quorum.
 pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
-    // The term that each host was last seen to lead, and the index of its configuration then.
+    // For each host: its last observed term as leader, and its configuration index at that time.
     let mut seen: Vec<(Option<Term>, Index)> = Vec::new();
     let about = "a membership change waits for the previous one and for a commit in the new term";
     state_invariant::<Raft>("members-change-in-order", about, move |host, node, _| {
@@ -376,8 +377,8 @@ pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
     })
 }
 
-/// Quorums overlap if both configurations need a majority of voter sets that differ by at most one
-/// host.
+/// Each configuration has one voter set, or two if it is joint. The quorums overlap if an old set
+/// and a new set differ by at most one host.
 fn quorums_overlap(old: &Members, new: &Members) -> bool {
     let halves = |members: &Members| {
         let halves = [members.voters.clone(), members.outgoing.clone()];

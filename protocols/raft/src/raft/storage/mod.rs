@@ -105,7 +105,7 @@ pub(super) fn recover<N: Node>(
     planted!(in bug, DamagedLogStartsEmpty => let log = bugs::wipe_if_corrupt(ctx, log, snapshot));
     let log = log?;
     found.storage.segments = log.segments;
-    // Start a new segment, because the next crash may undo the truncation of the last one.
+    // Start a new segment, because another crash may undo the truncation of the last segment.
     found.storage.rolls = true;
     planted!(in bug, TornTailNotCut => found.storage.rolls = false);
     found.storage.begun = snapshot.0;
@@ -113,7 +113,7 @@ pub(super) fn recover<N: Node>(
     Ok(found)
 }
 
-/// Reads the bytes with one bit flipped, if that makes them valid.
+/// Flips each bit in turn and returns the first successful result of `read`.
 fn with_one_bit_flipped<T>(bytes: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> Option<T> {
     let mut bytes = bytes.to_vec();
     (0..bytes.len() * 8).find_map(|bit| {

@@ -7,7 +7,7 @@
 //! No byte is overwritten. After a truncation, the log continues in a new segment whose seed
 //! identifies the preceding record. If a crash undoes the truncation, the new segment supersedes
 //! the stale entries. Recovery truncates the log at the first invalid record. If another record or
-//! segment chains to that record, recovery reports corruption instead.
+//! segment uses that record's checksum as its seed, recovery reports corruption instead.
 
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, codec};
@@ -22,9 +22,10 @@ use seedbed_services::protocol::FileRange;
 /// The file name prefix of segments.
 pub(in crate::raft) const LOG: &str = "log-";
 
-/// The header: the preceding term, the seed, and a checksum of both and the first index.
+/// The size of a segment header: the preceding term, the seed and a checksum. The checksum covers
+/// the term, the seed and the first index.
 const START_BYTES: usize = 24;
-/// The largest entry that is searched for a flipped bit. The search takes quadratic time.
+/// Recovery searches entries up to this size for a flipped bit. The search takes quadratic time.
 const SEARCHED_BYTES_MAX: usize = 4096;
 /// The initial value of a checksum chain.
 const SEED: u64 = 0x6c6f_6721_6c6f_6721;
@@ -128,7 +129,8 @@ pub(super) fn recover(
     while next < firsts.len() && log.read(disk, firsts[next], firsts.get(next + 1).copied(), bug)? {
         next += 1;
     }
-    // Segments outside the chain were deleted earlier, or follow lost records.
+    // A segment outside the checksum chain is obsolete. Either a crash undid its deletion, or it
+    // follows lost records.
     let kept = |first: &Index| log.segments.iter().any(|segment| segment.first == *first);
     for gone in firsts.iter().filter(|first| !kept(first)) {
         disk.remove(&format!("{LOG}{gone}"))?;
@@ -136,7 +138,7 @@ pub(super) fn recover(
     if log.continues(snapshot) {
         return Ok(log);
     }
-    // The log predates a snapshot from the leader that replaced it.
+    // A snapshot from the leader has replaced this log.
     wipe(disk, snapshot)
 }
 
@@ -194,7 +196,7 @@ impl RecoveredLog {
     }
 
     /// Returns whether the segment at `first` chains to the log read so far. Removes any entries
-    /// that it supersedes; they remain when a crash undoes a truncation.
+    /// that the segment supersedes. Such entries exist if a crash undid a truncation.
     fn cut_before(
         &mut self,
         disk: &mut DiskHandle<'_>,
@@ -297,8 +299,8 @@ fn has_bit_flip(bytes: &[u8], last: Record) -> bool {
         || payload.len() <= SEARCHED_BYTES_MAX && with_one_bit_flipped(payload, is_good).is_some()
 }
 
-/// The end and checksum in the header of the invalid record after `last`. If later data chains to
-/// that checksum, the record was once complete.
+/// Reads the end offset and checksum of the invalid record after `last` from its header. If later
+/// data uses that checksum as its seed, the record was once complete.
 fn unverified_record(bytes: &[u8], last: Record) -> Option<Record> {
     let (len, checksum) = read_header(bytes.get(last.end as usize..)?)?;
     let end = last.end + (HEADER_BYTES + len) as u64;

@@ -67,7 +67,7 @@ pub(super) struct Chunkserver {
     scanned: ChunkId,
 }
 
-/// A replica of a chunk. Its version is the mark of its file.
+/// A replica of a chunk. The file stores the version as its mark (see `extents.rs`).
 #[derive(Debug, Serialize)]
 pub(super) struct Replica {
     pub(super) extents: Extents,

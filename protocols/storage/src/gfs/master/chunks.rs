@@ -90,7 +90,8 @@ impl Master {
             let has_work = !matches!(state.work, Activity::Nothing | Activity::Leased { .. });
             return self.is_shadow || has_work || known.version == 0;
         }
-        // A crash may have truncated a torn replica, so keep it only if no other is known.
+        // A torn replica may have lost data in a crash. Keep it only if the master knows no other
+        // replica.
         if torn && !state.holders.is_empty() {
             return false;
         }

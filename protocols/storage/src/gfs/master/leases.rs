@@ -193,7 +193,8 @@ impl Master {
         Ok(())
     }
 
-    /// Grants the lease to the first ready replica. If some did not reply, retries without them.
+    /// Grants the lease to the first ready replica. If some replicas did not reply, retries without
+    /// them.
     fn grant(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
         let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
         let version = state.offered;

@@ -38,7 +38,7 @@ pub(super) struct Log {
     changes: Vec<Change>,
     /// The shadows that have responded recently.
     shadows: VecMap<NodeId, Follower>,
-    /// Delayed messages, each with the number of changes that all shadows must have first.
+    /// Delayed messages. Each waits until all shadows have the given number of changes.
     #[serde(skip)]
     held: VecDeque<(u64, NodeId, GfsMessage)>,
 }
@@ -200,7 +200,8 @@ impl Log {
         self.release(ctx);
     }
 
-    /// Sends a shadow its missing changes. If the log no longer has them, sends `names` if given.
+    /// Sends a shadow its missing changes. If the log no longer has them, sends the whole namespace
+    /// `names` instead, unless it is `None`.
     fn send_rest(&mut self, ctx: &mut Ctx<'_>, shadow: NodeId, names: Option<&Namespace>) {
         let Some(follower) = self.shadows.get_mut(&shadow) else { return };
         let has = follower.has;

@@ -61,7 +61,8 @@ impl Master {
         self.placed += 1;
         let chosen = placement::choose(&candidates, racks, 1, self.placed);
         let Some(target) = target.or(chosen.first().copied()) else { return false };
-        // The chunk must not change during the clone. `wants_copy` keeps writers from starving it.
+        // The chunk must not change during the clone. `wants_copy` keeps writers from delaying the
+        // clone forever.
         if !self.try_quiesce(ctx, chunk) {
             if let Some(state) = self.chunk_states.get_mut(&chunk) {
                 state.wants_copy = true;

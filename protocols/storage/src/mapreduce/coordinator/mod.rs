@@ -50,7 +50,7 @@ struct WorkerState {
     heard: Duration,
     /// The assigned attempts, with their start times.
     runs: VecMap<AttemptId, (Task, Duration)>,
-    /// A job, and the number of its map output locations that the worker has received.
+    /// A job number, and how many map output locations the worker has received for that job.
     seen: (u32, u32),
 }
 

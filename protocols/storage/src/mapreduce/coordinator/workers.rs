@@ -64,8 +64,8 @@ impl Coordinator {
         self.assign(ctx, from);
     }
 
-    /// Handles a reported attempt. An unknown one, such as one from before a restart, is adopted if
-    /// its task is idle and cancelled otherwise.
+    /// Handles an attempt that a worker reports. The attempt may be unknown, for example after a
+    /// restart. The coordinator then adopts it if its task is idle, and cancels it otherwise.
     pub(super) fn on_reported_attempt<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
@@ -159,7 +159,7 @@ impl Coordinator {
         }
     }
 
-    /// Reschedules a map task after a failed fetch, if `at` is still its output's location.
+    /// Reschedules a map task after a fetch from `at` failed, unless the output has moved since.
     pub(super) fn on_lost(&mut self, task: Task, at: NodeId) {
         if self.has(Bug::LostMapsForgotten) || self.has(Bug::LateReportWins) {
             return;

@@ -108,7 +108,7 @@ impl Job for LateReduce {
     }
 
     fn reduce(&self, word: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
-        // Only the argument is emitted with the value 0.
+        // The map function marks the job's argument by emitting it with the value 0.
         if values.contains(&"0") {
             out.pause(Duration::from_secs(3));
         }

@@ -50,7 +50,8 @@ impl KnownLocations {
         at
     }
 
-    /// Whether `worker`, which was listed for `map`, is still its current location.
+    /// Whether the output of `map` is still on `worker`. The list must have named `worker` for this
+    /// task before.
     pub(super) fn is_at(&self, map: u32, worker: NodeId) -> bool {
         // Outputs rarely move, so this usually avoids a lookup in the large table.
         !self.has_moved || self.at.get(map as usize) == Some(&Some(worker))

@@ -181,7 +181,7 @@ impl Shuffle {
         lost
     }
 
-    /// Handles a reply. It may belong to an earlier request and leave the current one pending.
+    /// Handles a reply. If it answers an earlier request, the current request stays pending.
     pub(super) fn answered(&mut self, worker: NodeId, answer: &Fetched) {
         self.silent.remove(&worker);
         let Some((_, asked)) = self.asked.get_mut(&worker) else { return };
