@@ -4,6 +4,7 @@ use std::fs;
 use std::panic::catch_unwind;
 use std::path::Path;
 use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use seedbed::prelude::*;
 use seedbed::sim::panic_message;
@@ -38,8 +39,12 @@ impl Protocol for Greeter {
     const NAME: &'static str = "greeter";
 }
 
+fn scenario() -> serde_json::Value {
+    json!({ "nodes": 3, "end": { "heal_at": "1s", "settle": "5s" } })
+}
+
 fn greetings() -> seedbed::Sweep {
-    sweep::<Greeter>(json!({ "nodes": 3, "end": { "heal_at": "1s", "settle": "5s" } })).seeds(10)
+    sweep::<Greeter>(scenario()).seeds(10)
 }
 
 fn message_of(test: fn()) -> String {
@@ -76,6 +81,35 @@ fn a_sweep_that_proves_nothing_fails() {
         let message = message_of(test);
         assert!(message.contains(expected), "{message}");
     }
+}
+
+/// Its timer depends on a static, which survives from one run to the next.
+#[derive(Serialize)]
+struct Cheat;
+
+impl Node for Cheat {
+    type Service = ();
+    type Message = Greeting;
+    type Timer = ();
+    type Params = ();
+
+    fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
+        static SECONDS: AtomicU64 = AtomicU64::new(100);
+        ctx.set_timer((), Duration::from_secs(SECONDS.fetch_add(1, Ordering::Relaxed)));
+        Cheat
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Greeting) {}
+}
+
+impl Protocol for Cheat {
+    const NAME: &'static str = "cheat";
+}
+
+#[test]
+fn a_passing_protocol_must_be_deterministic() {
+    let message = message_of(|| sweep::<Cheat>(scenario()).assert_passes());
+    assert!(message.starts_with("non-deterministic"), "{message}");
 }
 
 #[test]

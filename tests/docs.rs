@@ -236,6 +236,7 @@ fn ci_templates_have_valid_commands() {
 #[test]
 fn the_sweeps_of_the_ci_templates_pass() {
     let mut shell = Shell::new("sweeps");
+    shell.succeed(&format!("seedbed check '{ROOT}/scenarios'"));
     for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
         for command in read(&format!("docs/ci/{file}")).split("seedbed sweep ").skip(1) {
             let (paths, _) = command.split_once(" --").expect("options");

@@ -45,6 +45,9 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
             "these are results: use `report` or `compare`; failure files are in `failures/`"
         }
         Some(FileKind::History) => "this is a history: use `judge`",
+        None if path.extension().is_some_and(|it| it == "html") => {
+            "this is a page: open it in a browser, or use the .json file beside it"
+        }
         None if path.is_dir() && wanted == FileKind::Scenario => {
             "this is a folder: use `sweep` to run the scenarios in it"
         }
@@ -121,4 +124,13 @@ pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
     fs::create_dir_all(folder)
         .and_then(|()| fs::write(path, bytes))
         .map_err(CommandError::disk(path))
+}
+
+/// Writes a file whose name the user did not choose. A link with that name is replaced, so that a
+/// folder from elsewhere cannot redirect the write.
+pub fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
+    if path.is_symlink() {
+        fs::remove_file(path).map_err(CommandError::disk(path))?;
+    }
+    write_file(path, bytes)
 }

@@ -1,5 +1,6 @@
 //! Writes the pages of failures.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
@@ -14,14 +15,14 @@ use seedbed_scenarios::threads::parallel_for;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::files::write_file;
+use crate::files::replace_file;
 use crate::signals::STOP;
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
 /// `run` and `sweep` write no page for a run with more events, because its trace needs gigabytes.
 /// `report` can still write the page.
-pub const EVENTS_MAX: u64 = 500_000;
+const EVENTS_MAX: u64 = 500_000;
 
 /// The latest result of `shrink` for a failure. `shrink` resumes from it, and the failure's page
 /// shows it.
@@ -109,13 +110,15 @@ pub fn write_page(
     failure: &Failure,
 ) -> Result<Story, CommandError> {
     let mut runs = explain_runs(laboratory, program, path, failure)?;
-    write_file(&path.with_extension("html"), page(&runs).as_bytes())?;
+    replace_file(&path.with_extension("html"), page(&runs).as_bytes())?;
     Ok(runs.pop().map(|run| run.explanation.story).unwrap_or_default())
 }
 
 /// Whether `run` and `sweep` write the page of this failure automatically.
 pub fn has_page(report: &FailureReport) -> bool {
-    report.events <= EVENTS_MAX && report.failure.property != RUN_PANICKED
+    report.events <= EVENTS_MAX
+        && report.failure.property != RUN_PANICKED
+        && !STOP.load(Ordering::Relaxed)
 }
 
 /// Writes the pages of new failure files. An error is reported, but does not change the verdict.
@@ -128,8 +131,11 @@ pub fn write_pages(
     let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
     parallel_for(jobs, failures.len(), &|index| {
         let (path, report) = failures[index];
-        let is_wanted = has_page(report) && !STOP.load(Ordering::Relaxed);
-        if is_wanted && let Err(error) = write_page(laboratory, program, path, &report.failure) {
+        let write = AssertUnwindSafe(|| write_page(laboratory, program, path, &report.failure));
+        // The panic hook reports a panic.
+        if has_page(report)
+            && let Ok(Err(error)) = catch_unwind(write)
+        {
             errors.lock().expect("no thread panics here").push(error);
         }
         true

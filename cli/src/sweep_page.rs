@@ -9,7 +9,7 @@ use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
 
-use crate::files::write_file;
+use crate::files::{replace_file, write_file};
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console};
 
@@ -42,7 +42,8 @@ pub fn write(
     let folder = fs::create_dir_all(folder).and_then(|()| folder.canonicalize());
     let folder = folder.map_err(CommandError::disk(file))?;
     let links = |failure: &Path| links_of(&console.program, &folder, failure);
-    write_file(file, page(results, overviews, wanted, &links).as_bytes())
+    let write = if file.ends_with("index.html") { replace_file } else { write_file };
+    write(file, page(results, overviews, wanted, &links).as_bytes())
 }
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {

@@ -20,11 +20,14 @@ use crate::console::{entropy, escape};
 use crate::pages::{has_page, write_page};
 use crate::progress::Reporter;
 use crate::signals::STOP;
-use crate::text::{push_field, replay_command, shell_path};
+use crate::text::{panic_help, push_field, replay_command, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory, panics};
 
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
+
+/// The number of seeds that a test runs twice.
+const REPEATED: usize = 4;
 
 /// The scenario of a test. Paths and JSON values convert into it.
 #[derive(Clone, Debug)]
@@ -82,10 +85,18 @@ impl TestSweep {
         let console = Console::quiet(format!("{} --", cargo("run")));
         let outcome = sweep(&laboratory, &console, &plan).map_err(CommandError::into_text)?;
         let mut text = String::new();
+        // The sweep repeats only failing runs, so it would miss a `HashMap` in a passing protocol.
+        let digest =
+            |seed| laboratory.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
+        if let Some(job) = plan.jobs().take(REPEATED).find(|it| digest(it.seed) != digest(it.seed))
+        {
+            let help = "look for a HashMap, a static, or the real clock";
+            text += &format!("non-deterministic: two runs of seed {} differ; {help}\n", job.seed);
+        }
         for broken in &outcome.broken {
             text += &sweep_text::broken(&plan.units[broken.unit], broken);
         }
-        if self.require_reached {
+        if self.require_reached && outcome.written.is_empty() {
             text.extend(outcome.summary.require_reached().into_iter().map(|it| it.text + "\n"));
         }
         if text.is_empty()
@@ -206,6 +217,7 @@ fn describe(laboratory: &Laboratory, console: &Console, written: &WrittenFailure
     let (seed, next) = (failure.seed, failure.seed.saturating_add(1));
     let mut text = format!("seed {seed} violates {}: {story}\n", failure.property);
     push_field(&mut text, "page", &page);
+    push_field(&mut text, "help", panic_help(failure));
     push_field(&mut text, "replay", &replay_command(console, path));
     push_field(
         &mut text,

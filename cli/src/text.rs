@@ -5,10 +5,13 @@ use std::path::Path;
 
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
+use seedbed_scenarios::run::RUN_PANICKED;
 pub use seedbed_scenarios::text::seconds;
+use seedbed_sim::NODE_PANICKED;
 use serde_json::Value;
 
 use crate::Console;
+use crate::pages::has_page;
 
 /// Describes a failing run: the message, the active faults, its page, the signature, and the
 /// command that replays it.
@@ -23,7 +26,13 @@ pub fn failure_block(
 ) -> String {
     let failure = &report.failure;
     let (seed, time) = (failure.seed, seconds(failure.virtual_time_ns));
-    let mut text = format!(
+    let page = shell_path(&path.with_extension("html"));
+    let mut text = match failure.property.as_str() {
+        RUN_PANICKED => String::new(),
+        _ if has_page(report) => format!("page {page}\n"),
+        _ => format!("for a page: {} report {} --html {page}\n", console.program, shell_path(path)),
+    };
+    text += &format!(
         "{} {scenario} seed {seed}   {}   t={time}  event {}/{}",
         console.red("FAIL"),
         failure.property,
@@ -37,19 +46,19 @@ pub fn failure_block(
     let faults = report.faults_active.join("; ");
     let faults = if faults.is_empty() { "none" } else { &faults };
     let _ = writeln!(text, "     faults active: {faults}");
-    let page = path.with_extension("html");
-    if page.exists() {
-        push_field(&mut text, "page", &shell_path(&page));
-    } else if report.events > crate::pages::EVENTS_MAX {
-        let (program, path, page) = (&console.program, shell_path(path), shell_path(&page));
-        push_field(&mut text, "page", &format!("{program} report {path} --html {page}"));
-    }
+    push_field(&mut text, "help", panic_help(failure));
     let _ = write!(text, "  signature  {}", failure.signature);
     if let Some((seeds, of)) = frequency {
         let _ = write!(text, "  ({seeds} of {of} seeds fail this way; shortest: seed {seed})");
     }
     let _ = writeln!(text, "\n  replay     {}", replay_command(console, path));
     text
+}
+
+/// Says how to find the source line of a panic. Empty for other failures.
+pub fn panic_help(failure: &Failure) -> &'static str {
+    let is_panic = [NODE_PANICKED, RUN_PANICKED].contains(&failure.property.as_str());
+    if is_panic { "replay with RUST_BACKTRACE=1 to see the file and line" } else { "" }
 }
 
 /// The command that replays a failure file.

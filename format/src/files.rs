@@ -94,7 +94,9 @@ impl FileKind {
         }
         let first_line = |_| serde_json::from_str(text.lines().next().unwrap_or_default());
         let value: Value = serde_json::from_str(&text).or_else(first_line).ok()?;
-        Some(value.get(0).unwrap_or(&value).as_object().map_or(FileKind::Other, FileKind::of))
+        let kind = value.get(0).unwrap_or(&value).as_object().map_or(FileKind::Other, FileKind::of);
+        // Only a history can be a list.
+        Some(if value.is_array() && kind != FileKind::History { FileKind::Other } else { kind })
     }
 
     fn of(fields: &Map<String, Value>) -> FileKind {
@@ -106,7 +108,7 @@ impl FileKind {
             FileKind::Failure
         } else if has(&["scenarios", "grid"]) || has(&["signatures", "as_expected"]) {
             FileKind::Results
-        } else if has(&["verdict", "digest"]) {
+        } else if has(&["verdict", "digest"]) || has(&["compilerOptions"]) {
             FileKind::Other
         } else if fields.get("scenario").is_some_and(Value::is_string) {
             FileKind::Study

@@ -116,6 +116,8 @@ pub struct Untyped {
     pub has_only_ends: bool,
     /// Whether versions were stripped from the values.
     pub had_versions: bool,
+    /// The lines of two completions whose versions contradict their order in the file.
+    pub version_conflict: Option<(usize, usize)>,
     /// Whether the polls come from Kafka consumers, which must see every message.
     pub has_consumers: bool,
     /// Notes for the user about assumptions that the reader made.
@@ -186,6 +188,7 @@ impl Untyped {
                 && self.calls.iter().any(|call| asks(call) && call.end.iter().any(answers))
         };
         let Some(path) = ["/1", ""].into_iter().find(is_versioned) else { return self };
+        self.version_conflict = self.find_version_conflict(path);
         for call in &mut self.calls {
             let values = call.end.iter_mut().map(|end| &mut end.value).chain([&mut call.argument]);
             for pair in values.filter_map(|value| value.pointer_mut(path)) {
@@ -193,8 +196,30 @@ impl Untyped {
             }
         }
         self.had_versions = true;
-        self.notes.push("the versions attached to the values are not checked".to_owned());
+        self.notes.push("versions are only checked not to decrease".to_owned());
         self
+    }
+
+    /// Finds an operation that returned a lower version than one that ended before it began.
+    fn find_version_conflict(&self, path: &str) -> Option<(usize, usize)> {
+        let mut highest = std::collections::BTreeMap::new();
+        let mut at_start = vec![(0, 0); self.calls.len()];
+        for &(index, is_end) in &self.order {
+            let call = &self.calls[index];
+            let key = call.key.as_ref().or(call.argument.get(0).filter(|_| !path.is_empty()));
+            let highest = highest.entry(key.map(Json::to_string)).or_insert((0, 0));
+            if !is_end {
+                at_start[index] = *highest;
+            } else if let Some(end) = call.end.as_ref().filter(|end| end.kind == Kind::Ok)
+                && let Some(version) = end.value.pointer(path).and_then(|pair| pair[0].as_u64())
+            {
+                if version < at_start[index].0 {
+                    return Some((at_start[index].1, end.place.line));
+                }
+                *highest = (version, end.place.line).max(*highest);
+            }
+        }
+        None
     }
 
     /// Like [`Untyped::pair`], but always trusts the timestamps, even if all are equal.

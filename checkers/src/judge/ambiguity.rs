@@ -143,3 +143,20 @@ pub(super) fn check_process_order(
     };
     super::judge(source, &Question { level, ..question.clone() })
 }
+
+/// Withholds a pass if a version decreased. The verdict is unknown, because some stores reset
+/// versions.
+pub(super) fn check_versions(
+    source: &Source,
+    question: &Question,
+    judgement: Judgement,
+) -> Judgement {
+    let Content::Calls(calls) = &source.content else { return judgement };
+    let conflict = calls.version_conflict.filter(|_| question.level.name() == "linearizable");
+    let Some((high, low)) = conflict else { return judgement };
+    let reason = format!(
+        "the values are linearizable, but line {low} has a lower version than line {high}; \
+         that result is stale unless the store resets versions"
+    );
+    Judgement { verdict: Verdict::unknown(reason), ..judgement }
+}

@@ -132,7 +132,11 @@ pub fn judge(source: &Source, question: &Question) -> Result<Judgement, HistoryE
             let Counts { ok, fail, info } = judgement.counts;
             Ok(Judgement { counts: Counts { ok: 0, fail: ok + fail, info }, ..judgement })
         }
-        Verdict::Pass => ambiguity::check_process_order(source, question, judgement),
+        Verdict::Pass => ambiguity::check_process_order(
+            source,
+            question,
+            ambiguity::check_versions(source, question, judgement),
+        ),
         Verdict::Unknown(_) => Ok(judgement),
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use seedbed_scenarios::causality::{Causality, CausalityOptions, MOMENTS_MAX, causality};
 use seedbed_scenarios::explain::{Explanation, explain};
-use seedbed_scenarios::format::Nodes;
+use seedbed_scenarios::format::{FileKind, Nodes};
 
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
 use seedbed_scenarios::sweep::{Runner, Unit};
@@ -36,6 +36,12 @@ impl RunSource {
             let failure = read_failure(path, "add --seed")?;
             return Ok((laboratory.unit_of_failure(path, &failure)?, failure.seed));
         };
+        if FileKind::of_file(path) == Some(FileKind::Failure) {
+            return Err(CommandError::new(
+                Exit::CommandLine,
+                "a failure file has its own seed: omit --seed",
+            ));
+        }
         let unit = laboratory.load_units(path, &[])?.into_iter().next();
         Ok((unit.ok_or_else(|| CommandError::new(Exit::NothingRan, path.display()))?, seed))
     }
@@ -89,12 +95,12 @@ impl ExplainArgs {
 fn to_json(explanation: &Explanation, decided: Option<&Causality>) -> Value {
     let Explanation { output: RunOutput { record, .. }, graph, story, .. } = explanation;
     let steps = story.steps.iter().map(|step| {
-let event = &graph.events[step.event];
-json!({
+        let event = &graph.events[step.event];
+        json!({
             "event": event.number, "time_ns": event.time_ns, "host": graph.actor(step.event),
             "text": step.text, "details": step.details, "decisive": step.is_decisive,
-})
-});
+        })
+    });
     let mut object = json!({
         "property": record.property,
         "message": record.message,
@@ -113,7 +119,8 @@ fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> Stri
     let Explanation { output: RunOutput { record, .. }, graph, story, .. } = explanation;
     let property = console.red(record.property.as_deref().unwrap_or_default());
     let message = record.message.as_deref().unwrap_or_default();
-    let mut text = format!("{property} at {}: {message}\n", seconds(story.time_ns));
+    let mut text = format!("{property} violated at {}: {}\n", seconds(story.time_ns), story.title);
+    text.extend(message.lines().skip(1).map(|line| format!("{line}\n")));
     text += &indented(&story.how, 0);
     if !story.waits.is_empty() {
         text += "\nWaiting\n";

@@ -37,6 +37,9 @@ enum ExportFormat {
     Jsonl,
 }
 
+/// A trace of more events would need several gigabytes.
+const EVENTS_MAX: u64 = 1_000_000;
+
 impl ExportArgs {
     pub fn execute(
         &self,
@@ -44,6 +47,18 @@ impl ExportArgs {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         let (unit, seed) = self.run.load(laboratory)?;
+        let events = laboratory.run(&unit, seed, &RunOptions::default()).record.events;
+        // Each event of ShiViz has a clock with an entry for each host.
+        let is_shiviz = matches!(self.to, ExportFormat::Shiviz);
+        let events_max =
+            EVENTS_MAX / if is_shiviz { unit.scenario.nodes.count().div_ceil(50) } else { 1 };
+        if events > events_max {
+            let message = format!(
+                "the run has {events} events, and this export takes at most {events_max}: shrink \
+                 the failure, or use `run --until TIME --trace FILE`"
+            );
+            return Err(CommandError::new(Exit::CommandLine, message));
+        }
         let trace = |states| {
             let options = RunOptions { trace: TraceLevel::Full, states, ..RunOptions::default() };
             let output = laboratory.run(&unit, seed, &options);

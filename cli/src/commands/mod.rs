@@ -103,7 +103,7 @@ impl Command {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         match self {
-            Command::New(arguments) => arguments.execute(console),
+            Command::New(arguments) => arguments.execute(laboratory, console),
             Command::List(arguments) => arguments.execute(laboratory, console),
             Command::Check(arguments) => arguments.execute(laboratory, console),
             Command::Run(arguments) => arguments.execute(laboratory, console),

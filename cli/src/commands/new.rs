@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::files::write_file;
 use crate::text::shell_path;
-use crate::{CommandError, Console, Exit};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The name that the example uses for its package and its protocol.
 const STARTER: &str = "starter";
@@ -58,9 +58,18 @@ pub struct NewArgs {
 }
 
 impl NewArgs {
-    pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
         let invalid = |message| CommandError::new(Exit::CommandLine, message);
         let name = self.name().map_err(invalid)?;
+        if !self.with.is_empty() && laboratory.bench.catalog.protocols.contains_key(&name) {
+            return Err(invalid(format!(
+                "seedbed already has a protocol `{name}`: use `my-{name}`"
+            )));
+        }
         let features = ["mimalloc"].into_iter().chain(self.with.iter().map(String::as_str));
         let mut manifest = MANIFEST
             .replace(STARTER, &name)

@@ -49,6 +49,16 @@ impl ReportArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
+        for (file, ending) in [(&self.html, "html"), (&self.svg, "svg")] {
+            // This also protects the input files.
+            if let Some(file) = file
+                && file.extension().is_some_and(|it| it != ending && it != "htm")
+            {
+                let message =
+                    format!("--{ending} {}: the name must end in .{ending}", file.display());
+                return Err(CommandError::new(Exit::CommandLine, message));
+            }
+        }
         let is_failure = |path: &PathBuf| FileKind::of_file(path) == Some(FileKind::Failure);
         if self.svg.is_none() && !self.paths.iter().any(is_failure) {
             return self.report_results(console);

@@ -143,7 +143,7 @@ impl RunArgs {
         console.print_result(|| json!(record), || headline + &details(&output));
         for (host, state) in &output.shown {
             let text = match state.is_null() {
-                true => format!("{host} is down\n"),
+                true => format!("{host} is down, or has not booted yet\n"),
                 false => format!("{host}: {state:#}\n"),
             };
             console.print_aside(&text);

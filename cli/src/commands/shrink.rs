@@ -110,7 +110,8 @@ impl ShrinkArgs {
 /// Writes a file atomically.
 fn write(path: &Path, text: &str) -> Result<(), CommandError> {
     let part = path.with_extension("part");
-    fs::write(&part, text).and_then(|()| fs::rename(&part, path)).map_err(CommandError::disk(path))
+    crate::files::replace_file(&part, text.as_bytes())?;
+    fs::rename(&part, path).map_err(CommandError::disk(path))
 }
 
 fn describe(shrunk: &ShrinkOutcome, output: &Path, console: &Console) -> String {

@@ -174,7 +174,7 @@ impl SweepArgs {
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
             exit = exit.or(determinism::check(laboratory, &plan, &mut outcome, options.jobs)?);
         }
-        write_failure_pages(laboratory, console, &plan, &outcome, options.jobs);
+
         console.print(&match console.format {
             Format::Json => outcome.summary.to_text(),
             Format::Human => sweep_text::describe(console, &plan, &outcome),
@@ -190,6 +190,8 @@ impl SweepArgs {
         let unreached = self.unreached(console, shard, &outcome);
         exit = exit.or(sweep_text::report_unreached(console, &unreached));
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
+        // Pages come last, so that a job that is killed now still has its verdict.
+        write_all_pages(laboratory, console, &plan, &outcome, &options);
         if !invalid.is_empty() {
             exit = exit.or(CommandError::Scenarios(invalid).report(console));
         }
@@ -255,7 +257,7 @@ impl SweepArgs {
         Vec::new()
     }
 
-    /// Writes new regressions, the JUnit file, the GitHub summary and the page. Errors here are
+    /// Writes new regressions, the JUnit file and the GitHub summary. Errors here are
     /// reported but do not discard the sweep's result.
     fn copy_results(
         &self,
@@ -277,10 +279,7 @@ impl SweepArgs {
         if let Err(error) = ci::report_to_github(console, plan, outcome) {
             console.print_stderr(&format!("GITHUB_STEP_SUMMARY: {error}\n"));
         }
-        if let Some(out) = &self.out {
-            let SweepOutcome { tallies, judgements, .. } = outcome;
-            write_index(console, out, Overview { tallies, judgements });
-        }
+
         exit
     }
 
@@ -355,18 +354,25 @@ impl SweepArgs {
     }
 }
 
-/// Writes a page for each group of failures.
-fn write_failure_pages(
+/// Writes a page for each group of failures, and the page of the sweep.
+fn write_all_pages(
     laboratory: &Laboratory,
     console: &Console,
     plan: &SweepPlan,
     outcome: &SweepOutcome,
-    jobs: usize,
+    options: &SweepOptions<'_>,
 ) {
     let groups = outcome.summary.signatures.iter();
     let shown = groups.filter_map(|it| sweep_text::representative(plan, outcome, &it.signature));
+    // Planted bugs must not make a sweep overrun its time limit.
+    let shown =
+        shown.filter(|it| outcome.ended != SweepEnd::TimeUp || sweep_text::is_unexpected(plan, it));
     let shown: Vec<_> = shown.map(|written| (written.path.as_path(), &written.report)).collect();
-    write_pages(laboratory, console, &shown, jobs);
+    write_pages(laboratory, console, &shown, options.jobs);
+    if let Some(out) = &options.out {
+        let SweepOutcome { tallies, judgements, .. } = outcome;
+        write_index(console, out, Overview { tallies, judgements });
+    }
 }
 
 /// The seeds that failed in a results file.

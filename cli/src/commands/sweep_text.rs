@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use seedbed_reports::align_columns;
+use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Chance;
 use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
@@ -32,7 +33,7 @@ pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
     exits.fold(none, Exit::or)
 }
 
-fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
+pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
     !plan.units[written.job.unit].standard.tolerates(&written.report.failure.property)
 }
 
@@ -180,10 +181,17 @@ fn judgement_lines(
             Some(true) => console.green("as expected"),
             Some(false) if is_violated => console.red("NOT as expected"),
             Some(false) => console.yellow("not proven"),
-            None => "not judged here".to_owned(),
+            None => "not judged: too few seeds ran".to_owned(),
         };
         let shown = judgement.shown.filter(|_| judgement.as_expected == Some(true));
-        let shown = shown.map(|(runs, first)| format!(": violated in {runs} (first seed {first})"));
+        let counted = match &judgement.slot.standard.expect {
+            Expect::Violation(it) if it.within_seeds < judgement.runs => {
+                format!(" of the first {}", it.within_seeds)
+            }
+            _ => String::new(),
+        };
+        let shown = shown
+            .map(|(runs, first)| format!(": violated in {runs}{counted} (first seed {first})"));
         let _ = writeln!(text, "{line}  {verdict}{}", shown.unwrap_or_default());
         let findings = judgement.findings.iter().map(|it| it.text.clone());
         findings.chain(example_of(index)).for_each(|below| text += &indented(&below, indent));

@@ -89,12 +89,20 @@ pub fn encoded<T: Serialize>(record: &T) -> Vec<u8> {
 
 /// Reads all records of a file and truncates it after the last valid one. A missing file has no
 /// records.
+///
+/// # Panics
+/// If the first record is intact but has another type. Truncating would lose the whole file.
 pub fn open<T: DeserializeOwned>(disk: &mut DiskHandle<'_>, path: &str) -> DiskResult<Vec<T>> {
     if !disk.exists(path) {
         return Ok(Vec::new());
     }
     let bytes = disk.read(path)?.into_owned();
     let (records, used) = read(&bytes);
+    assert!(
+        used > 0 || first(&bytes, SEED).is_none(),
+        "the records in `{path}` are intact, but not of the type `{}`",
+        std::any::type_name::<T>()
+    );
     if used < bytes.len() {
         disk.truncate(path, used as u64)?;
     }

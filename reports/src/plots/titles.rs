@@ -12,6 +12,7 @@ pub(super) fn label(quantity: &Quantity) -> String {
         Quantity::AfterHeal(name) => format!("time from heal to {name}"),
         Quantity::Measure(name) => match name.as_str() {
             "messages_per_operation" => "messages per operation".to_owned(),
+            "probes_in_vain" => "failed probes".to_owned(),
             "bytes_sent" => "bytes sent in a run".to_owned(),
             "messages_sent" => "messages sent in a run".to_owned(),
             "operations_ok" => "successful operations in a run".to_owned(),

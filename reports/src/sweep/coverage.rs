@@ -46,7 +46,9 @@ fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
             entry.runs += tally.reached(name);
             entry.of += tally.runs;
             entry.is_checked |= standard.checked.iter().flatten().any(|other| other == name);
-            if let Some(share) = standard.sometimes.get(name).map(|chance| chance.ratio()) {
+            if let Some(share) = standard.sometimes.get(name).map(|chance| chance.ratio())
+                && !standard.planted
+            {
                 let (least, most) = entry.required.unwrap_or((share, share));
                 entry.required = Some((least.min(share), most.max(share)));
             }

@@ -65,7 +65,7 @@ fn bug_files(library: &Path) -> Vec<PathBuf> {
 
 /// The failure of the first seed that violates the expected property.
 fn failure(runner: &RegistryRunner, file: &Path) -> Option<Failure> {
-    let loaded = load(file, &[], &runner.catalog).ok()?;
+    let loaded = load(file, &[], &runner.catalog).expect("a valid scenario");
     let Expect::Violation(expected) = &loaded.scenario.expect else {
         return None;
     };

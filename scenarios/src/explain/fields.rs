@@ -95,7 +95,11 @@ impl FieldRanking {
             let is_about_value = is_mentioned
                 && !topic.is_in(&change.path)
                 && !change.path.ends_with(char::is_numeric);
-            if (is_noise(change, topic) && !is_about_value)
+            // An empty field that gains content is replaced by its parts.
+            let is_filled = change.after.is_none()
+                && values(change).all(|it| ["none", "[]", "{}"].contains(&it.as_str()));
+            if is_filled
+                || (is_noise(change, topic) && !is_about_value)
                 || (is_incidental && !is_overwritten && !is_mentioned)
             {
                 continue;

@@ -36,7 +36,7 @@ const STATES_MAX: u64 = 10_000;
 /// The maximum number of faults to test by repeating the run without them.
 const REMOVALS_MAX: u64 = 16;
 /// The total event budget for the runs that each omit one fault.
-const REMOVAL_EVENTS_MAX: u64 = 2_000_000;
+const REMOVAL_EVENTS_MAX: u64 = 1_000_000;
 
 /// A failing run and its causes.
 #[derive(Clone, Debug)]
@@ -158,7 +158,9 @@ fn remove_faults(
     graph: &EventGraph,
     time_ns: u64,
 ) -> Vec<FaultRemoval> {
-    let count = (REMOVAL_EVENTS_MAX / output.record.events.max(1)).clamp(1, REMOVALS_MAX);
+    // The failing run stopped early. Without its fault it could go on for much longer.
+    let events_max = 3 * output.record.events + 20_000;
+    let count = (REMOVAL_EVENTS_MAX / events_max).clamp(1, REMOVALS_MAX);
     let mut sources = Vec::new();
     for fault in graph.faults.iter().rev().filter(|fault| fault.from_ns <= time_ns) {
         let has_room = sources.len() < count as usize;
@@ -166,7 +168,9 @@ fn remove_faults(
     }
     let removals = sources.into_iter().rev().filter_map(|source| {
         let (fault, scenario) = without_fault(&unit.json, source, output)?;
-        let unit = loader.prepare(&scenario, &unit.protocol)?;
+        let mut unit = loader.prepare(&scenario, &unit.protocol)?;
+        let limits = &mut std::sync::Arc::make_mut(&mut unit.scenario).limits;
+        limits.events = limits.events.min(events_max);
         let record = loader.run(&unit, output.record.seed, &RunOptions::default()).record;
         let violated = record.property.filter(|_| record.verdict == Verdict::Fail);
         Some(FaultRemoval { fault, source, violated })

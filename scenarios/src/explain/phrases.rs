@@ -1,9 +1,9 @@
 //! Describes events, messages and faults in words.
 
-use super::graph::{Event, EventGraph, FaultSpan, Message, Operation, Trigger};
-use super::topic::{Topic, is_alike, words};
+use super::graph::{Event, EventGraph, Fate, FaultSpan, Message, Operation, Trigger};
+use super::topic::{Topic, is_alike};
 use crate::run::Rank;
-use crate::text::{abridge, count_of, seconds};
+use crate::text::{abridge, seconds};
 
 /// The maximum number of characters of a message or value in a sentence.
 const CONTENT_MAX: usize = 72;
@@ -186,10 +186,7 @@ impl EventGraph {
         match event.trigger {
             Trigger::Boot => "boots".to_owned(),
             Trigger::Restart => "restarts".to_owned(),
-            // The text counts the lost writes.
-            Trigger::Crash if words(&text).all(|it| !matches!(it.parse(), Ok(1_u64..))) => {
-                "crashes".to_owned()
-            }
+            Trigger::Crash if text.is_empty() => "crashes".to_owned(),
             Trigger::Crash => format!("crashes ({text})"),
             Trigger::Stop => "stops".to_owned(),
             Trigger::Pause => "is paused".to_owned(),
@@ -231,19 +228,28 @@ impl EventGraph {
             if same(&faults[index..]) == 1 {
                 let before = match same(&faults[..index]) {
                     0 => String::new(),
-                    count => format!(" (repetition {})", count + 1),
+                    count => format!(" (the last of {})", count + 1),
                 };
                 lines.push(format!("{} at {}{before}", fault.text, seconds(fault.from_ns)));
             }
         }
+        // The latest fault is the most likely cause.
+        lines.reverse();
         let count = |is_needed| faults.iter().filter(|it| it.is_needed == is_needed).count() as u64;
         if faults.is_empty() {
-            lines.push("none: no fault was injected before the violation".to_owned());
+            let is_lossy = self.messages.iter().any(|message| message.fate == Fate::Lost);
+            let loss = if is_lossy { ", but the network loses messages" } else { "" };
+            lines.push(format!("none was injected before the violation{loss}"));
         } else if lines.is_empty() && count(Some(false)) > 0 {
             lines.push("no single fault: the run still fails when any one is removed".to_owned());
         }
-        if count(None) > 0 {
-            lines.push(format!("not tested: {}", count_of(count(None), "fault")));
+        if let Some(last) = faults.iter().rfind(|fault| fault.is_needed.is_none()) {
+            let more = if count(None) > 1 {
+                format!(", and {} more", count(None) - 1)
+            } else {
+                String::new()
+            };
+            lines.push(format!("not tested: {} at {}{more}", last.text, seconds(last.from_ns)));
         }
         lines
     }

@@ -254,10 +254,10 @@ impl GraphBuilder {
     fn add_fault(&mut self, line: &TraceLine) {
         let (Some(span), Some(kind)) = (&line.span, &line.kind) else { return };
         let lanes = line.hosts.iter().map(|host| self.lane(host)).collect();
-        let is_final_heal = kind == "heal" && !line.text.starts_with(kind);
+
         self.graph.faults.push(FaultSpan {
             kind: kind.clone(),
-            text: if is_final_heal { format!("heal {}", line.text) } else { line.text.clone() },
+            text: line.text.clone(),
             lanes,
             from_ns: line.time_ns,
             until_ns: span.until_ns.unwrap_or(self.graph.end_ns),

@@ -284,4 +284,32 @@ impl Selection<'_> {
             self.findings.push(format!("At {time}, {text}."));
         }
     }
+
+    /// Adds the last state change of a host that the violation names, if no step shows that host.
+    pub(super) fn other_side(&mut self, lane: usize) {
+        let events = &self.graph.events;
+        let mut changes =
+            self.graph.history(lane, self.last).filter(|it| !events[*it].changes.is_empty());
+        if self.proposals.iter().all(|it| events[it.1].lane != lane)
+            && let Some(event) = changes.next()
+        {
+            self.propose(Weight::Helpful, event);
+        }
+    }
+
+    /// Adds the last restarts after needed crashes. A wrong history may show their damage much
+    /// later, and on another host.
+    pub(super) fn needed_restarts(&mut self) {
+        let graph = self.graph;
+        let crashes =
+            graph.faults.iter().rev().filter(|it| it.is_needed == Some(true) && it.kind == "crash");
+        for (fault, lane) in crashes.filter_map(|it| Some((it, *it.lanes.first()?))).take(2) {
+            let since = graph
+                .history(lane, self.last)
+                .take_while(|it| graph.events[*it].time_ns >= fault.from_ns);
+            let restart = since.filter(|it| graph.events[*it].trigger == Trigger::Restart).last();
+            let crash = restart.and_then(|it| graph.events[it].previous);
+            restart.into_iter().chain(crash).for_each(|it| self.propose(Weight::Helpful, it));
+        }
+    }
 }

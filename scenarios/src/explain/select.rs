@@ -183,6 +183,7 @@ impl Selection<'_> {
         for operation in self.story.operations.clone() {
             self.attempts(operation);
         }
+        lanes.iter().skip(1).take(2).for_each(|lane| self.other_side(*lane));
         self.rare_delays();
         let sender = self.graph.received(handler).map(|it| it.from);
         for lane in lanes.iter().copied().chain(sender) {
@@ -196,7 +197,7 @@ impl Selection<'_> {
         let graph = self.graph;
         if self.findings.is_empty() {
             let sentence = graph.sentence_about(handler, &self.topic);
-            self.findings.push(format!("It happens when {sentence}."));
+            self.findings.push(format!("The check fails when {sentence}."));
         }
         let is_topical = |note: &&String| self.topic.is_in(note);
         let sender = graph.received(handler).map(|message| message.producer);
@@ -257,7 +258,9 @@ impl Selection<'_> {
                 .and_then(|it| graph.received(it).map(|it| it.producer).or(graph.events[it].cause));
             if let Some(answer) = answer {
                 self.propose(weight, answer);
-                self.stale_server(answer, graph.actor(operation.invoked));
+                if self.findings.is_empty() {
+                    self.stale_server(answer, graph.actor(operation.invoked));
+                }
                 answers.push((answer, operation));
             }
             if age < 2 && ended.is_some() && self.topic.is_in(&operation.request) {
@@ -275,6 +278,7 @@ impl Selection<'_> {
             return;
         }
         self.mentions(&lanes);
+        self.needed_restarts();
         let served = answers.iter().take(2).rev().map(|(answer, operation)| {
             let (host, client) = (graph.actor(*answer), graph.actor(operation.invoked));
             let (request, time) = (abridge(&operation.request, 40), seconds(self.time(*answer)));
@@ -344,7 +348,7 @@ impl Selection<'_> {
             let names: Vec<String> =
                 wait.to.iter().map(|it| graph.lanes[*it].name.clone()).collect();
             let (from, to) = (&graph.lanes[wait.from].name, join(&names));
-            self.findings.push(format!("{from} keeps sending to {to} without progress."));
+            self.findings.push(format!("At the end, {from} still sends requests to {to}."));
         } else if let Some(message) = graph.messages.last() {
             self.propose(Weight::Essential, message.handled.unwrap_or(message.producer));
             let since = seconds(self.time(message.sent));
@@ -388,6 +392,7 @@ impl Selection<'_> {
         // A lost message is outside the causal past, but its loss may be the cause.
         let rank = |index: &&usize| match &graph.messages[**index] {
             message if message.handled.is_some_and(|it| chosen.contains(&it)) => 3,
+            message if message.operation.is_some_and(|it| self.story.operations.contains(&it)) => 0,
             message if message.fate.is_loss() => 0,
             message if self.topic.is_in(&message.text) => 1,
             _ => 2,

@@ -154,7 +154,10 @@ impl FinishedRun<'_> {
             is_invariant: run.kernel().violations().contains(&first),
             event: first.event,
             time_ns: first.time.nanos(),
-            host: recorder.as_ref().and_then(|it| it.borrow().host_of(first.event)),
+            host: recorder
+                .as_ref()
+                .and_then(|it| it.borrow().host_of(first.event))
+                .filter(|_| run.kernel().violations().contains(&first)),
             subject: first.subject,
         });
         let mut recording = recorder.map(|it| it.borrow_mut().finish());

@@ -310,6 +310,7 @@ fn describe<'a>(
         TraceEvent::Boot { incarnation } => {
             ("boot", None, None, Some(format!("incarnation {incarnation}")))
         }
+        TraceEvent::Crash { operations_lost: 0, .. } => ("crash", None, None, None),
         TraceEvent::Crash { operations_lost, bytes_lost } => {
             let lost = format!(
                 "{}, {} lost",

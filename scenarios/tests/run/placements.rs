@@ -62,7 +62,7 @@ fn a_sequence_runs_its_steps_in_order() {
         (300, "crash n2"),
         (450, "restart n2"),
         (450, "heal all"),
-        (2000, "everything"),
+        (2000, "heal everything"),
     ];
     let found: Vec<(u64, &str)> = lines.iter().map(|(ms, text)| (*ms, text.as_str())).collect();
     assert_eq!(found, expected);

@@ -21,7 +21,9 @@ pub fn message(input: TokenStream) -> TokenStream {
     message::derive(input, parse_quote!(::seedbed_sim))
 }
 
-/// The same macro for packages that depend on `seedbed` and not on `seedbed-sim`.
+/// Implements the trait `Message`, with one kind for each variant: `VoteReply` is `vote-reply`.
+///
+/// This variant is for packages that depend on `seedbed` and not on `seedbed-sim`.
 #[proc_macro_derive(MessageOfSeedbed, attributes(message))]
 pub fn message_of_seedbed(input: TokenStream) -> TokenStream {
     message::derive(input, parse_quote!(::seedbed::sim))

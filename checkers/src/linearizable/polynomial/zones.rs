@@ -64,7 +64,7 @@ struct ForwardZone {
 pub(super) fn decide(intervals: &[CallInterval], mut clusters: Vec<Cluster>) -> Decision {
     for cluster in &mut clusters {
         if let Some((before, call)) = cluster.contradiction(intervals) {
-            let why = "the results contradict the real-time order of two operations";
+            let why = "the results contradict the real-time order";
             return Decision::violated([call, before], why.to_owned());
         }
     }

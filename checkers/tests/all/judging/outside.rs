@@ -140,3 +140,9 @@ fn a_stale_read_is_shown_with_few_operations() {
     };
     assert_eq!(explanation.operations.len(), 3, "{explanation:?}");
 }
+
+#[test]
+fn a_current_value_with_an_old_version_does_not_pass() {
+    let verdict = judged_as("stale-version.edn", "register").verdict.to_string();
+    assert!(verdict.contains("line 8 has a lower version than line 6"), "{verdict}");
+}

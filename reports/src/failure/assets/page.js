@@ -261,7 +261,11 @@ if (location.protocol === "file:") {
   const [, folder, name] = decodeURIComponent(location.pathname).match(/^(.*\/)(.*?)(\.html)?$/);
   const quoted = /^[\w./-]*$/.test(folder) ? folder : `'${folder.replaceAll("'", "'\\''")}'`;
   for (const code of document.querySelectorAll(".command code")) {
-    code.textContent = code.textContent.replace(` failures/${name}.`, () => ` ${quoted}${name}.`);
+    const [head, ...tail] = code.textContent.split(` failures/${name}.`);
+    // Inside another quoted word, the folder's quotes would end the quoting.
+    if (tail.length === 1 && !head.includes("'")) {
+      code.textContent = `${head} ${quoted}${name}.${tail[0]}`;
+    }
   }
 }
 

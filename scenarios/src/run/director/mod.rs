@@ -355,12 +355,12 @@ impl Director {
         self.keep_outside(core.as_deref(), world.now());
         match core {
             None => {
-                world.trace_fault("heal", &[], "everything");
+                world.trace_fault("heal", &[], "heal everything");
                 world.heal();
                 world.finish_clients(&self.topology.members);
             }
             Some(core) => {
-                world.trace_fault("heal", &core, &format!("core {}", list(&core)));
+                world.trace_fault("heal", &core, &format!("heal core {}", list(&core)));
                 world.heal_core(&core);
                 world.finish_clients(&core);
             }
