@@ -135,7 +135,12 @@ fn try_one(folder: &Path, library: &[PathBuf], rng: &mut Rng) -> Result<i32, Str
         12..15 => (
             read(&json_files(&folder.join("../out/failures"))[0]),
             "x.json",
-            &["replay x.json", "explain x.json", "shrink x.json --for 20ms"],
+            &[
+                "replay x.json",
+                "explain x.json",
+                "report x.json --html x.html --svg x.svg",
+                "shrink x.json --for 20ms",
+            ],
         ),
         15 => (
             read(&folder.join("../out/summary.json")),

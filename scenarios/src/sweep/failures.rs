@@ -71,6 +71,12 @@ impl ShortestFailures {
         self.by_signature.into_values().flat_map(BTreeMap::into_values)
     }
 
+    /// The positions in [`Self::best`] at which a signature starts.
+    pub(super) fn firsts(&self) -> Vec<usize> {
+        let groups = self.by_signature.values();
+        groups.scan(0, |next, group| Some(std::mem::replace(next, *next + group.len()))).collect()
+    }
+
     pub(super) fn signatures(&self) -> usize {
         self.by_signature.len()
     }

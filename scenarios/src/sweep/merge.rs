@@ -114,6 +114,7 @@ fn copy_failures(
     failures: ShortestFailures,
 ) -> Result<CopiedFailures, StoreError> {
     let own = out.join("failures");
+    let with_page = failures.firsts();
     let wanted: Vec<(&UnitInfo, u64)> =
         failures.best().map(|(job, _)| (&slots[job.unit], job.seed)).collect();
     let mut found: Vec<Option<PathBuf>> = vec![None; wanted.len()];
@@ -137,7 +138,9 @@ fn copy_failures(
                     if folder != own {
                         fs::create_dir_all(&own)?;
                         fs::copy(&path, &copy)?;
-                        copy_page(&path, &copy);
+                        if with_page.contains(&place) {
+                            copy_page(&path, &copy);
+                        }
                     }
                     found[place] = Some(copy);
                 }

@@ -39,7 +39,7 @@ fn core_only_heals_the_core_and_the_clients() {
     // n3 stays down, although its crash was due to end at 2.5 s.
     assert_eq!(ticks(&output, "n3", "n1", 600..6000), 0);
     assert!(output.record.operations.ok > 10);
-    assert!(fault_lines(&output).contains(&(2000, "core n1 n2".to_owned())));
+    assert!(fault_lines(&output).contains(&(2000, "heal core n1 n2".to_owned())));
     assert!(output.drawn.contains(&"core n1 n2".to_owned()));
     let outside: Vec<&str> =
         output.faults_active.iter().map(|text| text.split(' ').next().unwrap_or("")).collect();
