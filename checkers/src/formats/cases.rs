@@ -41,7 +41,7 @@ pub struct Case {
 struct RawCase<'a> {
     name: Option<String>,
     workload: Option<String>,
-    /// Kept as text until its line is known.
+    /// Raw JSON. Each transaction is parsed later, so that an error can name its line.
     #[serde(default, borrow)]
     txns: Vec<&'a RawValue>,
     #[serde(default, borrow)]

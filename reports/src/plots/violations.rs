@@ -11,7 +11,8 @@ use super::unit::value_text;
 /// More rows than this do not fit on a page.
 const ROWS_MAX: usize = 40;
 
-/// One figure for all wanted scenarios, with a row per group and violated property. A row shows the
+/// Plots the scenarios in `wanted` in one figure. Each group of runs gets one row for each property
+/// that it violated. A row shows the
 /// seeds until the first violation and the mean seeds per violation.
 pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option<Figure> {
     let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);

@@ -171,7 +171,8 @@ pub struct Message {
     pub is_copy: bool,
     /// Whether the network changed its content or its receiver.
     pub is_damaged: bool,
-    /// The request that this message answers. Set if `producer` handled a message from `to`.
+    /// The request that this message answers. Set if the sender produced this message while it
+    /// handled one from the receiver.
     pub reply_to: Option<usize>,
     /// Whether it is a reply whose receiver has restarted or changed its term since the request.
     pub is_late: bool,
