@@ -1,4 +1,5 @@
-//! Sweeps in tests, and `seedbed new`. `tests/docs.rs` builds a new package.
+//! Tests `seedbed new` and the API for running sweeps in tests. `tests/docs.rs` checks that a new
+//! package builds.
 
 use std::fs;
 use std::panic::catch_unwind;
@@ -83,7 +84,7 @@ fn a_sweep_that_proves_nothing_fails() {
     }
 }
 
-/// Its timer depends on a static, which survives from one run to the next.
+/// A non-deterministic protocol. Its timer depends on a static variable that outlives a run.
 #[derive(Serialize)]
 struct Cheat;
 

@@ -18,7 +18,8 @@ fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).expect(path)
 }
 
-/// A shell in a temporary folder that has the scenario library, with `seedbed` on its path.
+/// A shell with `seedbed` on its path. It runs in a temporary folder that contains the scenario
+/// library.
 struct Shell {
     folder: PathBuf,
     /// The working directory, below `folder`.
@@ -57,8 +58,8 @@ impl Shell {
         assert_eq!(self.code, 0, "{command}\n{output}");
     }
 
-    /// Runs a `console` block, and returns it with the actual outputs where they differ.
-    /// `adapt` may change a command, or return an empty text to skip it.
+    /// Runs a `console` block. Returns the block with each mismatched output replaced by the actual
+    /// one. `adapt` may change a command, or return an empty text to skip it.
     fn session(&mut self, block: &str, adapt: fn(&str) -> String) -> String {
         let mut actual = String::new();
         for entry in format!("\n{}", block.trim_end()).split("\n$ ").skip(1) {
@@ -214,7 +215,7 @@ fn studies() {
     });
 }
 
-/// The templates contain variables of CI services, so their options are only parsed.
+/// The commands contain CI variables and cannot run here, so this test only parses their options.
 #[test]
 fn ci_templates_have_valid_commands() {
     let mut shell = Shell::new("templates");

@@ -1,7 +1,7 @@
 //! Fuzzes the program with mutated scenarios, studies, failure files and results.
 //!
-//! It must not panic, abort, hang, print a control character or lose a result.
-//! `MUTATIONS=5000..6000` chooses the inputs. The folder of an input that fails is kept.
+//! The program must not panic, abort, hang, print a control character or lose a result.
+//! `MUTATIONS=5000..6000` chooses the inputs. If an input fails, the test keeps its folder.
 #![cfg(unix)]
 
 use std::collections::BTreeMap;
@@ -97,7 +97,7 @@ fn damage(text: &str, rng: &mut Rng) -> Vec<u8> {
     lines.concat()
 }
 
-/// A JSON file on one line, with its bases merged.
+/// Reads a JSON file, merges its base files, and returns the result as one line.
 fn read(path: &Path) -> String {
     let document = Document::read(&DiskFiles::default(), path, &[]);
     let plain = |_| serde_json::from_slice(&fs::read(path).unwrap()).unwrap();

@@ -46,7 +46,8 @@ fn main() {
     synthetic(&word);
 }
 
-/// Times for one file: with all rules, without the polynomial algorithms, and including parsing.
+/// Three timings of one file. They measure the check with all rules, the check without the
+/// polynomial algorithms, and the check plus parsing.
 struct Times {
     ms: f64,
     ms_search: f64,

@@ -92,7 +92,7 @@ fn sequence<O, R>(operations: usize, mut draw: impl FnMut(usize) -> (O, R)) -> H
     history
 }
 
-/// Adds, interleaved with 20 reads.
+/// A history of adds, with 20 reads in between.
 fn growing_set(
     operations: usize,
 ) -> History<seedbed_checkers::SetOp<u64>, seedbed_checkers::SetRet<u64>> {

@@ -1,4 +1,4 @@
-//! A deterministic hash for membership tests and marks. No ordering may depend on it.
+//! A deterministic hash for lookups and bit masks. Do not use it to order values.
 
 use std::hash::{Hash, Hasher};
 

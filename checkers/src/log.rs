@@ -171,8 +171,8 @@ impl<V: fmt::Debug> Findings<'_, V> {
 
 /// For each index, the two earliest acknowledgements with different values.
 ///
-/// The checker needs the earliest acknowledgement that contradicts an entry. Two candidates are
-/// enough, because the entry can match only one of them.
+/// For a given entry, the checker needs the earliest acknowledgement with a different value. The
+/// entry can equal only one of the two values, so two acknowledgements are enough.
 struct AcksByIndex<'a, V> {
     /// Sorted by index, then by completion time.
     acks: Vec<Ack<'a, V>>,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// client 1, `c1.2` for the second, and `operator` for the script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Process {
-    /// The client's number, as it is shown.
+    /// The client's number, such as 1 for `c1`.
     pub client: u32,
     /// The generation of the client, starting at 1.
     pub generation: u32,

@@ -141,8 +141,8 @@ pub struct Evidence {
     pub id: OperationId,
     /// The operation, its interval and its outcome, as text.
     pub line: String,
-    /// The invoking process and the time in nanoseconds. Unlike `id`, they stay the same when a
-    /// history is filtered or translated.
+    /// The process and the invocation time in nanoseconds. Unlike `id`, this pair still identifies
+    /// the operation after the history is filtered or translated.
     #[serde(skip)]
     pub invocation: Option<(Process, u64)>,
     /// `line` without the interval, for histories that have no timestamps.
@@ -151,7 +151,7 @@ pub struct Evidence {
 }
 
 impl Evidence {
-    /// Shows the operation between `label` and `note`.
+    /// Describes operation `id`, with `label` as a prefix and `note` as a suffix.
     pub(crate) fn new(history: &dyn AnyHistory, id: OperationId, label: &str, note: &str) -> Self {
         let operation = history.any(id);
         Evidence {

@@ -12,7 +12,8 @@ use crate::Console;
 use crate::commands::unit_name;
 use crate::text::replay_command;
 
-/// A unit's JUnit element name, its unexpected findings (one per line), and its replay command.
+/// The JUnit result of a unit: `(element name, unexpected findings, replay command)`. Each finding
+/// is on its own line.
 ///
 /// The element is:
 /// - `failure` for a violation
@@ -76,7 +77,7 @@ pub fn junit(
              </testcase>\n"
         );
     }
-    // Escaped texts have no `<`, so this finds elements only.
+    // Escaping removes every `<` from the texts, so this pattern matches only XML tags.
     let count = |element: &str| cases.matches(&format!("<{element}")).count();
     let counts = format!(
         "tests=\"{}\" failures=\"{}\" errors=\"{}\" skipped=\"{}\"",
@@ -92,8 +93,8 @@ pub fn junit(
     )
 }
 
-/// On GitHub, writes an annotation to stderr for each scenario that is not as expected, and adds a
-/// table to the run's page.
+/// Reports to GitHub Actions, if the sweep runs there. Writes an annotation to stderr for each
+/// scenario with an unexpected result, and adds a table to the job summary.
 pub fn report_to_github(
     console: &Console,
     plan: &SweepPlan,

@@ -126,8 +126,8 @@ pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
         .map_err(CommandError::disk(path))
 }
 
-/// Writes a file whose name the user did not choose. A link with that name is replaced, so that a
-/// folder from elsewhere cannot redirect the write.
+/// Writes a file whose name the user did not choose. Replaces an existing symlink instead of
+/// following it, so that an untrusted folder cannot redirect the write.
 pub fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
     if path.is_symlink() {
         fs::remove_file(path).map_err(CommandError::disk(path))?;

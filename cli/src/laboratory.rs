@@ -53,7 +53,7 @@ impl Laboratory {
     /// Reads a scenario file with settings `path=value`.
     pub fn load(&self, path: &Path, settings: &[String]) -> Result<LoadedScenario, Errors> {
         let load = || self.accept(load_from(&self.files, path, settings, &self.bench.catalog)?);
-        // Validation calls code of the protocol, such as `liveness_bound`.
+        // Validation calls protocol code, such as `liveness_bound`, which may panic.
         catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
             let message = format!("checking this scenario panicked: {}", panic_message(&*payload));
             let document = Document::read(&self.files, path, settings)?;
@@ -61,7 +61,7 @@ impl Laboratory {
         })
     }
 
-    /// Reads a scenario file with settings: a unit for each of its protocols.
+    /// Reads a scenario file and applies the settings. Returns one unit per protocol.
     pub fn load_units(&self, path: &Path, settings: &[String]) -> Result<Vec<Unit>, CommandError> {
         expect_kind(path, FileKind::Scenario)?;
         units_of(self.load(path, settings)?, point_of(settings)?)
@@ -95,7 +95,7 @@ impl Laboratory {
         Err(loaded.document.error(&place, error.message, None).into())
     }
 
-    /// The unit of a failure that was read from a file.
+    /// Loads the unit from the scenario embedded in a failure file.
     pub fn unit_of_failure(&self, path: &Path, failure: &Failure) -> Result<Unit, CommandError> {
         let (json, protocol) = (&failure.scenario, &failure.protocol);
         let name = PathBuf::from(format!("{} (scenario)", path.display()));
@@ -125,7 +125,7 @@ fn units_of(loaded: LoadedScenario, point: Point) -> Result<Vec<Unit>, CommandEr
         .map_err(|error| CommandError::new(Exit::BadFile, error))
 }
 
-/// The paths and values of settings `path=value`, in the order in which they were given.
+/// Parses `path=value` settings, and keeps their order.
 pub fn read_settings(texts: &[String]) -> Result<Vec<(String, Value)>, Errors> {
     let read = texts.iter().map(|text| {
         let setting = Setting::parse(text)?;
@@ -150,7 +150,8 @@ impl Runner for Laboratory {
     }
 }
 
-/// Refuses a scenario whose failure files would replace those of an earlier one.
+/// Rejects a scenario whose name clashes with an earlier one. Their failure files would overwrite
+/// each other.
 pub fn require_unique_name(
     loaded: &LoadedScenario,
     file: &Path,

@@ -20,8 +20,8 @@ use crate::signals::STOP;
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console, Exit, Laboratory};
 
-/// `run` and `sweep` write no page for a run with more events, because its trace needs gigabytes.
-/// `report` can still write the page.
+/// `run` and `sweep` write no page for a run above this event count, because the trace would need
+/// gigabytes. `report` can still write the page.
 const EVENTS_MAX: u64 = 500_000;
 
 /// The latest result of `shrink` for a failure. `shrink` resumes from it, and the failure's page
@@ -42,7 +42,8 @@ impl ShrunkRun {
         failure.with_extension("shrunk.run")
     }
 
-    /// Reads a result, unless it belongs to another failure or would read other input files.
+    /// Reads a saved result. Returns `None` if it belongs to another failure, or if its scenario
+    /// could read files that the original does not.
     pub fn read(path: &Path, failure: &Failure) -> Option<ShrunkRun> {
         let run: ShrunkRun = serde_json::from_slice(&read_regular(path).ok()?).ok()?;
         let is_safe = run.scenario.get("extends").is_none()
@@ -61,7 +62,8 @@ pub fn explain_runs(
     path: &Path,
     failure: &Failure,
 ) -> Result<Vec<PageRun>, CommandError> {
-    // The page must not depend on where its files are. Its script inserts the actual folder.
+    // Write paths as `failures/NAME`, so the page can be moved. The page's script inserts the
+    // current folder.
     let portable = |file: &Path| match file.file_name() {
         Some(name) => format!("failures/{}", shell_path(Path::new(name))),
         None => shell_path(file),
@@ -132,7 +134,7 @@ pub fn write_pages(
     parallel_for(jobs, failures.len(), &|index| {
         let (path, report) = failures[index];
         let write = AssertUnwindSafe(|| write_page(laboratory, program, path, &report.failure));
-        // The panic hook reports a panic.
+        // Ignore a panic here, because the panic hook has already printed it.
         if has_page(report)
             && let Ok(Err(error)) = catch_unwind(write)
         {

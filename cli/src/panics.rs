@@ -11,7 +11,7 @@ thread_local! {
     static IN_RUN: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Installs a hook that escapes its output.
+/// Installs a panic hook that escapes control characters in the message.
 pub fn install_hook() {
     panic::set_hook(Box::new(|info| {
         eprintln!("{}", escape(&format!("seedbed {info}\n{}", Backtrace::capture())));

@@ -38,7 +38,8 @@ impl<'a> Reporter<'a> {
     }
 }
 
-/// A bar on stderr, hidden unless that is a terminal. It disappears when it is dropped.
+/// Creates a progress bar, which is visible only if stderr is a terminal. Dropping the bar clears
+/// it.
 pub fn new_bar(console: &Console, total: Option<u64>, template: &str) -> ProgressBar {
     let target = match console.bars {
         true => ProgressDrawTarget::stderr_with_hz(10),
@@ -89,8 +90,8 @@ fn describe(plan: &SweepPlan, run: &ActiveRun) -> String {
 }
 
 impl LastReport {
-    /// The line to write now, if one is due: every ten seconds or every 5 %, and at most once a
-    /// second.
+    /// Returns a progress line if one is due. A line is due every ten seconds or every 5 %, but at
+    /// most once a second.
     fn next(&mut self, progress: &Progress) -> Option<String> {
         let last = *self.1.get_or_insert(progress.done.saturating_sub(1));
         let (grown, since) = (progress.done.saturating_sub(last), self.0.elapsed().as_secs_f64());

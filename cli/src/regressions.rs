@@ -2,8 +2,8 @@
 //! replays them first.
 //!
 //! The folder holds failure files and shrunk scenarios. The `expect` of a shrunk scenario names the
-//! violated property. If the folder exists, a sweep adds the shortest failing run for each property
-//! that no file there already violates.
+//! violated property. If the folder exists, a sweep adds the shortest failing run of each newly
+//! violated property.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,8 +20,8 @@ use crate::{CommandError, Console, Exit, Laboratory};
 
 const FOLDER: &str = "seedbed-regressions";
 
-/// Replays all files, reports those that fail again or are invalid, and returns the violated
-/// properties with the exit code.
+/// Replays all regression files, and reports those that fail again or are invalid. Returns the
+/// violated properties and the exit code.
 pub fn replay_all(
     laboratory: &Laboratory,
     console: &Console,
@@ -64,7 +64,7 @@ pub fn keep_new(
     let mut written: Vec<&WrittenFailure> = written.iter().collect();
     written.sort_by_key(|written| written.report.failure.event);
     for WrittenFailure { path, job, report } in written {
-        // `--set` and `--vary` may plant a bug, so this looks at the scenario of the unit.
+        // Use the unit's scenario, not the file, because `--set` and `--vary` may plant a bug.
         let standard = Criteria::of(&plan.units[job.unit].scenario);
         let is_expected = standard.planted || standard.expects_violation();
         if is_expected || !known.insert(report.failure.property.clone()) {

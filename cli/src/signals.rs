@@ -18,7 +18,8 @@ pub fn catch() -> io::Result<()> {
     // Handlers run in this order, so the first Ctrl-C finds `STOP` not yet set.
     flag::register_conditional_shutdown(SIGINT, Exit::Interrupted as i32, &STOP)?;
     flag::register(SIGINT, &STOP)?;
-    // `timeout` sends SIGTERM twice, to the process and to its group. So a second one does nothing.
+    // A second SIGTERM must not end the process. `timeout` sends the signal twice, once to the
+    // process and once to its group.
     flag::register(SIGTERM, &STOP)?;
     #[cfg(unix)]
     flag::register(signal_hook::consts::SIGUSR1, &STATUS_WANTED)?;

@@ -21,7 +21,7 @@ pub fn write_index(console: &Console, out: &Path, overview: Overview<'_>) {
     match results.and_then(|results| write(console, &file, &results, &[Some(overview)], &[])) {
         Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
         Err(error) => {
-            // The page of an earlier, partial sweep would show wrong verdicts.
+            // Remove any page left by an earlier, partial sweep, because its verdicts are stale.
             let _ = fs::remove_file(&file);
             if let CommandError::Other(_, why) = error {
                 console.print_stderr(&format!("warning: saved the results, but no page: {why}\n"));

@@ -85,7 +85,8 @@ impl TestSweep {
         let console = Console::quiet(format!("{} --", cargo("run")));
         let outcome = sweep(&laboratory, &console, &plan).map_err(CommandError::into_text)?;
         let mut text = String::new();
-        // The sweep repeats only failing runs, so it would miss a `HashMap` in a passing protocol.
+        // Run a few seeds twice to detect non-determinism, such as `HashMap` order. The sweep
+        // itself repeats only failing runs.
         let digest =
             |seed| laboratory.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
         if let Some(job) = plan.jobs().take(REPEATED).find(|it| digest(it.seed) != digest(it.seed))
@@ -233,7 +234,7 @@ fn test_name() -> String {
     std::thread::current().name().unwrap_or("test").to_owned()
 }
 
-/// A cargo command for the package and the profile of this test, so that it reuses the build.
+/// A cargo command that selects this test's package and profile, to avoid a rebuild.
 fn cargo(command: &str) -> String {
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
     let program = env::current_exe().unwrap_or_default();

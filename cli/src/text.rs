@@ -16,7 +16,7 @@ use crate::pages::has_page;
 /// Describes a failing run: the message, the active faults, its page, the signature, and the
 /// command that replays it.
 ///
-/// `frequency` is the number of runs with the same signature, and the total.
+/// `frequency` is `(runs with this signature, all runs)`.
 pub fn failure_block(
     console: &Console,
     report: &FailureReport,

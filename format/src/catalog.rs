@@ -14,7 +14,8 @@ use super::error::Error;
 use super::path::Path;
 use super::units::Nanos;
 
-/// Validates the raw options of a workload, check, verb or `params`, and returns located errors.
+/// Validates the raw JSON options of a workload, check, verb or `params`. Returns errors with their
+/// source locations.
 pub type OptionsCheck = Callback<dyn Fn(&Document, &Path, &Value) -> Vec<Error> + Send + Sync>;
 
 impl OptionsCheck {

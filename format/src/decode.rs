@@ -103,13 +103,14 @@ pub(super) fn explain(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Pro
     }
 }
 
-/// The noun for the variant key at a path, such as "fault". The path may end in that key.
+/// The noun that error messages use for the variant at a path, such as "fault". The path may
+/// include the variant's key.
 fn variant_noun(path: &Path) -> &'static str {
     let keys = path.0.iter().rev().filter_map(|segment| match segment {
         Segment::Key(key) => Some(key.as_str()),
         Segment::Index(_) => None,
     });
-    // The unknown key itself matches none of these.
+    // Try the last two keys of the path, because the last one may be the unknown key.
     let known = |key: &str| match key {
         "faults" => Some("fault"),
         "steps" | "else" | "script" => Some("step"),
@@ -132,7 +133,7 @@ fn describe_unknown_key(
     let ends_in_it = matches!(path.0.last(), Some(Segment::Key(key)) if key == word);
     let parent = if ends_in_it { path.parent() } else { path };
     let path = parent.key(word);
-    // Users of other tools often put these timing fields next to `every`.
+    // These fields belong inside `every`, but users of other tools often put them next to it.
     let of_every = ["from", "until", "times", "period"].contains(&word) && valid.contains(&"every");
     if of_every {
         let help =

@@ -260,7 +260,7 @@ impl Errors {
         self.0.iter().all(Error::is_command_line)
     }
 
-    /// Attributes the errors to these settings, because the file is valid without them.
+    /// Blames the errors on these `--set` options. Use it if the file is valid without them.
     pub(super) fn of_settings(mut self, settings: &[String]) -> Errors {
         let named: Vec<String> = settings.iter().map(|text| format!("`--set {text}`")).collect();
         let help = printable(&format!("this file is valid without {}", named.join(", ")));

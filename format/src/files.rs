@@ -13,8 +13,8 @@ use super::study::Study;
 /// The longest file that is read into memory, in bytes.
 const FILE_MAX: u64 = 1 << 30;
 
-/// Opens a regular file, limited to its reported length. Files in `/proc` report 0, so they read as
-/// empty.
+/// Opens a regular file. Reading stops at the length in the file's metadata, so files in `/proc`
+/// read as empty.
 ///
 /// # Errors
 /// Fails for a folder, device or pipe. For a missing file, the error suggests a similar name.
@@ -83,7 +83,8 @@ pub enum FileKind {
 }
 
 impl FileKind {
-    /// The kind of a file, from its first value; `None` if that cannot be read.
+    /// Detects the kind of a file from its first JSON value. Returns `None` if that value is
+    /// unreadable.
     #[must_use]
     pub fn of_file(path: &Path) -> Option<FileKind> {
         let mut start = Vec::new();

@@ -44,9 +44,9 @@ record! {
         /// The total bandwidth of each host over all its links, per direction. Defaults to
         /// `network.port`.
         port: Option<Bandwidth>,
-        /// The relative CPU speed: 0.5 doubles `step` and the CPU time that handlers report. Disk
-        /// and network latencies do not change. Most protocols, including Raft, report no CPU time,
-        /// so also set `step` for them.
+        /// The relative CPU speed. At 0.5, both `step` and the CPU time that handlers report
+        /// double. Disk and network latencies do not change. Most protocols, including Raft, report
+        /// no CPU time, so also set `step` for them.
         cpu: Option<Speed>,
         /// The time per handler call at full speed, in addition to `ctx.busy`. Defaults to 0.
         step: Option<Nanos>,
@@ -210,7 +210,7 @@ impl JsonType for HostSet {
     }
 }
 
-/// Completes "expected ...".
+/// The text after "expected" in error messages.
 const EXPECTED: &str = "a number of hosts, a list of names such as [\"n1\", \"n3\"]";
 
 /// Reads a host's name, `n3`, as its number.

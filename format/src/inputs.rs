@@ -1,8 +1,8 @@
 //! The input files of a run, read from disk or generated.
 //!
-//! Inputs are read once, when the scenario is loaded, so a run does no file I/O. A path is resolved
-//! relative to the file that names it, and then relative to the working directory. The fallback
-//! lets a scenario embedded in a failure file find its inputs.
+//! Inputs are read once, when the scenario is loaded, so a run does no file I/O. The loader first
+//! tries a path relative to the scenario file, then relative to the working directory. Scenarios
+//! embedded in failure files need this fallback.
 
 mod text;
 
@@ -56,14 +56,14 @@ impl Input {
                     hidden.map(|(word, times)| each(*times, ENTRY_BYTES + word.len() as u64));
                 hidden.fold(files.saturating_add(words), u64::saturating_add)
             }
-            // Ten digits and the end of the line.
+            // Each number takes up to ten digits and a newline.
             Input::Numbers(numbers) => each(numbers.files, ENTRY_BYTES) + each(numbers.below, 11),
             // A file system keeps an entry per chunk. This assumes the 64 MiB chunks of GFS.
             Input::Blank(blank) => each(blank.files, ENTRY_BYTES * (1 + (blank.size.0 >> 26))),
         }
     }
 
-    /// The field that is 0 and so makes the input empty, if any.
+    /// The name of the first count field that is 0. Such a field makes the input empty.
     fn empty_by(&self) -> Option<&'static str> {
         let counts: &[(&str, u32)] = match self {
             Input::Files(_) => &[],
@@ -158,7 +158,7 @@ impl LoadedInputs {
     /// The files read from disk, with paths relative to the working directory.
     pub fn read_files(&self) -> impl Iterator<Item = (&FilePath, &[u8])> {
         let paths = self.found.values().flat_map(|found| &found.files);
-        // Both lists are in the same order.
+        // The paths and the files are in the same order, so one pass over the files is enough.
         let mut files = self.files.iter();
         paths.filter_map(move |path| {
             let name = path.file_name()?.to_string_lossy();
@@ -284,7 +284,8 @@ pub(super) fn list_disk(path: &FilePath) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Charges the memory for `bytes` of input against the rest of `limits.memory`.
+/// Subtracts the memory needed for an input of this size from `free`, the unused part of
+/// `limits.memory`.
 fn reserve(bytes: u64, free: &mut u64) -> Result<(), String> {
     let needed = bytes.saturating_mul(EXPANSION);
     *free = free.checked_sub(needed).ok_or_else(|| {

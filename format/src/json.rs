@@ -46,8 +46,8 @@ pub(crate) trait JsonType: Sized + PartialEq {
     /// Writes JSON that `read` accepts.
     fn write(&self) -> Value;
 
-    /// The schema of the type. For a named type, returns a reference and adds the definition to
-    /// `schemas`, unless `data/notations.json` defines it.
+    /// The schema of the type. A named type returns a reference to its definition. It also adds the
+    /// definition to `schemas`, unless `data/notations.json` already has it.
     fn schema(schemas: &mut Schemas) -> Value {
         let _ = schemas;
         reference(Self::NAME)
@@ -109,7 +109,8 @@ pub(crate) fn within(segment: &Segment, mut errors: DecodeErrors) -> DecodeError
     errors
 }
 
-/// The one key of an object, and its value. `what` names the object: "a fault".
+/// Returns the only key of an object, and its value. Errors describe the object with `what`, such
+/// as "a fault".
 pub(crate) fn only_entry<'v>(value: &'v Value, what: &'static str) -> Read<(&'v str, &'v Value)> {
     let Value::Object(fields) = value else {
         return Err(wrong_type(value, &format!("{what}, an object with one key")));
@@ -232,7 +233,7 @@ pub(crate) struct Field<T> {
     pub(crate) ranges: Option<Ranges>,
 }
 
-/// The fields of an object while they are read.
+/// Reads the fields of one object and collects their errors.
 pub(crate) struct Fields<'v> {
     fields: &'v Map<String, Value>,
     /// Probable typos, as `(intended key, actual key)`.
@@ -283,7 +284,7 @@ impl<T: JsonType> Field<T> {
         }
     }
 
-    /// Adds it to the schema of its record.
+    /// Adds this field to the record's schema.
     pub(crate) fn describe(&self, record: &mut Value, schemas: &mut Schemas) {
         let mut schema = T::schema(schemas);
         if let Some(ranges) = self.ranges {
@@ -411,7 +412,7 @@ impl<T: JsonType> JsonType for VecMap<String, T> {
     fn read(value: &Value) -> Read<Self> {
         let fields = value.as_object().ok_or_else(|| wrong_type(value, "an object"))?;
         let (mut read, mut errors) = (VecMap::new(), Vec::new());
-        // `collect` would compile a sort for each type.
+        // A loop compiles faster than `collect`, which instantiates a sort for each type.
         for (key, value) in fields {
             match read_under(key, value) {
                 Ok(value) => drop(read.insert(key.clone(), value)),

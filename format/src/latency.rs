@@ -99,7 +99,7 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// 1.
+    /// A shape parameter of exactly 1.
     pub const ONE: Shape = Shape { millionths: 1_000_000 };
     const MAX: f64 = 1_000_000.0;
 }

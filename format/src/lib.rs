@@ -12,9 +12,9 @@
 //!    resolve selectors.
 //! 4. [`inputs`]: read the input files.
 //!
-//! **Every error has a location.** `json` reads everything except raw options without serde,
-//! because `tag`, `flatten` and `untagged` lose the location. A variant is an object with one key.
-//! Mutually exclusive fields are all `Option`s, and a method (`placement()`, `shape()`,
+//! **Every error has a location.** serde's `tag`, `flatten` and `untagged` lose the location, so
+//! the `json` module has its own decoder. Raw options still use serde. A variant is an object with
+//! one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`, `shape()`,
 //! `condition()`) returns the one that is set.
 //!
 //! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. The protocol or

@@ -81,8 +81,8 @@ macro_rules! link_struct {
                 bandwidth: Option<Bandwidth>,
                 /// The queue size of a link that has a `bandwidth` or a `cost`. Defaults to 64KiB.
                 queue: Option<Size>,
-                /// A fixed time for which each message occupies its link, such as for headers and
-                /// system calls.
+                /// A fixed time for which each message occupies its link. It models overhead such
+                /// as headers and system calls.
                 cost: Option<Nanos>,
                 $($(#[doc = $doc])+ $field: $type $(= $default => omitted)?,)*
             }
@@ -133,8 +133,8 @@ link_struct! {
         uplink: Option<Bandwidth>,
         /// The transport between hosts. Clients always use one connection per attempt.
         transport: Option<Transport>,
-        /// A stream breaks if its link is cut, or keeps losing the same message, for this long.
-        /// Defaults to 10s. Streams only.
+        /// The timeout after which a stream breaks. It applies while the link is cut or keeps
+        /// losing the same message. Defaults to 10s. Streams only.
         dead_link: Option<Nanos>,
         /// The retransmission timeout, which doubles with each retry. Defaults to 200ms. Streams
         /// only.

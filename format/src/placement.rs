@@ -62,8 +62,8 @@ record! {
 /// The validated timing of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Placement {
-    /// Immediately. Used in scripts and sequences, and by `message` faults, which wait for their
-    /// message.
+    /// Fires immediately, as in scripts and sequences. A `message` fault immediately starts to wait
+    /// for its message.
     Inline,
     /// At a time.
     At(Nanos),

@@ -49,8 +49,8 @@ impl Spans {
         Scanner { text, at: 0 }.value()
     }
 
-    /// The span of the longest existing prefix of a path. Returns the key's span if `in_key` is set
-    /// or the value is an object or list.
+    /// The span at a path, or at its nearest existing ancestor. Returns the span of the key if
+    /// `in_key` is set, or if the value is an object or list.
     #[must_use]
     pub fn find(&self, path: &Path, in_key: bool) -> Range<usize> {
         let (mut key, mut spans) = (None, self);
@@ -92,7 +92,7 @@ impl Spans {
                 let mut seen = VecMap::new();
                 for member in members {
                     let path = path.key(&member.name);
-                    // An object may have several comments.
+                    // `$comment` is the only key that may repeat.
                     let first = seen.insert(&member.name, &member.key);
                     if let Some(first) = first.filter(|_| member.name != "$comment") {
                         let (first, second) = (first.clone(), member.key.clone());

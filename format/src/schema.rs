@@ -14,7 +14,7 @@ use super::spec::Scenario;
 use super::study::Study;
 use super::{Catalog, ErrorReport, Errors, LoadedScenario, Path};
 
-/// Bounds that the schema states beyond those of the types.
+/// Extra bounds for the schema, as `(type, field, keyword, limit)`.
 const BOUNDS: &[(&str, &str, &str, u64)] = &[
     ("Scenario", "format_version", "minimum", 1),
     ("Scenario", "format_version", "maximum", 1),
@@ -145,7 +145,7 @@ fn schema_of<T: JsonType>() -> Value {
     schema
 }
 
-/// Moves the definitions that a schema references from `known` to `used`.
+/// Finds the definitions that a schema refers to, and moves them from `known` to `used`.
 fn move_used(schema: &Value, known: &mut VecMap<String, Value>, used: &mut VecMap<String, Value>) {
     let name = schema.get("$ref").and_then(Value::as_str);
     let name = name.map(|name| name.trim_start_matches("#/$defs/"));

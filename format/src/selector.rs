@@ -1,4 +1,5 @@
-//! Selectors choose the hosts of a fault or script step. They are resolved when it fires.
+//! Selectors choose the hosts of a fault or script step, at the moment when that fault or step
+//! runs.
 
 use std::fmt;
 
@@ -214,7 +215,7 @@ impl fmt::Display for Selector {
     }
 }
 
-/// Completes "expected ...".
+/// The text after "expected" in error messages.
 const EXPECTED: &str = "a selector such as \"n1\" or \"leader\"";
 
 impl JsonType for Selector {

@@ -71,8 +71,8 @@ record! {
         checks: Vec<Check> = Vec::new() => omitted,
         /// Maps milestones to the minimum share of seeds that must reach them.
         sometimes: VecMap<String, Chance> = VecMap::new() => omitted,
-        /// Milestones and message kinds that this scenario need not reach. To exempt a name in a
-        /// sweep, list it in every scenario that uses the protocol.
+        /// Milestones and message kinds that this scenario need not reach. A sweep exempts a name
+        /// only if all of the protocol's scenarios list it.
         unreachable: Vec<String> = Vec::new() => omitted,
         /// Numbers to measure in each run. A sweep checks their bounds, if any.
         measures: Vec<Measure> = Vec::new() => omitted,

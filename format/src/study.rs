@@ -55,8 +55,8 @@ record! {
         /// The varied field on the x axis. Each combination of the other fields gets a curve. By
         /// default the plot shows the cumulative distribution over seeds, with one curve per point.
         against: Option<String>,
-        /// Forces a logarithmic axis for the measure. By default, the axis is logarithmic if the
-        /// values span two orders of magnitude and the plot does not show means.
+        /// Forces a logarithmic axis for the measure. By default, means use a linear axis. Other
+        /// plots use a logarithmic axis if the values span two orders of magnitude.
         log: bool = false,
         /// The statistic to plot when `against` is set.
         statistic: PlotStatistic = PlotStatistic::default(),
@@ -102,7 +102,7 @@ record! {
 }
 
 record! {
-    /// A published curve, plotted behind the measured curve of its point.
+    /// A published curve. The plot draws it behind the measured curve with the same settings.
     pub struct PublishedCurve {
         /// The point, as values of varied fields. Omitted fields match any value.
         at: VecMap<String, Value> = VecMap::new() => omitted,

@@ -91,7 +91,7 @@ fn one_way(round_trip: &Number) -> Nanos {
 
 /// The measured quantiles, plus a minimum. The minimum is chosen to reproduce the measured mean.
 fn table(measured: &VecMap<String, Number>) -> Vec<(Chance, Nanos)> {
-    // The keys are decimals below 1, so their order as text is that of the numbers.
+    // The keys are decimals below 1, so text order equals numeric order.
     let mut table: Vec<(Chance, Nanos)> = measured
         .iter()
         .filter(|(key, _)| key.starts_with("0."))

@@ -271,7 +271,7 @@ fn the_same_level_looks_the_same_in_every_picture() {
         let curves = &named(&alone, "messages-by-kind").curves;
         assert_eq!(curves.iter().find(|other| other.name == level).unwrap().style, one);
     }
-    // The values of one parameter get the first styles, even if others are varied too.
+    // A plot's curves get the first styles, even if the sweep varies several parameters.
     for (path, levels) in [("loss", ["nodes 3", "nodes 5"]), ("nodes", ["loss 0", "loss 1"])] {
         let looks =
             levels.map(|level| style(&format!("a-time-to-leader-elected-by-{path}"), level));

@@ -1,4 +1,5 @@
-//! Recomputes every CSV value independently from `results.jsonl`, following the captions.
+//! Recomputes every CSV value from `results.jsonl`, using the method that the plot's caption
+//! describes.
 
 use std::collections::BTreeMap;
 use std::fs;

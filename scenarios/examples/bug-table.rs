@@ -5,8 +5,8 @@
 //! $ cargo run --release -p seedbed-scenarios -F measuring --example bug-table
 //! ```
 //!
-//! `-- 20 3` tries 20 seeds in each of 3 ranges instead, and prints the page rather than writing
-//! it. The same build gives the same page, on any number of cores.
+//! Append `-- 20 3` to try 3 ranges of 20 seeds each. The page is then printed and not saved. The
+//! same build gives the same page on any number of cores.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -96,7 +96,7 @@ enum ContractFit {
     Beyond,
 }
 
-/// Plans the scenario of a cell, with the first `ContractFit` that passes validation.
+/// Plans the scenario of a table cell. Uses the first `ContractFit` that gives a valid scenario.
 fn plan(registry: &Registry, column: &Column, bug: Option<&str>) -> (RunPlan, ContractFit) {
     let catalog = registry.catalog();
     let mut settings = vec![r#"params.election_timeout=["150ms","250ms"]"#.to_owned()];

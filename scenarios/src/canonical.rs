@@ -66,8 +66,8 @@ fn hash_source(mut file: impl Read) -> io::Result<u64> {
     let mut block = Vec::new();
     loop {
         block.clear();
-        // This fills the block unless the file ends: a short read must not change where blocks
-        // begin.
+        // Always fill the block, except at the end of the file. Otherwise a short read would move
+        // the block boundaries and change the hash.
         let length = file.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)?;
         digest.fold_bytes(&block);
         if (length as u64) < BLOCK_BYTES {

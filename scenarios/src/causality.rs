@@ -17,7 +17,7 @@ use crate::run::{RunOptions, RunOutput, Verdict};
 use crate::sweep::{Runner, Unit};
 use crate::threads::parallel_for;
 
-/// The search first divides the events that led to the failure into this many equal intervals.
+/// The number of equal intervals into which the search first splits the events before the failure.
 /// Bisection then locates the jump.
 const SPREAD: usize = 8;
 /// The maximum number of sampled times.
@@ -41,7 +41,7 @@ pub struct Causality {
     pub failed: Vec<(u64, u32)>,
     /// The steepest rise in failures. `None` if the rise was gradual.
     pub jump: Option<Jump>,
-    /// The shortest sampled interval in which the share rose by 50 percentage points.
+    /// The shortest sampled interval in which the failure rate rose by 50 percentage points.
     pub most: Option<(u64, u64)>,
 }
 
@@ -52,7 +52,7 @@ pub struct Jump {
     pub at_ns: u64,
     /// The numbers of failing continuations just before and just after this instant.
     pub failed: (u32, u32),
-    /// The events of this instant that the failure depends on, in words.
+    /// Descriptions of the events at this instant. Includes only the failure's causal past.
     pub events: Vec<String>,
 }
 
@@ -104,13 +104,13 @@ pub fn causality(
     Some(Causality { futures: options.futures, failed: failed.into_iter().collect(), jump, most })
 }
 
-/// Whether a rise exceeds three standard deviations of the sampling noise, in the worst case.
+/// Whether a rise exceeds three standard deviations of the worst-case sampling noise.
 fn is_significant((before, after): (u32, u32), futures: u32) -> bool {
     let rise = u64::from(after.saturating_sub(before));
     2 * rise * rise > 9 * u64::from(futures)
 }
 
-/// The shortest interval in which the share rose by 50 percentage points.
+/// The shortest interval in which the failure rate rose by 50 percentage points.
 fn shortest_half_rise(failed: &BTreeMap<u64, u32>, futures: u32) -> Option<(u64, u64)> {
     let after = |(from, before): (&u64, &u32)| {
         let later = failed.range(from..);
@@ -141,7 +141,8 @@ fn still_failing(
     let failed = AtomicU32::new(0);
     parallel_for(options.jobs, options.futures as usize, &|number| {
         let mut scenario = Scenario::clone(&unit.scenario);
-        // Later reseeds from a novelty search would give all continuations the same seed.
+        // Drop the later reseeds that a novelty search added. They would switch all continuations
+        // to the same seed.
         scenario.reseeds.retain(|reseed| reseed.at.0 < at_ns);
         let other = mix(output.record.seed, number as u64 + 1) as u32;
         scenario.reseeds.push(Reseed { at: Nanos(at_ns), seed: other });

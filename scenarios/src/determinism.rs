@@ -1,8 +1,8 @@
 //! `--check-determinism`: repeats every run in another process, in reverse order, on other threads.
 //!
 //! A protocol must not depend on addresses, real clocks, hash map order, statics or thread-locals.
-//! An immediate second run usually sees the same values, and so hides the dependency. Another
-//! process with another order of runs rarely does.
+//! An immediate second run usually sees the same values, which hides the dependency. In another
+//! process and in another order, the values almost always differ.
 //!
 //! The parent sends one line of JSON to the child ([`ChildTask`]), and reads one line per run
 //! ([`ChildLine`]).
@@ -31,7 +31,7 @@ pub struct ChildTask {
     pub runs: Vec<(usize, u64)>,
     /// The number of threads. Runs are assigned round-robin.
     pub threads: usize,
-    /// The index in `runs` of the run that must report a digest for every event.
+    /// An index into `runs`. That run must report a digest for every event.
     pub every_event_of: Option<usize>,
 }
 

@@ -159,7 +159,8 @@ pub fn signature(property: &str, message: &str) -> String {
     format!("{property}/{:08x}", hash_name(&text) >> 32)
 }
 
-/// Evenly spaced digests. The last event is always included, because the tail is numbered from it.
+/// Selects evenly spaced digests. Always includes the last event, because its number determines the
+/// event numbers of [`Failure::tail`].
 fn checkpoints(digests: &[u64]) -> Vec<(u64, String)> {
     let stride = digests.len().div_ceil(CHECKPOINTS_MAX).max(1) as u64;
     let last = digests.len() as u64;
@@ -278,7 +279,7 @@ impl Failure {
     /// Compares the input files that the scenario reads now with those of the failing run.
     ///
     /// # Errors
-    /// The first file that is missing or has changed.
+    /// Names the first file that is missing or has changed.
     pub fn check_inputs(&self, given: &LoadedInputs) -> Result<(), String> {
         let files: Vec<_> = given.read_files().map(|(it, bytes)| (it.file_name(), bytes)).collect();
         for (path, stated) in &self.inputs {

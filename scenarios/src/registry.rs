@@ -197,7 +197,8 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     }
 }
 
-/// Whether the protocol defines a core. The probe cluster has every role and at least five hosts.
+/// Whether the protocol defines a core. Tests this on a cluster with every role and at least five
+/// hosts.
 fn names_cores(protocol: Protocol, roles: &[NameAndAbout]) -> bool {
     let role_of = |index: usize| roles.get(index % roles.len().max(1)).map_or(NO_ROLE, |it| it.0);
     let count = roles.len().max(5);

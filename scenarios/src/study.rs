@@ -116,7 +116,8 @@ impl Checker<'_> {
             }
         }
         let points = grid_points(set, &vary).map_err(|why| self.add(&place, why, None));
-        // The scenario may be in another folder, and the study must not gain access to its files.
+        // A study must not gain access to files in the scenario's folder, which may differ from its
+        // own.
         if points.iter().flatten().flatten().any(|(path, value)| names_input_files(path, value)) {
             let help = Some("name them in the scenario".to_owned());
             self.add(&place, "a study cannot set or vary the paths of input files", help);
@@ -124,7 +125,8 @@ impl Checker<'_> {
         vary
     }
 
-    /// Checks that each value gives a valid scenario, with the other fields at their first values.
+    /// Checks that each varied value gives a valid scenario. The other varied fields keep their
+    /// first values during the check.
     fn check_values(&mut self, files: &DiskFiles, scenario: &FilePath, catalog: &Catalog) {
         let study = self.study;
         let varied = study.vary.iter().filter_map(|it| Some((&it.path, it.values.first()?)));

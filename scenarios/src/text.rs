@@ -52,7 +52,8 @@ pub fn abridge(text: &str, room: usize) -> String {
 
 /// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
 pub(crate) fn shorten_durations(text: &str) -> String {
-    // Every trace line passes through here, and few contain a decimal number.
+    // This fast path matters because every trace line passes through here. Few lines contain a
+    // decimal number.
     if !text.as_bytes().windows(2).any(|pair| pair[1] == b'.' && pair[0].is_ascii_digit()) {
         return text.to_owned();
     }

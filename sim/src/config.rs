@@ -23,7 +23,8 @@ pub struct Config {
     pub clients: u32,
     /// The network at the start.
     pub network: NetworkConfig,
-    /// Each host boots at a random time in `0..boot_spread`. With zero, all boot at once, in order.
+    /// Each host boots at a random time in `0..boot_spread`. If this is zero, all hosts boot at
+    /// time zero, in index order.
     pub boot_spread: Duration,
     /// The delay before the supervisor restarts a host that crashed itself.
     pub restart_after: Duration,
@@ -75,7 +76,8 @@ impl Cpu {
     /// Full speed, in parts per million.
     pub const FULL_PPM: u32 = 1_000_000;
 
-    /// The duration of a handler call that declares `busy` of work, rounded up.
+    /// Returns the duration of a handler call on this processor, rounded up. `busy` is the time
+    /// that the handler passed to [`crate::Context::busy`].
     pub fn takes(&self, busy: Duration) -> Duration {
         let full = u128::from(duration_nanos(busy.saturating_add(self.step)));
         let taken = (full * u128::from(Cpu::FULL_PPM)).div_ceil(u128::from(self.speed_ppm.max(1)));
@@ -97,7 +99,7 @@ impl Cpu {
 /// One host.
 #[derive(Clone, Debug)]
 pub struct HostConfig {
-    /// Its role in the scenario.
+    /// The host's role in the scenario.
     pub role: String,
     /// Whether the host exists. An absent host leaves a gap in the numbering, so the other hosts
     /// keep their random streams.
@@ -111,13 +113,13 @@ pub struct HostConfig {
     pub clock_drift_ppm: i64,
     /// The error bound that the host assumes for its wall clock.
     pub clock_error: Duration,
-    /// Set if a time server disciplines the wall clock.
+    /// The polling settings, if a time server corrects the wall clock.
     pub clock_uncertainty: Option<Uncertainty>,
-    /// How long its handlers take.
+    /// The processor, which determines how long handlers take.
     pub cpu: Cpu,
-    /// The latency and capacity of its disk.
+    /// The latency and capacity of the host's disk.
     pub disk: DiskConfig,
-    /// Files that are durable on its disk before the first boot.
+    /// Files that are already durable on the disk at the first boot.
     pub files: Vec<(String, Arc<[u8]>)>,
 }
 

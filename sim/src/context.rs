@@ -41,9 +41,9 @@ impl<N: Node> Context<'_, N> {
 
     /// The initial members except this host, in order.
     ///
-    /// The list does not change when hosts leave or join. A joining spare can contact these hosts,
-    /// and they learn of it only from its messages. A protocol with fixed membership must treat
-    /// only [`Context::members`] as members.
+    /// The list does not change when hosts leave or join. A spare that joins can contact the listed
+    /// hosts. They discover the spare only when it sends them a message. A protocol with fixed
+    /// membership must treat only [`Context::members`] as members.
     pub fn peers(&self) -> impl DoubleEndedIterator<Item = NodeId> + '_ {
         self.shared.members.iter().copied().filter(move |host| *host != self.me)
     }
@@ -59,7 +59,7 @@ impl<N: Node> Context<'_, N> {
         self.role_of(self.me)
     }
 
-    /// The scenario's role of `host`.
+    /// The role of `host` in the scenario.
     pub fn role_of(&self, host: NodeId) -> &str {
         &self.shared.role_names[usize::from(self.shared.roles[host.index()])]
     }
@@ -97,7 +97,7 @@ impl<N: Node> Context<'_, N> {
         self.machine.rng(&self.shared.streams, self.me, self.nest)
     }
 
-    /// The host's disk (a nested protocol sees its own directory).
+    /// The host's disk. A hosted protocol sees only its own directory.
     pub fn disk(&mut self) -> DiskHandle<'_> {
         self.machine.is_slow = true;
         if self.shared.marks_disk {
@@ -254,14 +254,14 @@ impl<N: Node> Context<'_, N> {
         self.effects.reply(id, answer);
     }
 
-    /// Tells an operator (a script's `submit`) that the host accepted the operation at log position
-    /// `position`. The operation may still be lost. Clients never see this notice.
+    /// Reports that the host accepted the operation at this log position. The operation may still
+    /// be lost. A script's `submit` receives this notice, but clients never do.
     pub fn accepted(&mut self, id: OpId, position: u64) {
         self.effects.list.push(RawEffect::Accepted { id, position });
     }
 
-    /// Delivers an item to the enclosing protocol. At the top level, invariants and observers
-    /// receive it.
+    /// Delivers an item to the enclosing protocol. If there is no enclosing protocol, invariants
+    /// and observers receive the item.
     pub fn deliver(&mut self, item: Item<N>) {
         self.effects.list.push(RawEffect::Deliver(Box::new(item)));
     }

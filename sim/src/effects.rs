@@ -10,8 +10,8 @@ use crate::node::{Answer, Node, Ret};
 use crate::nodes::MessageInfo;
 use crate::payloads::Payloads;
 
-/// One effect of a step. It needs no type parameter, because protocol-typed values stay in
-/// [`Effects`] until the step ends.
+/// One effect of a step. Messages, timers and answers stay in [`Effects`] until the step ends, so
+/// this type does not depend on the protocol.
 #[derive(Debug)]
 pub(crate) enum RawEffect {
     Send {
@@ -38,8 +38,8 @@ pub(crate) enum RawEffect {
         digest: u64,
         time: Duration,
     },
-    /// During the step, `answer` indexes [`Effects::answers`]. Afterwards it is a client message
-    /// slot.
+    /// During the step, `answer` indexes [`Effects::answers`]. Afterwards it indexes the kernel's
+    /// `client_messages`.
     Reply {
         answer: u32,
     },
@@ -68,8 +68,8 @@ pub(crate) enum RawEffect {
     Nothing,
 }
 
-/// A type-erased output of a hosted protocol. The number is the hash of the protocol's directory,
-/// which distinguishes hosted protocols that use the same types.
+/// A type-erased output of a hosted protocol. The `u64` is the hash of the protocol's directory. It
+/// distinguishes hosted protocols that use the same types.
 #[derive(Debug)]
 pub(crate) enum Inner {
     /// An `Item` of the hosted protocol.
@@ -110,7 +110,8 @@ impl<N: Node> Effects<N> {
         self.list.push(RawEffect::Broadcast { message });
     }
 
-    /// Size and digest are filled in after the step, once hosted messages have been wrapped.
+    /// Stores a message. Its size and digest are computed after the step, because an enclosing node
+    /// may still wrap the message.
     #[inline]
     fn keep(&mut self, message: N::Message) -> MessageInfo {
         MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }

@@ -1,8 +1,8 @@
 //! Nesting: a node that hosts another protocol.
 //!
-//! The hosted protocol gets its own directory, random stream, timers and message kinds. Its replies
-//! and deliveries are returned in order to the outer handler. Both protocols append to one effect
-//! list, so a sync by either delays the later outputs of both.
+//! The hosted protocol gets its own directory, random stream, timers and message kinds. The outer
+//! handler receives its replies and deliveries in order. Both protocols append to one effect list.
+//! If either protocol syncs, the later outputs of both wait.
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -34,11 +34,11 @@ pub fn hosted_kinds<M: Message>(directory: &str) -> Vec<Cow<'static, str>> {
 /// An output of a hosted protocol to the enclosing node.
 #[derive(Debug)]
 pub enum HostedOutput<S: Node> {
-    /// It delivered an item.
+    /// The hosted protocol delivered an item.
     Delivered(Item<S>),
-    /// It answered an operation that the enclosing node passed to it.
+    /// The hosted protocol answered an operation from the enclosing node.
     Replied(OpId, Answer<Ret<S>>),
-    /// It accepted an operation at this position. The operation may still be lost.
+    /// The hosted protocol accepted an operation at this position. The operation may still be lost.
     Accepted(OpId, u64),
 }
 
@@ -98,8 +98,9 @@ impl<S: Node> Hosted<S> {
         within(namespace, scratch, ctx, |ctx| handle(node, ctx))
     }
 
-    /// Forwards a sync error to the hosted protocol, with a relative path, and returns its outputs.
-    /// Returns `None` if the file is outside the protocol's directory.
+    /// Forwards a sync error to the hosted protocol and returns that protocol's outputs. The
+    /// forwarded path is relative to the protocol's directory. Returns `None` for a file outside
+    /// it.
     pub fn disk_error<N: Hosts<S>>(
         &mut self,
         ctx: &mut Context<'_, N>,

@@ -25,7 +25,7 @@ struct MilestoneState<N: Node> {
     digests: DigestCounts,
 }
 
-/// The digest of each host, and how many share each digest.
+/// The digest of each host, and the number of hosts with each digest.
 #[derive(Clone, Debug, Default)]
 struct DigestCounts {
     of: Vec<HostValue>,
@@ -64,7 +64,7 @@ impl DigestCounts {
         }
     }
 
-    /// The digest of all `hosts`, if they agree.
+    /// Returns the common digest if all hosts agree. `hosts` is the number of hosts.
     fn common(&self, hosts: usize) -> Option<u64> {
         // Fast path: the hosts usually disagree.
         if self.groups.len() != 1 {

@@ -1,7 +1,7 @@
 //! The boundary between the kernel and a protocol.
 //!
-//! The kernel calls the nodes of a run through one object-safe trait, once a step. A step's
-//! effects come back as plain data, so that everything else is compiled once for all protocols.
+//! The kernel calls the nodes through one object-safe trait, once per step. The call returns the
+//! step's effects as plain data. The kernel is therefore compiled once for all protocols.
 
 use std::any::Any;
 
@@ -31,7 +31,7 @@ pub(crate) trait Nodes {
     /// Drops the node of `host` and its timers.
     fn remove(&mut self, host: NodeId);
 
-    /// Adds `more` references to a payload and returns its new handle.
+    /// Raises a payload's reference count by `more`. Returns the payload's new handle.
     fn share(&mut self, payload: u32, more: u32) -> u32;
     /// Drops one reference to a payload.
     fn discard(&mut self, payload: u32);
@@ -44,7 +44,7 @@ pub(crate) trait Nodes {
     /// The tag of a timer as text, for traces.
     fn timer_text(&self, host: NodeId, timer: u32) -> String;
 
-    /// Passes an event other than the end of a step to the invariants.
+    /// Passes an event to the invariants. The handler methods report the end of a step themselves.
     fn observe(&mut self, event: Event<'_>, core: &mut Core);
     /// Evaluates all milestones again at the heal.
     fn heal(&mut self, core: &mut Core);
@@ -59,7 +59,7 @@ pub(crate) trait Nodes {
 /// The properties of a message that the kernel needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MessageInfo {
-    /// Its slot among the payloads.
+    /// The slot of the message's payload.
     pub(crate) payload: u32,
     /// An index into the protocol's kinds.
     pub(crate) kind: u16,

@@ -2,7 +2,7 @@
 
 use crate::slab::Slab;
 
-/// Set in the handle of a payload that several messages share, for example after a broadcast.
+/// This bit of a handle marks a shared payload, such as the payload of a broadcast.
 const SHARED: u32 = 1 << 31;
 
 /// The contents of messages in flight.
@@ -34,7 +34,7 @@ impl<M: Clone> Payloads<M> {
         self.entries.iter()
     }
 
-    /// Adds `more` references to a payload and returns its new handle.
+    /// Raises a payload's reference count by `more`. Returns the payload's new handle.
     pub(crate) fn share(&mut self, slot: u32, more: u32) -> u32 {
         let index = (slot & !SHARED) as usize;
         if self.others.len() <= index {

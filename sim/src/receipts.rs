@@ -2,7 +2,7 @@
 
 use crate::kernel::Kernel;
 
-/// For each message kind, the (role index, status) pairs of the hosts that handled it.
+/// For each message kind, the role index and status of every host that handled such a message.
 pub(crate) struct Receipts(Vec<Vec<(u16, &'static str)>>);
 
 impl Receipts {
@@ -27,8 +27,8 @@ fn add(known: &mut Vec<(u16, &'static str)>, role: u16, status: &'static str) {
 }
 
 impl Kernel {
-    /// Returns each (role, status) pair that a host had when it handled a message of this kind.
-    /// Empty without [`Sim::record_receivers`](crate::Sim::record_receivers).
+    /// Returns the roles and statuses in which hosts handled messages of this kind. The result is
+    /// empty unless [`Sim::record_receivers`](crate::Sim::record_receivers) was called.
     pub fn receivers(&self, kind: usize) -> Vec<(&str, &'static str)> {
         let mut distinct = Vec::new();
         for &(role, status) in &self.core.receipts.0[kind] {

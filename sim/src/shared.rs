@@ -15,7 +15,7 @@ pub(crate) struct Shared {
     pub(crate) first_streams: Streams,
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
-    /// The name of each role, and the role of each host by its index.
+    /// The role names. `roles` holds an index into this list for each host.
     pub(crate) role_names: Vec<String>,
     pub(crate) roles: Vec<u16>,
     /// The error bound that each host assumes for its wall clock.
@@ -27,7 +27,7 @@ pub(crate) struct Shared {
     pub(crate) disturbed: Vec<bool>,
     /// The zone of each host by index. Hosts without an entry have no zone.
     pub(crate) zones: Vec<Option<u16>>,
-    /// Whether a tracer reads notes. Otherwise they are not even formatted.
+    /// Whether a tracer reads notes. If not, handlers skip formatting them.
     pub(crate) tracing: bool,
     /// Whether steps record the order of their disk operations, which mid-step crashes need.
     pub(crate) marks_disk: bool,

@@ -75,8 +75,8 @@ impl<N: Node> Sim<N> {
         self.kernel.nodes.as_any_mut().downcast_mut().expect("the nodes have type `N`")
     }
 
-    /// Calls [`Kernel::run`]. Unlike a call through `DerefMut`, this allows `sim.run(sim.now() +
-    /// second)`.
+    /// Calls [`Kernel::run`]. Without this wrapper, the borrow checker would reject
+    /// `sim.run(sim.now() + second)`.
     pub fn run(&mut self, until: SimTime) -> Stop {
         self.kernel.run(until)
     }
@@ -167,8 +167,8 @@ impl<N: Node> Sim<N> {
         self.finish_clients_later(Vec::new(), Duration::ZERO, finals);
     }
 
-    /// Like [`Sim::finish_clients`], in two phases. Clients run `first`, and then `finals` no
-    /// earlier than `wait` from now.
+    /// Like [`Sim::finish_clients`], in two phases. Clients run the operations in `first`. Once the
+    /// time `wait` has passed, they run those in `finals`.
     pub fn finish_clients_later(
         &mut self,
         first: Vec<(Op<N>, Target)>,
@@ -181,12 +181,11 @@ impl<N: Node> Sim<N> {
     }
 }
 
-/// The kernel reports this milestone: a host has booted again after a crash.
+/// A built-in milestone. A run reaches it when a host boots again after a crash.
 pub const RESTARTED: &str = "restarted";
-/// The kernel reports this milestone: a crash has lost writes that were not synced.
+/// A built-in milestone. A run reaches it when a crash loses unsynced writes.
 pub const UNSYNCED_DATA_LOST: &str = "unsynced-data-lost";
-/// The kernel reports this milestone: a stream has broken. It exists only with the stream
-/// transport.
+/// A built-in milestone of the stream transport. A run reaches it when a stream breaks.
 pub const STREAM_BROKEN: &str = "stream-broken";
 
 fn kernel_milestones<N: Node>(has_streams: bool) -> Vec<Milestone<N>> {

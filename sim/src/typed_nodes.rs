@@ -188,8 +188,8 @@ fn describe<M: Message>(payloads: &Payloads<M>, info: &mut MessageInfo) {
     (info.digest, info.size) = message.measure();
 }
 
-/// Arms a timer and returns its index and the digest of its tag. An armed timer keeps its index. A
-/// new timer takes the first free one.
+/// Arms a timer. Returns the timer's index and the digest of its tag. A timer that is already armed
+/// keeps its index. A new timer takes the first free index.
 fn arm<T: Copy + Eq + Serialize>(timers: &mut Vec<TimerTag<T>>, tag: T) -> (u32, u64) {
     let same = timers.iter().position(|known| known.armed && known.tag == tag);
     let index =

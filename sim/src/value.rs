@@ -1,7 +1,7 @@
 //! Type-erased operations and return values.
 //!
-//! Clients, operators and histories handle the operations of every service alike. They hold them as
-//! [`Value`]s; the service's own code reads them back with their type.
+//! Clients, operators and histories work with every service, so they store operations as
+//! [`Value`]s. The service's own code downcasts each value to its real type.
 
 use std::any::Any;
 use std::fmt;

@@ -20,7 +20,7 @@ use crate::path::{Path, Segment};
 /// Why a value cannot be read as a type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodeError {
-    /// The invalid value. For an unknown key, the path ends in that key.
+    /// The path of the invalid value. For an unknown key, the path ends in that key.
     pub path: Path,
     /// The kind of error.
     pub kind: DecodeErrorKind,
@@ -35,7 +35,7 @@ pub enum DecodeErrorKind {
     UnknownName(String, Vec<&'static str>),
     /// A required key is absent.
     MissingKey(&'static str),
-    /// An object that names a variant does not have exactly one key.
+    /// An object must have exactly one key, the variant's name, but has none or several.
     NotOneKey {
         /// The expected item, such as "a fault".
         item: &'static str,
@@ -163,8 +163,8 @@ impl de::Error for Box<DecodeError> {
     }
 }
 
-/// serde exposes the expected type only as a name. This translates the names of Rust's standard
-/// types into JSON terms, for display only.
+/// Builds a type mismatch error. serde names the expected type in Rust terms, such as `u32`. This
+/// function translates those names into JSON terms, for display only.
 fn mismatch(expected: &dyn Expected, found: String) -> Box<DecodeError> {
     let name = expected.to_string();
     let expected = match name.as_str() {
@@ -200,7 +200,7 @@ pub fn wrong_type(found: &Value, expected: &dyn Expected) -> Box<DecodeError> {
     de::Error::invalid_type(found, expected)
 }
 
-/// The error for an object that should name one variant. `item` describes the object.
+/// The error for an object that must have exactly one key. `item` describes the object.
 #[cold]
 #[must_use]
 pub fn not_one_key(object: &Map<String, Value>, item: &'static str) -> Box<DecodeError> {

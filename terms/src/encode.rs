@@ -29,7 +29,7 @@ fn encode_with<T: Serialize + ?Sized>(value: &T, items_max: Option<usize>) -> Va
 
 #[derive(Default)]
 struct Encoder {
-    /// Set if the output is for people.
+    /// The maximum number of items per list or map. Only [`encode_readable`] sets a limit.
     items_max: Option<usize>,
     /// The name of the struct.
     name: Name,
@@ -39,7 +39,7 @@ struct Encoder {
     to_skip: usize,
     /// The variant of an enum that the value belongs to.
     variant: Option<Name>,
-    /// The elements of a list, or the key whose value comes next.
+    /// For a list, the elements so far. For a map, the key that is waiting for its value.
     items: Vec<Value>,
     fields: Map<String, Value>,
 }
@@ -188,7 +188,7 @@ impl Serializer for Encoder {
     }
 }
 
-/// Implements the traits for the parts of lists and objects.
+/// Implements serde's traits for compound values, such as `SerializeSeq`.
 macro_rules! compounds {
     ($(
         $trait:ident in $parts:ident:

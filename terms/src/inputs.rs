@@ -49,7 +49,7 @@ impl Content {
         self.len() == 0
     }
 
-    /// The bytes; none if they are blank.
+    /// The bytes, or `None` for blank content.
     #[must_use]
     pub fn bytes(&self) -> Option<&[u8]> {
         match self {
@@ -58,7 +58,8 @@ impl Content {
         }
     }
 
-    /// The number of blank bytes. They count towards a message's size, but its encoding omits them.
+    /// The number of blank bytes. They count towards a message's size although they are not
+    /// encoded.
     #[must_use]
     pub fn weight(&self) -> u64 {
         match self {

@@ -17,7 +17,8 @@ pub enum Segment {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Path(pub Vec<Segment>);
 
-/// Deeper than any scenario. Stops a malicious `--set` from nesting objects without limit.
+/// The maximum depth of a path, which no real scenario reaches. Stops a malicious `--set` from
+/// nesting objects without limit.
 const SEGMENTS_MAX: usize = 64;
 
 impl Path {

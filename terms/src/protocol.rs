@@ -1,7 +1,7 @@
 //! Type-erased interfaces to a protocol, its service and its runs.
 //!
-//! Protocols implement typed traits, and one adapter converts them to these. The runner, director,
-//! sweeps and reports are therefore compiled once for all protocols.
+//! Protocols implement generic traits, and one adapter wraps them in the traits of this module. The
+//! runner, director, sweeps and reports are therefore compiled once for all protocols.
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -67,8 +67,8 @@ pub trait AnyProtocol: Sync {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Status {
     /// A word or two, such as `candidate`. If the name is empty, diagrams show the host's role from
-    /// the scenario. Sweeps also report which message kinds a status never received. That report
-    /// needs a string literal here, and otherwise uses the host's role.
+    /// the scenario. Prefer a string literal, so that sweeps can list the message kinds that nodes
+    /// never received in this status. For a computed name, sweeps group by the host's role instead.
     pub name: Cow<'static, str>,
     /// The node's term (also called view or ballot), if the protocol has one. The script steps
     /// `expect_leader`, `expect_one_term` and `in_one_term` use it too.
@@ -114,13 +114,13 @@ pub struct Vocabulary {
     pub kinds: Vec<String>,
     /// The message kinds that each role must receive in a sweep.
     pub receives: &'static [(&'static str, &'static [&'static str])],
-    /// Whether it reads a scenario's `inputs`.
+    /// Whether the protocol reads a scenario's `inputs`.
     pub takes_inputs: bool,
 }
 
 /// A published bug that can be planted, to test that a check finds it.
 ///
-/// The prelude calls it `BugInfo`. The macro `bugs!` creates the table `BUGS` of these:
+/// The prelude exports this type as `BugInfo`. The macro `bugs!` lists a protocol's bugs in `BUGS`:
 ///
 /// ```
 /// # use seedbed_terms::Bug as BugInfo;
@@ -136,7 +136,7 @@ pub struct Bug {
     pub about: &'static str,
     /// The property that is expected to break first.
     pub property: &'static str,
-    /// Where it was found.
+    /// Where the bug was found.
     pub source: &'static str,
 }
 
@@ -148,7 +148,7 @@ pub const CLIENTS_FINISHED: &str = "clients-finished";
 pub struct Setup<'a> {
     /// Hosts, network and limits.
     pub config: Config,
-    /// The scenario's params: they decide which invariants hold.
+    /// The scenario's params, which determine the invariants to check.
     pub params: Rc<dyn AnyParams>,
     /// The params of each host.
     pub host_params: Vec<Rc<dyn AnyParams>>,
@@ -167,7 +167,7 @@ pub trait AnyParams {
     /// # Errors
     /// Returns the first inconsistency.
     fn check(&self) -> Result<(), OptionsError>;
-    /// The faults that it tolerates.
+    /// The faults that the protocol tolerates.
     fn tolerance(&self, hosts: usize) -> Tolerance;
     /// Chooses a random core: hosts that can make progress regardless of the others. Returns `None`
     /// if the protocol defines no core. `hosts` pairs each host with its role.
@@ -210,13 +210,14 @@ pub trait AnyRun {
     /// The hosts that a protocol selector matches now, best match first.
     fn select(&self, selector: &str) -> Vec<NodeId>;
 
-    /// The size of the encoded node; 0 while it is down.
+    /// The size of the host's encoded node state, or 0 while the host is down.
     fn memory(&self, host: NodeId) -> u64;
-    /// The counters that distinguish rare node states from common ones. Empty while the host is
-    /// down.
+    /// Counters that summarize a node's progress, such as its term. The novelty search uses them to
+    /// find rare states. Empty while the host is down.
     fn standing(&self, host: NodeId) -> Vec<u64>;
 
-    /// Sets the params of `host` from its next boot on. `text` represents them in the digest.
+    /// Sets the params that a host uses from its next boot on. The run's digest includes `text` in
+    /// place of the params.
     fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str);
     /// The byte ranges on `host` in which the contract allows bit rot. `None` means anywhere.
     fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>>;
@@ -228,7 +229,7 @@ pub trait AnyRun {
     fn measures(&self) -> Vec<(&'static str, f64)>;
 }
 
-/// The operations that clients can request, with the checks of their histories.
+/// A service: the operations that clients can request, and the checkers for the resulting history.
 pub trait AnyService: Sync {
     /// Its name in scenario files.
     fn name(&self) -> &'static str;
@@ -240,7 +241,7 @@ pub trait AnyService: Sync {
     fn workloads(&self) -> Vec<(NameAndAbout, Json)>;
     /// Reads the options of a workload; `None` for an unknown workload.
     fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>>;
-    /// The operations that every client repeats after heal until each is `ok`.
+    /// The final operations. After the heal, every client retries each one until it ends `ok`.
     fn finals(&self, members: &[NodeId]) -> Vec<TargetedOp>;
     /// The history checkers.
     fn checks(&self) -> Vec<NameAndAbout>;
@@ -270,14 +271,14 @@ pub trait AnyService: Sync {
     /// Validates the `ret` of a script step.
     ///
     /// # Errors
-    /// Fails if it is not a valid result of an operation.
+    /// Fails if the value is not a valid result of an operation.
     fn check_ret(&self, ret: &Json) -> Result<(), Box<DecodeError>>;
     /// The hosts that an operation names.
     fn hosts_named(&self, op: &Value) -> Vec<NodeId>;
     /// For replicated logs: the index (from 1) and operation of a delivered item.
     fn committed(&self, item: &dyn Any) -> Option<(u64, Json)>;
-    /// For replicated logs: if the item lets a host skip ahead, as a snapshot does, returns the
-    /// host's new log index.
+    /// For replicated logs: the log index that a host skips to when it delivers this item, such as
+    /// a snapshot. Returns `None` for an item that skips nothing.
     fn caught_up(&self, item: &dyn Any) -> Option<u64>;
 }
 

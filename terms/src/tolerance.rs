@@ -12,8 +12,8 @@
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tolerance {
-    /// How many hosts may be down at once. If crashed hosts keep their disks, exceeding this
-    /// affects only liveness.
+    /// How many hosts may be down at once. More crashes affect only liveness, provided that the
+    /// hosts keep their disks.
     pub crashes: usize,
     /// Whether a host may come back with a blank disk.
     pub amnesia: bool,
@@ -54,7 +54,7 @@ impl Tolerance {
 /// A class of faults that can exceed a protocol's tolerance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultClass {
-    /// Too many hosts are down at once. They restart with their disks, at the heal at the latest.
+    /// Too many hosts are down at once. They keep their disks and restart no later than the heal.
     Crashes,
     /// Hosts come back with blank disks.
     Amnesia,

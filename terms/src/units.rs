@@ -33,17 +33,17 @@ pub struct Nanos(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SignedNanos(pub i64);
 
-/// A probability in units of 2^-32, which the kernel uses exactly. Written `0.01` or `"1%"`.
+/// A probability in units of 2^-32. The kernel uses it without rounding. Written `0.01` or `"1%"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Chance {
-    /// Parts out of 2^32; at most 2^32, which is certainty.
+    /// The probability multiplied by 2^32. The maximum, 2^32, means always.
     pub parts: u64,
 }
 
 /// A clock's drift in parts per million. Written `"20ppm"` or `"-20ppm"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Drift {
-    /// Parts per million; positive runs fast.
+    /// Parts per million. A positive value means that the clock runs fast.
     pub ppm: i64,
 }
 
@@ -61,8 +61,8 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// The interval between one client's operations when `clients` clients share the rate. It is
-    /// exponential, so the clients together form a Poisson process.
+    /// The interval between one client's operations when several clients share the rate. The
+    /// interval is exponentially distributed, so the clients together form a Poisson process.
     #[must_use]
     pub fn interval(&self, clients: u32) -> Distribution {
         let mean = self.per.0.saturating_mul(u64::from(clients)) / self.count.max(1);
@@ -78,10 +78,10 @@ pub struct Amount(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 pub struct Quantity(pub f64);
 
-/// The units of a quantity, and its names in error messages.
+/// The units of a quantity, and the words that error messages use for the quantity.
 struct Notation {
     name: &'static str,
-    /// Completes "unknown ... unit".
+    /// The word that fills the gap in the error message "unknown ... unit".
     quantity: &'static str,
     example: &'static str,
     /// The units to suggest for a bare number.
@@ -147,7 +147,7 @@ impl Notation {
             .map_err(|why| format!("invalid {name} `{text}`: {why}"))
     }
 
-    /// Writes it with the largest unit that divides it: `90s`, not `1.5min`.
+    /// Writes an amount in the largest unit that gives a whole number: `90s`, not `1.5min`.
     fn write(&self, amount: u64, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let divides = |(_, scale): &&(&str, u64)| amount != 0 && amount.is_multiple_of(*scale);
         let (unit, scale) = self.units.iter().find(divides).unwrap_or(&("", 1));
@@ -336,7 +336,7 @@ fn split_sign(text: &str) -> (bool, &str) {
     }
 }
 
-/// Digits with at most one point, and no exponent, sign, `inf` or `NaN`.
+/// Parses digits with at most one decimal point. Rejects exponents, signs, `inf` and `NaN`.
 fn parse_plain_number(text: &str) -> Option<f64> {
     let plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     if !plain { None } else { text.parse::<f64>().ok().filter(|number| number.is_finite()) }
@@ -368,7 +368,8 @@ fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, Strin
 }
 
 impl Nanos {
-    /// The duration with at most three decimals, such as `2.852s`. `Display` is exact instead.
+    /// The duration with at most three decimals, such as `2.852s`. Use `Display` for the exact
+    /// value.
     #[must_use]
     pub fn approximate(self) -> String {
         let (unit, thousandths) = match self.0 {
@@ -428,7 +429,7 @@ impl fmt::Display for Rate {
     }
 }
 
-/// A JSON scalar. All units share its visitor.
+/// A JSON scalar. All units deserialize through this type, so they need only one serde visitor.
 enum Scalar {
     Text(String),
     Whole(u64),

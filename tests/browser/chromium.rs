@@ -22,12 +22,13 @@ pub struct Browser {
     session: Option<Value>,
     calls: u64,
     is_loaded: bool,
-    /// The requests of pages, including those that their security policy blocked.
+    /// The network requests that pages made, including those that the security policy blocked.
     requests: Vec<String>,
 }
 
 impl Browser {
-    /// Starts at 1280 by 900 pixels, with a profile in `folder`. `None` means: skip the test.
+    /// Starts a browser of 1280 by 900 pixels, with its profile in `folder`. Returns `None` if the
+    /// test should be skipped.
     pub fn start(folder: &Path) -> Option<Browser> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         if !std::env::split_paths(&path).any(|it| it.join("chromium").is_file()) {
@@ -110,7 +111,7 @@ impl Browser {
     /// Loads a file. `fragment` is empty or starts with `#`.
     pub fn open(&mut self, file: &Path, fragment: &str) {
         assert!(file.is_file(), "{} is missing", file.display());
-        // The query forces a load if only the fragment differs from the current address.
+        // The query string forces a reload. Changing only the fragment would not reload the page.
         let url = format!("file://{}?{}{fragment}", file.display(), self.calls);
         self.is_loaded = false;
         self.call("Page.navigate", json!({ "url": url }));
@@ -119,7 +120,8 @@ impl Browser {
         }
     }
 
-    /// Evaluates JavaScript, in which `$` and `$$` select elements. It awaits a promise.
+    /// Evaluates JavaScript, and awaits the result if it is a promise. The script can select
+    /// elements with `$` and `$$`.
     pub fn eval(&mut self, script: &str) -> Value {
         let params = json!({
             "expression": script, "returnByValue": true, "awaitPromise": true,

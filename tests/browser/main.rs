@@ -1,5 +1,5 @@
-//! Tests the pages in headless Chromium. Without `chromium` on the path, the tests say that they
-//! skip. With `SEEDBED_REQUIRE_TOOLS=1`, they fail instead.
+//! Tests the pages in headless Chromium. If `chromium` is not on the path, the tests are skipped
+//! with a notice. With `SEEDBED_REQUIRE_TOOLS=1`, they fail instead.
 #![cfg(unix)]
 
 mod chromium;

@@ -1,7 +1,7 @@
 //! End-to-end tests of `seedbed export`.
 //!
-//! The makers of Perfetto and `ShiViz` publish no parser in a registry, so these tests check the
-//! rules of those formats. `.ci/exports` runs Mermaid's parser.
+//! Perfetto and `ShiViz` have no official parser package, so these tests check the format rules
+//! themselves. `.ci/exports` runs Mermaid's parser.
 
 #[path = "../../scenarios/tests/format/golden.rs"]
 mod golden;

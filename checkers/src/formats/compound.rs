@@ -72,8 +72,9 @@ impl Untyped {
     }
 }
 
-/// Marks the sends of an `info` call as acknowledged if a poll proves that the call committed. The
-/// proof is a polled message that no other call sent. Sends without an offset stay `info`.
+/// Marks the sends of an `info` call as acknowledged if the call provably committed. The call
+/// committed if a poll returned a message that only this call sent. Sends without an offset stay
+/// `info`.
 fn confirm_sends(parts: &mut [UntypedCall]) {
     let (mut senders, mut polled) = (BTreeMap::new(), BTreeSet::new());
     for part in parts.iter() {

@@ -45,7 +45,7 @@ pub fn events_of(text: &str) -> Result<Records, HistoryError> {
     Ok((events, None))
 }
 
-/// Returns the number of the last line if that line may be truncated in a number or a word.
+/// Returns the last line's number if the file may have been cut off in the middle of a value.
 pub(super) fn unterminated_line(text: &str) -> Option<usize> {
     let record = record_of(text.rsplit('\n').next()?)?;
     (!record.ends_with([']', '}', ')', '"', ' ', '\t', '\r'])).then(|| text.lines().count())

@@ -71,8 +71,8 @@ pub struct Completion {
     pub kind: Kind,
     /// The result.
     pub value: Json,
-    /// The original value, if a key was stripped from it. The supposed key may turn out to be part
-    /// of the result.
+    /// The value before a key was stripped from it, if one was. It is needed if the stripped
+    /// element turns out to be part of the result.
     pub whole_value: Option<Json>,
     /// The error, if present.
     pub error: Option<Json>,
@@ -112,7 +112,7 @@ pub struct Untyped {
     pub order: Vec<(usize, bool)>,
     /// Whether the times are real timestamps rather than record numbers.
     pub is_timed: bool,
-    /// Whether the file has no invocations, so that all operations have the same time.
+    /// Whether the file has only completions. All operations then get the same time.
     pub has_only_ends: bool,
     /// Whether versions were stripped from the values.
     pub had_versions: bool,
@@ -136,7 +136,8 @@ impl Untyped {
     /// Matches invocations with completions. If a file has only completions, operations of
     /// different processes count as concurrent.
     ///
-    /// After an `info`, an actor continues as a new process, even if the file keeps its name.
+    /// After an `info`, an actor continues as a new process, even if its name in the file is the
+    /// same.
     ///
     /// # Errors
     /// If an actor has two outstanding calls, or completes a call that it never invoked.
@@ -200,7 +201,8 @@ impl Untyped {
         self
     }
 
-    /// Finds an operation that returned a lower version than one that ended before it began.
+    /// Finds a version that went backwards: operation A ended before B began, but B returned the
+    /// lower version. Returns the lines of both completions.
     fn find_version_conflict(&self, path: &str) -> Option<(usize, usize)> {
         let mut highest = std::collections::BTreeMap::new();
         let mut at_start = vec![(0, 0); self.calls.len()];
@@ -259,7 +261,8 @@ impl Untyped {
                 )));
             }
             (Kind::Ok | Kind::Fail | Kind::Info, Some(open)) => (open, true),
-            // Assume that this actor is a renamed nemesis, which logs only `info` records.
+            // Assume that this actor is Jepsen's fault injector (nemesis) under another name. A
+            // nemesis logs only `info` records.
             (Kind::Info, None) if matches!(actor, Actor::Name(_)) => return Ok(()),
             (Kind::Ok | Kind::Fail | Kind::Info, None) => {
                 return Err(HistoryError::new(format!(
@@ -351,7 +354,7 @@ fn name_actors(events: &mut [Event]) -> Result<(), HistoryError> {
     Ok(())
 }
 
-/// Whether `answer` matches `asked`, with nil in `asked` as a wildcard.
+/// Whether a completion's value matches an invocation's value. Nil in the invocation is a wildcard.
 fn completes(answer: &Json, asked: &Json) -> bool {
     match (answer, asked) {
         (Json::Array(answer), Json::Array(asked)) if answer.len() == asked.len() => {
@@ -361,8 +364,8 @@ fn completes(answer: &Json, asked: &Json) -> bool {
     }
 }
 
-/// Assigns a process to each actor. Numbers and names like `c7` keep their number. Other actors get
-/// higher numbers, in order of appearance.
+/// Assigns a process to each actor. An actor named `7` or `c7` becomes client 7. Actors without a
+/// number get higher numbers, in order of appearance.
 fn processes_of(events: &[Event]) -> (Interner<Actor>, Vec<Activity>) {
     let mut actors: Interner<Actor> = Interner::default();
     let mut numbers: Vec<Option<u32>> = Vec::new();

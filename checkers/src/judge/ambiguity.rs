@@ -72,7 +72,8 @@ pub(super) fn recheck_failure(
     Ok(judgement)
 }
 
-/// A `fail` without an error is either a failed comparison or an operation that did not take place.
+/// Whether this is a `fail` without an error. It can mean that a comparison failed, or that the
+/// operation did not run.
 fn is_ambiguous(end: &Completion) -> bool {
     end.kind == Kind::Fail && end.error.is_none()
 }
@@ -144,8 +145,8 @@ pub(super) fn check_process_order(
     super::judge(source, &Question { level, ..question.clone() })
 }
 
-/// Withholds a pass if a version decreased. The verdict is unknown, because some stores reset
-/// versions.
+/// Changes a pass to unknown if a version decreased. This is not a failure, because some stores
+/// reset versions.
 pub(super) fn check_versions(
     source: &Source,
     question: &Question,

@@ -50,7 +50,8 @@ pub(super) fn set(source: &Source, question: &Question) -> Result<Judgement, His
     if question.level == Level::Rules {
         return scanned::of_set(source);
     }
-    // A single set is partitioned by element. Wrapping it in `Keyed` would lose that.
+    // The checker splits a single set by element. Wrapping the set in `Keyed` would prevent the
+    // split.
     if !is_keyed(source) {
         return Ok(object(&typed(source)?, question, &Set::<Value>::new()));
     }

@@ -32,7 +32,7 @@ pub(super) fn transactions(
     let mut verdict = check(level, &typed.history, &options);
     let answers = typed.history.records().filter_map(|record| record.ret);
     if !verdict.is_pass() && answers.flat_map(|answer| &answer.0).any(is_ambiguous) {
-        // Drop the ambiguous reads. If a violation remains, it does not depend on their versions.
+        // Drop the ambiguous reads. A violation that remains is real, whichever versions they read.
         let certain =
             map_answers(&typed.history, &|read| (!is_ambiguous(read)).then(|| read.clone()))?;
         if let verdict @ Verdict::Fail(_) = check(level, &certain, &options) {
@@ -61,8 +61,8 @@ pub(super) fn transactions(
 
 type Transactions = History<TransactionOp<Value, Value>, Completed<Value, Value>>;
 
-/// Rewrites reads of `initial` as reads of an unwritten key, unless a transaction writes that value
-/// to the key.
+/// Rewrites reads of the initial value as reads of an unwritten key. Skips a key if a transaction
+/// also writes that value to it.
 fn with_initial(history: &Transactions, initial: &Value) -> Result<Transactions, HistoryError> {
     let micro_ops = history.operations().iter().flat_map(|operation| operation.op.micro_ops());
     let written: Vec<&Value> = micro_ops

@@ -95,7 +95,7 @@ impl Linearization {
         self.awaited[number] > 0
     }
 
-    /// Identifies the configuration, except for `uses` if `compares_uses` is set.
+    /// A hash of the configuration. If `compares_uses` is set, it omits the pending calls.
     pub fn fingerprint(&self) -> u128 {
         self.fingerprint ^ key(KEY_STATE, u64::from(self.state))
     }

@@ -1,9 +1,14 @@
 //! The set of configurations that the search has visited.
 //!
-//! A configuration consists of the linearized completed calls, the state, and the number of used
-//! pending calls per class. Its fingerprint is the XOR of one 128-bit key per call and state
-//! (Zobrist hashing), so a step costs two operations. Among a billion configurations, the
-//! probability of a collision is 10^-21. The keys are fixed, so even a collision is reproducible.
+//! A *configuration* has three parts:
+//!
+//! - the completed calls that are linearized so far;
+//! - the state of the model;
+//! - the number of calls used from each class of identical pending calls.
+//!
+//! Its fingerprint is the XOR of one 128-bit key per call and state (Zobrist hashing), so a step
+//! costs two operations. Among a billion configurations, the probability of a collision is 10^-21.
+//! The keys are fixed, so even a collision is reproducible.
 
 use crate::hashing::mix;
 
@@ -37,7 +42,7 @@ impl Uses {
         }
     }
 
-    /// Whether no class has been used more than in `other`.
+    /// Whether every count is at most the corresponding count in `other`.
     fn is_within(&self, other: &Uses) -> bool {
         let mut others = other.0.iter();
         self.0.iter().all(|(class, count)| {
@@ -51,7 +56,8 @@ impl Uses {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memo {
     seen: FingerprintMap<u128>,
-    /// Each fingerprint has a linked list of these counts. Links are 1-based indices.
+    /// The pending calls that each visit used. `links` chains the visits of one fingerprint into a
+    /// list, with 1-based indices.
     uses: Interner<Uses>,
     links: Vec<(u32, u32)>,
 }
@@ -62,7 +68,8 @@ impl Memo {
         self.seen.entry(fingerprint).0
     }
 
-    /// Adds a configuration. Returns false if it was already visited with a subset of `used`.
+    /// Adds a configuration. Returns false if an earlier visit used a subset of these pending
+    /// calls.
     pub fn add_used(&mut self, fingerprint: u128, used: &Uses) -> bool {
         let (_, first) = self.seen.entry(fingerprint);
         let mut link = *first;

@@ -15,15 +15,16 @@
 //!
 //! 1. **Parts.** If every operation accesses a single key, each key is checked separately.
 //! 2. **Polynomial cases** ([`Decision`]): where every value is written once, no search is needed.
-//! 3. **Search** (Wing & Gong 1993, with the memoization of Lowe 2017). Apply an operation that no
-//!    remaining operation precedes, and repeat. Backtrack at a dead end, and never visit a
-//!    configuration twice. A list holds the remaining invocations and completions in time order.
-//!    The candidates are the invocations before the first completion.
+//! 3. **Search** (Wing & Gong 1993, with the memoization of Lowe 2017). Apply an operation whose
+//!    predecessors are all applied, and repeat. Backtrack at a dead end. Never visit the same
+//!    *configuration* (applied operations and state) twice. A list holds the remaining invocations
+//!    and completions in time order. The candidates are the invocations before the first
+//!    completion.
 //!
 //! Eight rules prune the search ([`Rules`]). A rule skips a valid order only if another valid order
 //! remains.
 //!
-//! - *Turns.* All parts advance together, 256 steps first, then 2048, and so on.
+//! - *Turns.* The parts take turns. The step limit of each is 256 at first, then 2048, and so on.
 //! - *Read-only first.* A read-only operation is applied as soon as its result matches the state.
 //!   It must be read-only in *every* state: a write of the current value may be needed later.
 //! - *Pending classes.* Identical pending operations are used in invocation order, and only if they
@@ -46,8 +47,9 @@
 //!
 //! # Limitations
 //!
-//! Non-deterministic specifications are not supported. A model can use the result to choose the
-//! next state: a `maybe` of [`crate::models::VersionedKv`] has one successor.
+//! Non-deterministic specifications are not supported. The state, the operation and its result must
+//! determine the next state. This holds even for the result `maybe` of
+//! [`crate::models::VersionedKv`].
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, History};
@@ -102,16 +104,16 @@ pub fn linearizable<M: Model>(
     check_linearizable(model, history, budget).verdict
 }
 
-/// The budget of an explanation, in multiples of the verdict's steps. Bisecting a history of a
-/// million operations takes 20 trials.
+/// The step budget of an explanation is the verdict's step count times this factor. Bisecting a
+/// history of a million operations takes 20 trials.
 const EXPLANATION: u64 = 32;
 /// The smallest budget of an explanation: a few milliseconds.
 const EXPLANATION_MIN: u64 = 100_000;
 
 /// Like [`linearizable`], but also returns the cost and the structured evidence.
 ///
-/// Explaining a violation has a separate budget, proportional to the cost of the verdict and at
-/// most `budget`. If it runs out, [`Violation::is_minimal`] is false.
+/// Explaining a violation has a separate limit, proportional to the cost of the verdict and at most
+/// `budget`. If the explanation reaches that limit, [`Violation::is_minimal`] is false.
 pub fn check_linearizable<M: Model>(
     model: &M,
     history: &History<M::Op, M::Ret>,

@@ -48,7 +48,7 @@ pub(crate) struct CallIndex {
     /// One call of each kind.
     pub examples: Vec<u32>,
     pub classes: Vec<PendingClass>,
-    /// The rank of each pending call, with the cumulative marks up to that call.
+    /// For each pending call: its rank, and the union of the marks of all pending calls up to it.
     pending_marks: Vec<(u32, u64)>,
     pub ranks: Vec<u32>,
     /// The nodes in time order.

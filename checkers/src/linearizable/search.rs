@@ -35,7 +35,7 @@ pub(super) struct Search<'a> {
     states: Box<dyn States + 'a>,
     steps_known: FingerprintMap<u64>,
     memo: Memo,
-    /// The last choice tried in the current configuration; `None` on entering it.
+    /// The last choice tried in the current configuration; `None` before the first one.
     tried: Option<Candidate>,
     /// A scratch buffer for the look-ahead.
     others: Vec<u32>,
@@ -143,7 +143,8 @@ impl<'a> Search<'a> {
         NONE
     }
 
-    /// Whether the current configuration is neither visited nor dominated.
+    /// Whether the current configuration is new. The dominance rule also rejects a configuration
+    /// that was visited with fewer pending calls used.
     fn is_new(&mut self) -> bool {
         let fingerprint = self.linearization.fingerprint();
         match self.linearization.compares_uses {
@@ -195,8 +196,8 @@ impl<'a> Search<'a> {
         None
     }
 
-    /// Whether other calls can explain the result of the call at `place`. The candidates are
-    /// `completed`, except `place` itself, and the pending calls before `rank`.
+    /// Whether other calls can explain the result of the call at index `place`. Considers the other
+    /// calls in `completed`, and the pending calls that were invoked before position `rank`.
     fn can_reach(&mut self, place: u32, marks: u64, completed: &mut Vec<u32>, rank: u32) -> bool {
         let state = self.linearization.state;
         if self.part.classes.len() > MANY_CLASSES {
@@ -272,8 +273,8 @@ impl<'a> Search<'a> {
         Some(state)
     }
 
-    /// Whether an eligible completed call has the same request and also leads to `state`. That call
-    /// is preferred, because it is mandatory and the pending call is optional.
+    /// Whether an eligible completed call has the same request as a pending call and also leads to
+    /// `state`. The search prefers the completed call, because the pending call is optional.
     fn has_completed_twin(&mut self, kind: u32, state: u32) -> bool {
         let op = self.part.kinds[kind as usize].op;
         let mut node = self.linearization.after(HEAD);
@@ -290,7 +291,7 @@ impl<'a> Search<'a> {
 
     /// The state after a call of `kind`. Memoized.
     fn leads_to(&mut self, kind: u32) -> Option<u32> {
-        // `mix` is a bijection that maps only 0 to 0.
+        // The table cannot store the key 0, so add 1. `mix` is a bijection and maps only 0 to 0.
         let question = mix((u64::from(self.linearization.state) << 32 | u64::from(kind)) + 1);
         let (is_new, answer) = self.steps_known.entry(question);
         if !is_new {

@@ -4,13 +4,13 @@
 //! counterexample must prove that the full history is wrong. So every reduction preserves
 //! linearizability:
 //!
-//! - **Cut off the end.** Drop the calls invoked after some instant, and make the calls that span
-//!   it pending. A prefix of the original linearization is still valid.
+//! - **Cut off the end.** Drop the calls invoked after some instant. Calls that are in progress at
+//!   that instant become pending. A prefix of the original linearization is still valid.
 //! - **Cut off the start** at a blind write, the *anchor*. Remove the calls that ended before the
 //!   anchor, and make concurrent calls pending. The anchor overwrites all earlier effects.
 //! - **Remove read-only calls.** No other call depends on them.
-//! - **Remove overwritten writes.** Another write completed before the next read began, so no call
-//!   can have read them.
+//! - **Remove overwritten writes.** No call can have read a write that was overwritten before the
+//!   next read began.
 //! - **Remove all calls on some values**, if the other calls do not depend on them
 //!   ([`Model::values`]).
 //! - **Make a completed call pending.** It can still take effect at the same point.
@@ -35,8 +35,8 @@ pub(super) const SHARE: u64 = 16;
 /// The shrinker cuts off the start only if more than this many completed calls remain.
 const SHORT: usize = 8;
 
-/// In evidence longer than this, completed calls stay completed. Each pending call can double the
-/// cost of a trial.
+/// If more completed calls than this remain, the shrinker does not try to make them pending. Each
+/// pending call can double the cost of a trial.
 pub(super) const LONG: usize = 64;
 
 /// The part of a call that the counterexample keeps.
@@ -197,8 +197,9 @@ impl Shrinker<'_, '_> {
         self.anchor = None;
     }
 
-    /// Restores the write that a stale read returned. The violation remains, because the anchor
-    /// overwrites that write, and no remaining completed call overlaps it.
+    /// Puts the write that a stale read returned back into the evidence. This cannot hide the
+    /// violation. The anchor overwrites the write, and no remaining completed call overlaps the
+    /// write.
     fn restore_source(&mut self) {
         let (Some(anchor), Some(read)) = (self.anchor, self.whole().next_back()) else { return };
         let Some(values) = self.calls.0.values(read, true) else { return };
@@ -278,7 +279,7 @@ impl Shrinker<'_, '_> {
         let mut writes: Vec<usize> =
             calls().filter(is_write).filter(|&place| self.left[place] == Retained::Whole).collect();
         sort_by_words(&mut writes, |&place| (self.spans[place].invoked_ns, place as u64));
-        // Suffix minimum of the completion times.
+        // Element `i` is the earliest completion time in `writes[i..]`.
         let mut over_ns: Vec<u64> =
             writes.iter().map(|&place| self.spans[place].until_ns).collect();
         for place in (1..over_ns.len()).rev() {
@@ -286,7 +287,7 @@ impl Shrinker<'_, '_> {
         }
         let mut looks: Vec<usize> = calls().filter(|place| !is_write(place)).collect();
         sort_by_words(&mut looks, |&place| (self.spans[place].invoked_ns, place as u64));
-        // Prefix maximum of the completion times.
+        // Element `i` is the latest completion time in `looks[..=i]`.
         let mut looked_ns: Vec<u64> = Vec::with_capacity(looks.len());
         for &place in &looks {
             let is_whole = self.left[place] == Retained::Whole;
@@ -332,7 +333,8 @@ impl Shrinker<'_, '_> {
         }
     }
 
-    /// Tries to keep only the part `to` of some completed calls. `meant` selects the calls.
+    /// Tries to remove completed calls or to make them pending, depending on `to`. The predicate
+    /// `meant` selects the calls.
     fn reduce(&mut self, meant: impl Fn(usize) -> bool, to: Retained) {
         let whole: Vec<usize> = self.whole().filter(|&place| meant(place)).collect();
         let mut number_of = vec![usize::MAX; self.spans.len()];

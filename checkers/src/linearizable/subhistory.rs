@@ -135,8 +135,7 @@ impl<'a, M: Model> Calls<'a> for TypedCalls<'a, M> {
 
     fn prepare_search(&self, rules: Rules) -> (CallIndex, Box<dyn States + '_>) {
         let (model, mut calls) = (self.model, self.calls.clone());
-        // If another call observed a pending call, the pending call took effect before the observer
-        // completed.
+        // If call C observed a pending call P, then P took effect before C completed.
         let seen = if rules.precedences { model.seen_pending(&calls) } else { Vec::new() };
         for (pending, seen_by) in seen {
             calls[pending].until_ns = calls[pending].until_ns.min(calls[seen_by].until_ns);

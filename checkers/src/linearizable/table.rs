@@ -50,7 +50,7 @@ impl<T: Eq + Hash> Interner<T> {
 /// generic and is compiled once.
 #[derive(Clone, Debug)]
 struct HashIndex {
-    /// A slot packs the low half of a value's hash and the value's ID plus one. A free slot is 0.
+    /// A slot holds two numbers: the low half of the value's hash, and `ID + 1`. A free slot is 0.
     /// Invariant: the length is a power of two, and at most half of the slots are taken.
     slots: Vec<u64>,
     count: u32,
@@ -78,7 +78,7 @@ impl HashIndex {
         Err(slot)
     }
 
-    /// Puts the next number into a free slot, and returns the number.
+    /// Puts the next unused ID into a free slot, and returns the ID.
     fn insert(&mut self, slot: usize, hash: u64) -> u32 {
         self.count = self.count.checked_add(1).expect("fewer than 2^32 values");
         self.slots[slot] = hash << 32 | u64::from(self.count);
@@ -136,7 +136,7 @@ impl<K: Prehashed> Default for FingerprintMap<K> {
 }
 
 impl<K: Prehashed> FingerprintMap<K> {
-    /// Returns whether `key` is new, and its value. A new value is 0.
+    /// Returns whether `key` is new, and its value. A new key starts with the value 0.
     pub fn entry(&mut self, key: K) -> (bool, &mut u32) {
         let key = if key == K::ZERO { K::ONE } else { key };
         if (self.len + 1) * 4 > self.keys.len() * 3 {

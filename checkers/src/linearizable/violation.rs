@@ -20,8 +20,8 @@ pub struct Violation {
     pub key: Option<String>,
     /// A non-linearizable sub-history, which proves that the full history is not linearizable.
     pub operations: Vec<Remaining>,
-    /// Up to [`MAX_PREFIXES`] longest partial linearizations of the sub-history. Empty if the
-    /// sub-history is long.
+    /// The longest partial linearizations of the sub-history, at most [`MAX_PREFIXES`] of them.
+    /// Empty if the sub-history is long.
     pub prefixes: Vec<Prefix>,
     /// True if no reduction can shrink the sub-history further.
     pub is_minimal: bool,

@@ -62,7 +62,7 @@ fn place<V>(
     Some(ObservedEntry { value, index: index_at(offset), seen_ns, read })
 }
 
-/// An entry without a matching acknowledgement, paired with its earliest possible append.
+/// An entry that was read but not acknowledged, and the earliest append that could have written it.
 pub(super) struct Unacknowledged<'a, V> {
     pub(super) place: ObservedEntry<'a, V>,
     pub(super) append: OperationId,
@@ -122,8 +122,8 @@ fn check_unacknowledged<'a, V: Ord + fmt::Debug>(
         record_not_appended(&group[0], failed.filter(|append| append.value == value), findings);
         return;
     }
-    // Each entry needs an append that was invoked before the read completed. Pairing both in time
-    // order finds a complete matching if one exists.
+    // Each entry needs an append that was invoked before the read completed. If all entries can be
+    // matched, then pairing entries and appends in time order matches them.
     sort_by_words(&mut group, |place| (place.seen_ns, 0));
     for (position, place) in group.iter().enumerate() {
         match unknown.get(position) {

@@ -179,7 +179,7 @@ impl Append for Value {
     }
 }
 
-/// After this number of attempts, [`can_be_completed`] returns true.
+/// After this many attempts, [`can_be_completed`] gives up and returns true.
 const MAX_TRIES: u32 = 256;
 
 /// Whether `seen[at..]` is a concatenation of some `pieces`, each used at most once. False

@@ -99,7 +99,7 @@ impl<K, V> Kv<K, V> {
 const MARK_APPENDS: u64 = 1;
 const MARK_REPLACES: u64 = 2;
 
-/// The other 62 bits stand for written values.
+/// Hashes a written value to one of bits 2 to 63.
 fn mark_of_value<V: Hash>(value: &V) -> u64 {
     value_mark(value, 2, 62)
 }
@@ -191,7 +191,8 @@ where
         self.seen(op, ret).is_some()
     }
 
-    /// The observed value must be the current value or a written one, followed by any appends.
+    /// The result must equal the current value or a newly written one, possibly extended by
+    /// appends.
     fn can_reach(
         &self,
         state: &V,
@@ -238,7 +239,8 @@ where
         }
     }
 
-    /// As for registers, except that an append depends on every earlier value.
+    /// An append, a failed compare-and-set and a write that returns the old value can depend on any
+    /// value.
     fn values(&self, op: &KvOp<K, V>, ret: Option<&KvRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (KvOp::Get(_), Some(KvRet::Value(value))) => Some(vec![hash_of(value)]),

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::model::{Call, Model, Others, Step, value_mark};
 use crate::linearizable::{Decision, owned_lock};
 
-/// An operation on a lock. The argument is the owner, usually the client number. The owner stays
-/// the same across generations, so a client can release after an acquire that timed out. To model a
-/// lock that any client may release, use one owner for all operations.
+/// An operation on a lock. The argument is the owner, usually the client number. A client keeps
+/// that number after a timeout, so it can still release the lock. To model a lock that any client
+/// may release, use one owner for all operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LockOp {
@@ -53,7 +53,7 @@ pub struct Lock;
 
 const MARK_RELEASES: u64 = 1;
 
-/// The other 63 bits stand for owners that may acquire the lock.
+/// Hashes an owner that may acquire the lock to one of bits 1 to 63.
 fn mark_of_owner(owner: u32) -> u64 {
     value_mark(&owner, 1, 63)
 }
@@ -123,7 +123,8 @@ impl Model for Lock {
         owned_lock(calls)
     }
 
-    /// The operations of one owner can be removed together. A refusal can depend on any owner.
+    /// The shrinker can remove all operations of one owner together. A refusal can depend on any
+    /// owner.
     fn values(&self, op: &LockOp, ret: Option<&LockRet>) -> Option<Vec<u64>> {
         match (op, ret) {
             (LockOp::Acquire(owner) | LockOp::Release(owner), None | Some(LockRet::Done)) => {

@@ -5,7 +5,7 @@
 //! up the search. A wrong hint causes wrong verdicts, so `tests/all/linearizable/brute_force.rs`
 //! compares every model here with a search without hints.
 //!
-//! A pending operation is stepped with `ret: None`, which matches any result. The models are:
+//! For a pending operation, `step` receives `ret: None`, which matches any result. The models are:
 //!
 //! | model | operations |
 //! |---|---|

@@ -23,7 +23,7 @@ impl<S: PartialEq> Step<S> {
         if next == *state { Step::Same } else { Step::Next(next) }
     }
 
-    /// [`Step::Same`] if `fits`, otherwise [`Step::Refused`].
+    /// Returns [`Step::Same`] if `fits` is true, and [`Step::Refused`] otherwise.
     pub fn same_if(fits: bool) -> Step<S> {
         if fits { Step::Same } else { Step::Refused }
     }
@@ -89,8 +89,8 @@ pub trait Model: Sized {
     /// The initial state of the object, or of each key.
     fn init(&self) -> Self::State;
 
-    /// Applies `op` with the result `ret` to `state`. `None` matches any result, so the step is
-    /// refused only if `op` cannot be applied at all.
+    /// Applies `op` with the result `ret` to `state`. If `ret` is `None`, any result is valid. The
+    /// step is then refused only if `op` cannot be applied at all.
     fn step(
         &self,
         state: &Self::State,
@@ -135,7 +135,8 @@ pub trait Model: Sized {
         true
     }
 
-    /// Checks the calls of one part in polynomial time, if possible. `None` defers to the search.
+    /// Checks the calls of one key, or of the whole object, in polynomial time. Return `None` to
+    /// leave the decision to the search.
     fn decide(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Decision> {
         let _ = calls;
         None
@@ -156,8 +157,10 @@ pub trait Model: Sized {
     }
 
     /// Returns index pairs `(a, b)` of concurrent calls, where `a` precedes `b` in every
-    /// linearization. The list may be incomplete. If another call observed a pending call, `calls`
-    /// gives the pending call the observer's completion time.
+    /// linearization. The list may be incomplete.
+    ///
+    /// If call C observed a pending call P, then P appears in `calls` with the completion time of
+    /// C.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let _ = calls;
         Vec::new()
@@ -180,8 +183,8 @@ pub trait Model: Sized {
         None
     }
 
-    /// Prepares the calls of one part for the checkers. A wrapper can delegate this to its inner
-    /// model instead of forwarding every hint.
+    /// Prepares the calls of one key, or of the whole object, for the checkers. A model that wraps
+    /// another one can delegate this method instead of forwarding every hint.
     fn subhistory<'a>(&'a self, calls: Vec<Call<'a, Self::Op, Self::Ret>>) -> Subhistory<'a> {
         Subhistory::new(self, calls)
     }

@@ -83,7 +83,7 @@ impl<V> Default for Queue<V> {
     }
 }
 
-/// Bits 1 to 63 stand for inserted values.
+/// Hashes an inserted value to one of bits 1 to 63.
 pub(super) fn mark_in<V: Hash>(value: &V) -> u64 {
     value_mark(value, 1, 63)
 }
@@ -160,7 +160,8 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         *ret != TakeRet::Done
     }
 
-    /// Another call must enqueue the value, or other calls must dequeue all values ahead of it.
+    /// A dequeue can return a value if another call enqueues it, or if other calls dequeue all
+    /// values ahead of it.
     fn can_reach(
         &self,
         state: &VecDeque<V>,
@@ -190,7 +191,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         unique_queue(calls)
     }
 
-    /// The enqueue order and the dequeue order imply each other.
+    /// Values leave in the order in which they entered, so either order determines the other.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let (stays, first_pending_ns) = stays(calls, QueueOp::put);
         let puts: Vec<(usize, ValueCalls)> = stays.iter().map(|&stay| (stay.put, stay)).collect();
@@ -221,7 +222,8 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         precedences
     }
 
-    /// Removing all calls on a value cannot invalidate an `empty` result.
+    /// An `empty` result depends on no value. It stays valid if the shrinker removes a value's
+    /// calls.
     fn values(&self, op: &QueueOp<V>, ret: Option<&TakeRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (QueueOp::Enqueue(value), _) | (QueueOp::Dequeue, Some(TakeRet::Value(value))) => {

@@ -89,12 +89,12 @@ impl<V> Default for Set<V> {
     }
 }
 
-/// The low 32 bits stand for added values.
+/// Hashes an added value to one of the low 32 bits.
 fn mark_in<V: Hash>(value: &V) -> u64 {
     value_mark(value, 0, 32)
 }
 
-/// The high 32 bits stand for removed values.
+/// Hashes a removed value to one of the high 32 bits.
 fn mark_out<V: Hash>(value: &V) -> u64 {
     value_mark(value, 32, 32)
 }

@@ -126,7 +126,8 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         *ret != TakeRet::Done
     }
 
-    /// Another call must push the value, or other calls must pop all values above it.
+    /// A pop can return a value if another call pushes it, or if other calls pop all values above
+    /// it.
     fn can_reach(
         &self,
         state: &Vec<V>,
@@ -155,8 +156,9 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         }
     }
 
-    /// If A is popped before B, then A was pushed after B, or popped before B was pushed. If A is
-    /// pushed on top of B, then A is popped first.
+    /// Uses two rules:
+    /// - If A is popped before B and both were on the stack together, then B was pushed first.
+    /// - If A is pushed on top of B, then A is popped first.
     fn precedences(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Vec<(usize, usize)> {
         let (stays, first_pending_ns) = stays(calls, StackOp::put);
         let puts: Vec<(usize, ValueCalls)> = stays.iter().map(|&stay| (stay.put, stay)).collect();
@@ -197,7 +199,8 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         precedences
     }
 
-    /// Removing all calls on a value cannot invalidate an `empty` result.
+    /// An `empty` result depends on no value. It stays valid if the shrinker removes a value's
+    /// calls.
     fn values(&self, op: &StackOp<V>, ret: Option<&TakeRet<V>>) -> Option<Vec<u64>> {
         match (op, ret) {
             (StackOp::Push(value), _) | (StackOp::Pop, Some(TakeRet::Value(value))) => {

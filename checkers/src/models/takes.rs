@@ -7,13 +7,13 @@ use super::queue::TakeRet;
 use crate::linearizable::Interner;
 use crate::sorting::sort_by_words;
 
-/// Set for a take. The other bits stand for inserted values.
+/// The bit that marks a take. The other bits stand for inserted values.
 pub(super) const MARK_TAKES: u64 = 1;
 
 /// Constraints that the completed calls place on the pending ones.
 #[derive(Clone, Debug)]
 pub(super) struct PendingConstraints<V> {
-    /// Values whose copies were all removed by completed takes. No copy is left for a pending take.
+    /// Values that a pending take cannot have removed, because completed takes removed every copy.
     exhausted: Interner<V>,
     /// Values that a completed take returned. A pending put of any other value can be ignored.
     taken: Interner<V>,

@@ -6,9 +6,10 @@
 //! - The lower bound sums the acknowledged increments and the invoked decrements.
 //! - The upper bound sums the invoked increments and the acknowledged decrements.
 //!
-//! Consecutive ranges overlap. So a read is valid if it lies between the lowest and the highest
-//! bound during its interval. An add that returns the count is checked too, with its own amount
-//! included.
+//! A read is valid if its result lies within the bounds at some instant during the read.
+//! Consecutive ranges overlap, so the scan needs only the lowest and the highest bound in that
+//! time. If an add returns the count, the scan checks that count too. It must include the added
+//! amount.
 //!
 //! Jepsen's `counter` does the same for increments. The scan does not check that a *subset* of the
 //! uncertain adds gives the exact count, or that successive reads agree. The linearizability
@@ -49,7 +50,8 @@ pub struct CounterReport {
 struct Bounds {
     /// Time, phase, and the changes to the lower and the upper bound.
     changes: Vec<(u64, Phase, i128, i128)>,
-    /// A segment tree of the widest bounds. Leaf `i` is at `leaves + i`.
+    /// A segment tree that finds the lowest and highest bound in a time range. Leaf `i` is at index
+    /// `leaves + i`.
     tree: Vec<(i128, i128)>,
     leaves: usize,
 }

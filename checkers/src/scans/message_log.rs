@@ -331,7 +331,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
 
     fn judge_polls(&mut self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
         sort_by_words(&mut self.acks, |ack| (ack.offset, ack.id.number()));
-        // Suffix minimum of the acknowledgement times.
+        // Element `i` is the earliest completion time in `acks[i..]`.
         let mut earliest_from: Vec<u64> = self.acks.iter().map(|ack| ack.ended_ns).collect();
         for place in (1..earliest_from.len()).rev() {
             earliest_from[place - 1] = earliest_from[place - 1].min(earliest_from[place]);

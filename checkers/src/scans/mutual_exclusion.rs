@@ -4,7 +4,7 @@
 //! a release. These are violations:
 //!
 //! - Two owners definitely hold the lock at the same time.
-//! - An owner acquires the lock while it definitely holds it.
+//! - An owner that definitely holds the lock acquires it again.
 //! - A release succeeds, although no acquire of its owner can have taken effect.
 //!
 //! Unknown outcomes never cause a violation. A pending acquire does not start a hold. A pending
@@ -100,7 +100,7 @@ pub fn mutual_exclusion(history: &LockHistory, crashed: CrashedHolders) -> Scan<
         holds_of(own, crashed, &mut holds, (&mut report, &mut findings));
     }
     sort_by_key(&mut holds, |hold| (hold.from_ns, hold.until_ns, hold.acquire));
-    // The two holds with the latest ends so far, from different owners.
+    // The hold with the latest end so far, and the latest-ending hold of any other owner.
     let mut longest: [Option<Hold>; 2] = [None, None];
     for &hold in &holds {
         let other = longest.iter().flatten().find(|other| other.owner != hold.owner);
@@ -164,8 +164,8 @@ fn add_events(
 
 /// Finds the holds of one owner.
 ///
-/// Effective acquires and releases alternate. If acknowledged acquires outnumber invoked releases
-/// by one, the owner holds the lock. A difference of two is a violation.
+/// An owner's acquires and releases take effect alternately. Subtract its invoked releases from its
+/// acknowledged acquires. A result of 1 means that it holds the lock, and 2 is a violation.
 fn holds_of(
     events: &[LockEvent],
     crashed: CrashedHolders,

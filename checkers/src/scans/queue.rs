@@ -2,8 +2,8 @@
 //!
 //! Based on Jepsen's `total-queue`. The scan classifies values as follows:
 //!
-//! - *lost*: acknowledged and never dequeued, although a later dequeue found the queue empty. Each
-//!   pending dequeue invoked by then can account for one such value.
+//! - *lost*: acknowledged and never dequeued, although a later dequeue found the queue empty. A
+//!   dequeue with an unknown outcome may have taken one such value, if it was invoked in time.
 //! - *duplicated*: dequeued more often than enqueued.
 //! - *unexpected*: dequeued without an earlier enqueue.
 //! - *recovered*: dequeued after an enqueue with an unknown outcome.
@@ -148,8 +148,8 @@ type QueueFindings<'r, 'h> = (&'r mut QueueReport, &'r mut VerdictBuilder<'h>);
 
 type NameOf<'r> = &'r dyn Fn(u32) -> &'r dyn fmt::Debug;
 
-/// Matches each dequeue of a value to an enqueue. Pairing both in time order finds a complete
-/// matching if one exists.
+/// Matches each dequeue of a value to an enqueue. If all dequeues can be matched, then pairing
+/// dequeues and enqueues in time order matches them.
 fn judge(life: &ValueHistory, name: &dyn fmt::Debug, (report, findings): QueueFindings<'_, '_>) {
     report.attempted += count(life.into.len());
     for (place, &(_, ended_ns, taken)) in life.out.iter().enumerate() {

@@ -1,15 +1,15 @@
 //! A grow-only set: no element is lost.
 //!
 //! Based on Jepsen's `set-full`. An element is *known* once its add is acknowledged or a read
-//! returns it. The last read with the element and the last read without it determine its class:
+//! returns it. The scan puts each element in one of three classes:
 //!
 //! - *stable*: the last read contains the element.
 //! - *lost*: the last read lacks the element, and was invoked after the element became known.
 //! - *never read*: the element never became known, or no read came late enough to tell.
 //!
 //! A read that is concurrent with the add may or may not contain the element. A stable element is
-//! *stale* if a read missed it after it became known. Its *stable latency* is the time until the
-//! last such read. [`StaleReads`] sets whether this is allowed.
+//! *stale* if a read missed it although it was already known. The *stable latency* is the time from
+//! becoming known to the last such read. [`StaleReads`] sets whether stale elements are allowed.
 //!
 //! Jepsen compares positions in the history. This scan compares times, and treats equal times as
 //! concurrent. It also fails on elements that were never added, whose adds failed, or that appear

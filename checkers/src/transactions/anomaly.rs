@@ -29,11 +29,11 @@ pub enum AnomalyKind {
     LostUpdate,
     /// A cycle of dependencies.
     Cycle(CycleClass, CycleVariant),
-    /// A transaction observed another one, but missed its writes in a later read.
+    /// A transaction observed transaction T, but a later read missed a write of T.
     ObservedTransactionVanishes,
     /// A transaction observed only some of the writes of another one.
     FracturedRead,
-    /// A transaction observed another one, but not all of its causal predecessors.
+    /// A transaction observed transaction T, but missed a causal predecessor of T.
     CausalityViolation(CycleVariant),
     /// Every version order has a cycle, but no single cycle is common to all orders.
     NoOrder,
@@ -68,7 +68,7 @@ impl CycleClass {
 /// The ordering edges that a cycle needs in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CycleVariant {
-    /// None.
+    /// Data dependencies alone form the cycle.
     Plain,
     /// Process order.
     Process,

@@ -41,7 +41,7 @@ pub(super) struct Key<'h> {
     pub is_list: Option<bool>,
     /// Whether the canonical list was recorded instead of inferred from reads.
     pub recorded: bool,
-    /// The operation whose read is the canonical list, for evidence.
+    /// The operation that read the canonical list. Explanations cite this operation.
     pub canonical_read_by: u32,
 }
 
@@ -117,7 +117,7 @@ impl Catalogue<'_> {
     fn replaces(&self, old: u32, new: &Version<'_>) -> Result<bool, UnsupportedHistory> {
         let (earlier, later) = (self.versions[to_usize(old)].operation, new.operation);
         let key = &self.keys[to_usize(new.key)];
-        // If the first writer aborted, the retry is the writer.
+        // If the first writer aborted, attribute the value to the later writer.
         if self.fate(earlier) == CommitStatus::Aborted
             || (earlier == later && key.is_list != Some(true))
         {

@@ -44,7 +44,7 @@ impl Subgraph {
     }
 
     /// Tries `classes` in turn, and returns the shortest cycle of the first class that occurs.
-    /// Prefers cycles that need a weaker order.
+    /// Within a class, tries data dependencies alone, then adds process order, then real time.
     pub fn worst_cycle(
         &self,
         classes: &[CycleClass],
@@ -156,8 +156,8 @@ struct CycleSearch<'l> {
 }
 
 impl CycleSearch<'_> {
-    /// The search layer after following `link`; `None` if the class forbids it. Layer 1 means that
-    /// the next edge must not be an anti-dependency.
+    /// The search state (*layer*) after an edge of kind `link`, or `None` if the cycle class
+    /// forbids that edge. In layer 1, the next edge must not be an anti-dependency.
     fn layer(&self, layer: u32, link: EdgeKind) -> Option<u32> {
         match link {
             EdgeKind::Ww => Some(0),

@@ -19,7 +19,8 @@ pub(super) enum EdgeKind {
     Session,
     /// `from` completed before `to` started.
     RealTime,
-    /// `from` and `to` wrote the same key. A reader observed `from`, but read the version of `to`.
+    /// Both transactions wrote the same key. A reader observed the first one (`from`), but read the
+    /// key from the second one (`to`).
     Seen,
 }
 
@@ -28,8 +29,11 @@ pub(super) struct Edge {
     pub from: u32,
     pub to: u32,
     pub link: EdgeKind,
-    /// The later version ([`EdgeKind::Ww`], [`EdgeKind::Rw`]), the version read ([`EdgeKind::Wr`]),
-    /// or the index of an observation ([`EdgeKind::Seen`]). Otherwise [`NONE`].
+    /// The meaning depends on the kind of edge:
+    /// - [`EdgeKind::Ww`], [`EdgeKind::Rw`]: the later version.
+    /// - [`EdgeKind::Wr`]: the version that was read.
+    /// - [`EdgeKind::Seen`]: the index of an observation.
+    /// - Other kinds: [`NONE`].
     pub version: u32,
 }
 
@@ -116,7 +120,7 @@ fn known_place(model: &IndexedHistory<'_>, key: u32, version: u32) -> Option<usi
     if place == NONE {
         return None;
     }
-    // `known` omits uncommitted versions, so `place` is an upper bound.
+    // The known order omits uncommitted versions, so the version's index there is at most `place`.
     let bound = to_usize(place).min(known.len().saturating_sub(1));
     let at_place = |&version: &u32| model.catalogue.versions[to_usize(version)].place;
     match known.get(bound) {

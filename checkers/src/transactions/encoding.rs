@@ -2,10 +2,12 @@
 //! arcs are acyclic.
 //!
 //! Serializability has one event per transaction. Snapshot isolation has two: snapshot and commit.
-//! A transaction's dependencies commit before its snapshot, and writers that overwrite its reads
-//! commit after its snapshot. The arcs are acyclic if and only if every cycle of edges has two
-//! adjacent anti-dependencies (Cerone and Gotsman 2016). Prefix consistency is the same, except
-//! that a write dependency orders only the commits.
+//! If transaction T depends on U, then U commits before T's snapshot. If U overwrites a version
+//! that T read, then U commits after T's snapshot.
+//!
+//! These arcs are acyclic if and only if every cycle of edges has two adjacent anti-dependencies
+//! (Cerone and Gotsman 2016). Prefix consistency uses the same arcs, except that a write dependency
+//! orders only the commits.
 
 use super::catalogue::{to_u32, to_usize};
 use super::cycles::Subgraph;

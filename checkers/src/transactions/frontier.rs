@@ -1,7 +1,8 @@
 //! A greedy search for a valid order of events. It can prove a pass, but not a failure.
 //!
-//! The search state is a frontier, as in dbcop (Biswas and Enea 2019, section 5). It holds the
-//! scheduled events and the current version of each *open* key, whose version order is unknown.
+//! A key is *open* if its version order is unknown. The search state is a *frontier*, as in dbcop
+//! (Biswas and Enea 2019, section 5). It holds the scheduled events and the current version of each
+//! open key.
 //!
 //! - A version can be overwritten once all its readers are scheduled.
 //! - Under snapshot isolation, at most one writer of a key is between its snapshot and its commit.
@@ -202,7 +203,7 @@ impl Frontier {
         if version == NONE { self.versions + to_usize(key) } else { to_usize(version) }
     }
 
-    /// Whether the state of the open keys lets the search schedule this ready event.
+    /// Whether the open keys allow `event` now. Its predecessors must already be scheduled.
     fn is_enabled(&self, event: u32) -> bool {
         let effects = &self.events[to_usize(event)];
         effects.begins.iter().all(|&key| !self.held[to_usize(key)] || effects.ends.contains(&key))

@@ -94,7 +94,7 @@ struct Tarjan<'g> {
     low: Vec<u32>,
     on_stack: Vec<bool>,
     stack: Vec<u32>,
-    /// Nodes being visited, each with the number of its arcs already followed.
+    /// The depth-first stack. Each entry holds a node and the number of arcs followed from it.
     path: Vec<(u32, usize)>,
     clock: u32,
     components: Vec<Vec<u32>>,

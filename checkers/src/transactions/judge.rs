@@ -22,7 +22,7 @@ use crate::verdict::Verdict;
 /// A preprocessed history that can be checked at several levels.
 pub(super) struct IsolationChecker<'h> {
     pub model: IndexedHistory<'h>,
-    /// The certain dependencies.
+    /// The *certain* edges, which exist under every version order.
     pub edges: Vec<Edge>,
     budget: SearchBudget,
     searches: Searches,
@@ -52,7 +52,8 @@ pub(super) enum Counterexample {
     Observation(Observation),
     /// Both orders of two versions create a cycle. Short cycles are included if found.
     Choice { choice: Choice, cycles: [Option<Vec<Edge>>; 2] },
-    /// Every version order has a cycle. `example` is the cycle for completion order.
+    /// Every version order has a cycle. `example` shows one, with the versions ordered by
+    /// completion time.
     Exhausted { decisions: u64, example: Option<Vec<Edge>> },
 }
 
@@ -159,8 +160,8 @@ impl<'h> IsolationChecker<'h> {
         Graph::of(arcs.nodes, &all)
     }
 
-    /// The strongly connected components of a graph with three kinds of edges: the admitted
-    /// dependencies, the edges of `order`, and `more`.
+    /// Finds strongly connected components. The graph contains the dependencies that pass the
+    /// filter `admits`, the edges of `order`, and the extra edges in `more`.
     fn components(
         &self,
         order: Order,
@@ -205,8 +206,8 @@ impl<'h> IsolationChecker<'h> {
         self.locals(self.components(order, &|_| true, &[]), order, &[])
     }
 
-    /// Looks for a cycle in `more` plus the certain edges. Ignores certain edges that are
-    /// irrelevant to `condition`.
+    /// Looks for a cycle among the certain edges and the extra edges in `more`. Ignores certain
+    /// edges that are irrelevant to `condition`.
     fn forced_cycle(&self, condition: Condition, order: Order, more: &[Edge]) -> Option<Vec<Edge>> {
         let admits = move |link| match link {
             EdgeKind::Rw => false,
@@ -339,8 +340,8 @@ impl<'h> IsolationChecker<'h> {
             )
     }
 
-    /// The components of the graph of all certain and possible edges, each with its choices.
-    /// Whatever the version order, every cycle lies within one component.
+    /// Finds the strongly connected components, using every edge that some version order could
+    /// create. Any cycle therefore lies within one component. Each component lists its choices.
     fn possible_components(&self, order: Order) -> Vec<Component> {
         let locals = self.possible_locals(order);
         let mut components: Vec<Component> = locals.into_iter().map(Component::of).collect();

@@ -102,8 +102,7 @@ pub(super) enum Condition {
 }
 
 impl IsolationLevel {
-    /// All levels, from weaker to stronger. A level implies a later one only if they are
-    /// equivalent.
+    /// All levels, from weaker to stronger. No level is strictly stronger than a later one.
     pub const ALL: [IsolationLevel; 22] = [
         IsolationLevel::ReadUncommitted,
         IsolationLevel::StrongSessionReadUncommitted,

@@ -64,9 +64,10 @@
 //!
 //! With known version orders, the check takes linear time. The order comes from the longest read of
 //! a list, or from [`Options::version_orders`]. If the whole graph is acyclic, the check ends
-//! there. Otherwise it examines the strongly connected components, which are usually small. The
-//! verdict encodes real time as a chain of time nodes, with O(1) edges per transaction. The
-//! explanation uses direct edges from a frontier sweep.
+//! there. Otherwise it examines the strongly connected components, which are usually small.
+//!
+//! To reach a verdict, the checker encodes real time as a chain of extra nodes, with O(1) edges per
+//! transaction. To explain a violation, it builds direct real-time edges between transactions.
 //!
 //! # When the order is unknown
 //!

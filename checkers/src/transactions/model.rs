@@ -14,7 +14,7 @@ use crate::history::OperationId;
 use crate::process::Process;
 use crate::sorting::sort_by_key;
 
-/// A transaction that is `ok`, or whose writes were observed.
+/// A committed transaction. Either it ended in `ok`, or one of its writes was observed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Txn {
     pub operation: u32,
@@ -29,7 +29,7 @@ pub(super) struct Txn {
 pub(super) struct KeyOrder {
     /// The versions with a known order, oldest first.
     pub known: Vec<u32>,
-    /// The later versions, whose order is unknown. Only final writes are included.
+    /// The later versions, whose order is unknown. Includes only each transaction's last write.
     pub unordered: Vec<u32>,
 }
 

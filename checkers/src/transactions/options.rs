@@ -34,10 +34,12 @@ pub enum Searches {
 /// Recorded version orders and search limits.
 #[derive(Clone, Debug)]
 pub struct Options<K, V> {
-    /// The values of each key in installation order, for example as a simulator recorded them. A
-    /// list must contain every committed value of its key, and every listed value counts as
-    /// committed. Other keys have an unknown order. If all keys are recorded, every verdict is
-    /// exact and takes linear time.
+    /// The values of each key, in the order in which the store wrote them. A simulator can record
+    /// these lists.
+    ///
+    /// A list must contain every committed value of its key, and every listed value counts as
+    /// committed. Keys without a list have an unknown order. If all keys have a list, every verdict
+    /// is exact and takes linear time.
     pub version_orders: BTreeMap<K, Vec<V>>,
     /// The limits of the search for an unknown order.
     pub budget: SearchBudget,

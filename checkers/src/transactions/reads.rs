@@ -11,8 +11,8 @@ use super::micro_op::{MicroOp, Seen};
 /// A read of one version by a committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct VersionRead {
-    /// The reader. Holds its operation index until the committed transactions are numbered, and its
-    /// transaction number afterwards.
+    /// The reading transaction. This starts as an index into the history's operations.
+    /// `committed_readings` later replaces it with the transaction number.
     pub txn: u32,
     pub key: u32,
     /// The version, or [`NONE`] for the initial state.
@@ -26,7 +26,7 @@ pub(super) struct Finding {
     pub summary: String,
 }
 
-/// Further findings of the same kind would be repetitive.
+/// The maximum number of findings per kind of anomaly. More would only be repetitive.
 const KEPT_PER_KIND: usize = 8;
 
 pub(super) struct Reads {
@@ -95,7 +95,8 @@ pub(super) fn survey<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     reader.reads
 }
 
-/// Maps the canonical list of a key to versions. All reads of a prefix share the result.
+/// Maps the canonical list of a key to versions. Reads that return a prefix of the list reuse this
+/// mapping.
 fn canonical_list<K: Ord + fmt::Display, V: Ord + fmt::Display>(
     names: &Names<'_, K, V>,
     catalogue: &mut Catalogue<'_>,

@@ -11,8 +11,8 @@ use crate::verdict::Verdict;
 /// A history judged at all levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IsolationReport {
-    /// The non-cycle anomalies, then the shortest cycle of each class, then any other violations. A
-    /// cycle uses process order or real time only if its class has no cycle without them.
+    /// The non-cycle anomalies, then the shortest cycle of each class, then any other violations.
+    /// Within a class, the checker prefers cycles without process-order or real-time edges.
     pub anomalies: Vec<Anomaly>,
     /// The verdict at each of [`IsolationLevel::ALL`].
     pub verdicts: Vec<(IsolationLevel, Verdict)>,

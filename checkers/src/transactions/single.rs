@@ -7,8 +7,8 @@ use super::cycles::Subgraph;
 use super::dependencies::{Edge, EdgeKind};
 use super::graph::{Graph, topological_order};
 
-/// Finds an anti-dependency whose target reaches its source through dependencies. Tests 64
-/// candidates at a time, in O(edges x anti-dependencies / 64).
+/// Finds an anti-dependency from A to B such that other dependencies lead from B back to A. Tests
+/// 64 candidates at a time, in O(edges x anti-dependencies / 64).
 pub(super) fn closed_anti_dependency(local: &Subgraph) -> Option<Edge> {
     let dependencies = local.edges().iter().filter(|edge| edge.link != EdgeKind::Rw);
     let arcs: Vec<(u32, u32)> = dependencies.map(|edge| (edge.from, edge.to)).collect();

@@ -6,7 +6,8 @@
 //!
 //! 1. Saturate: if one order of a pair creates a cycle, force the other, and repeat. This decides
 //!    most histories.
-//! 2. Try completion order, adjusted for the forced edges. It often fits a correct store.
+//! 2. Order the versions by the completion times of their writers, as far as the forced edges
+//!    allow. For a correct store, this order is often valid.
 //! 3. Branch depth first, and saturate after each decision.
 //!
 //! The search ends with an order, a proof that none exists, or an exhausted budget.
@@ -309,7 +310,8 @@ impl Solver<'_, '_> {
         usize::from((self.end_ns(first), first) > (self.end_ns(second), second))
     }
 
-    /// Whether completion order, adjusted for the forced edges, is a solution.
+    /// Whether ordering the writers by completion time gives a solution. Forced edges take priority
+    /// over the times.
     fn fits_time(&self) -> bool {
         let members = self.local.members.len();
         let events = self.encoding.events(members);

@@ -18,8 +18,9 @@ pub(super) struct TimeArcs {
     pub nodes: usize,
 }
 
-/// Encodes `order` with O(1) arcs per transaction. Each completion points to a time node. That node
-/// points to the next time node, and to the transactions that start between the two.
+/// Encodes `order` with O(1) arcs per transaction. An extra *time node* stands for a completion
+/// time, and the completed transaction points to it. Each time node points to the next one, and to
+/// the transactions that start between the two times.
 pub(super) fn arcs(txns: &[Txn], order: Order) -> TimeArcs {
     let mut arcs = Vec::new();
     if order >= Order::Session {

@@ -16,16 +16,17 @@ use super::model::IndexedHistory;
 use super::options::SearchBudget;
 use super::reads::VersionRead;
 
-/// A transaction read a key from one writer, but also observed the writer `seen` of that key.
+/// A transaction read a key from one writer, but also observed another writer of that key (`seen`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Observation {
     pub reading: VersionRead,
     pub seen: u32,
 }
 
-/// Returns the observations that constrain the commit order, or `None` if the budget runs out. A
-/// violation always lies on a possible cycle, so it is enough to find transitive observations
-/// within `components`. For session levels, the components must include process-order edges.
+/// Returns the observations that constrain the commit order, or `None` if the budget runs out.
+///
+/// Looks for transitive observations only within `components`, because a violation cannot span two
+/// components. For session levels, the components must include process-order edges.
 pub(super) fn observations(
     model: &IndexedHistory<'_>,
     components: &[Subgraph],
@@ -53,8 +54,8 @@ pub(super) fn observations(
     }
 }
 
-/// The edges that the observations force. Skips reads of the initial state, which are violations by
-/// themselves.
+/// The edges that the observations force. If the read returned the initial state, the observation
+/// is already a violation and needs no edge.
 pub(super) fn edges(model: &IndexedHistory<'_>, observations: &[Observation]) -> Vec<Edge> {
     let mut edges = Vec::new();
     for (place, observation) in (0_u32..).zip(observations) {
@@ -66,8 +67,8 @@ pub(super) fn edges(model: &IndexedHistory<'_>, observations: &[Observation]) ->
     edges
 }
 
-/// Finds direct observations. For two reads of one transaction, `sees(a, b)` says whether `b`
-/// constrains `a`.
+/// Finds direct observations. `sees(a, b)` takes the positions of two reads in one transaction. It
+/// returns true if read `a` must reflect the writer that read `b` observed.
 fn direct(model: &IndexedHistory<'_>, sees: impl Fn(usize, usize) -> bool) -> Vec<Observation> {
     let mut observations = Vec::new();
     for txn in 0..to_u32(model.txns.len()) {
@@ -186,14 +187,15 @@ fn find_in_block(
             let Some(writers) = writers.get(&reading.key).filter(|_| from != member) else {
                 continue;
             };
-            // A writer outside the component shares no cycle with its members.
+            // A writer outside the component cannot be on a cycle with the component's members.
             let from_place = local.members.binary_search(&from).map_or(NONE, to_u32);
             let low = writers.partition_point(|&writer| to_usize(writer) < block.start);
             let high = writers.partition_point(|&writer| to_usize(writer) < block.end);
             *steps_left = steps_left.checked_sub(u64::from(to_u32(high - low)))?;
             for &seen in &writers[low..high] {
                 let column = to_usize(seen) - block.start;
-                // No edge is needed if `seen` is already in the causal past of `from`.
+                // No edge is needed if the observed writer is already in the other writer's causal
+                // past.
                 if seen != from_place
                     && pasts.has(reader, column)
                     && (from_place == NONE || !pasts.has(from_place, column))

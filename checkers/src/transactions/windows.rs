@@ -4,8 +4,9 @@
 //! Each window starts as the transaction's interval. Two rules narrow it:
 //!
 //! - A reader comes after its writer.
-//! - No other write falls in a version's *forward zone* (Gibbons and Korach 1997). Among the
-//!   version's writer and readers, the zone runs from the first completion to the last start.
+//! - No other write falls in a version's *forward zone* (Gibbons and Korach 1997). Consider the
+//!   transactions that wrote or read the version. The zone runs from their earliest completion to
+//!   their latest start.
 
 use crate::sorting::sort_by_words;
 
@@ -21,7 +22,7 @@ pub(super) struct Windows {
     earliest: Vec<u64>,
     /// The deadline of each transaction.
     pub latest: Vec<u64>,
-    /// Ordered pairs of writers of one register.
+    /// Pairs `(earlier, later)` of transactions that wrote the same register.
     pub orders: Vec<(u32, u32)>,
 }
 
@@ -73,7 +74,7 @@ impl Windows {
         }
     }
 
-    /// Moves the writers of a register out of the zones of other versions.
+    /// Narrows each writer's window to avoid the forward zones of the register's other versions.
     fn keep_out(&mut self, model: &IndexedHistory<'_>, versions: &[u32], readers: &[(u32, u32)]) {
         let mut zones: Vec<(u64, u64, u32)> = Vec::new();
         for &version in versions {

@@ -27,12 +27,12 @@ impl Clocks {
         Ok(clocks)
     }
 
-    /// How many accesses of `session` precede `number`.
+    /// How many accesses of `session` precede the given access.
     pub fn count(&self, number: AccessId, session: u32) -> u32 {
         self.counts[number as usize * self.width + session as usize]
     }
 
-    /// How many accesses of each session precede `number`.
+    /// How many accesses of each session precede the given access.
     pub fn counts(&self, number: AccessId) -> &[u32] {
         &self.counts[number as usize * self.width..][..self.width]
     }
@@ -55,7 +55,7 @@ impl Clocks {
     }
 }
 
-/// The writes of each register by session, in the order of the session.
+/// The writes of each register, grouped by session and kept in session order.
 #[derive(Clone, Debug)]
 pub(super) struct WritesByKey {
     /// For each key, the sessions that write it.

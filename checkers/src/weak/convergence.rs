@@ -1,9 +1,9 @@
 //! Eventual convergence: once writes stop, all replicas eventually hold the same value.
 //!
-//! A read is *final* if it starts after the *quiet point* and after the last acknowledged write of
-//! its key. The final reads of a key must all return the same value. Any write may win. The initial
-//! value is valid only if no write was acknowledged. Choose a quiet point that gives the replicas
-//! time to converge.
+//! The caller chooses a *quiet point*, a time by which the replicas should have converged. A read
+//! is *final* if it starts after that point and after the last acknowledged write of its key. The
+//! final reads of a key must all return the same value. Any write may win. The initial value is
+//! valid only if no write was acknowledged.
 //!
 //! A write with an unknown outcome can take effect at any time, even between two final reads. Reads
 //! of its value are therefore always accepted.
@@ -86,7 +86,7 @@ fn fail(summary: &str, history: &dyn AnyHistory, ids: [OperationId; 2]) -> Verdi
 struct FinalWrites {
     /// For each key, the acknowledged write that ended last, and when.
     last_writes: Vec<Option<(u64, OperationId)>>,
-    /// For each key and value, whether it has a write with an unknown outcome.
+    /// For each pair of key and value, whether some write of that pair has an unknown outcome.
     is_pending: Vec<bool>,
 }
 

@@ -12,12 +12,12 @@ const CYCLE_TRIES: usize = 64;
 pub(super) enum LinkReason {
     /// Session order.
     Session,
-    /// `to` read the value that `from` wrote.
+    /// The later access read the value that the earlier one wrote.
     Read,
-    /// `from` and `to` write the same register. The given read comes after `from`, but returned the
-    /// value of `to`.
+    /// Both accesses write the same register. The given read comes after the first write, but
+    /// returned the value of the second.
     Overwritten(AccessId),
-    /// `from` read a value that `to` overwrites.
+    /// The earlier access read a value that the later one overwrites.
     ReadBeforeWrite,
 }
 
@@ -35,8 +35,8 @@ pub(super) struct Link {
     pub from: AccessId,
     pub to: AccessId,
     pub why: LinkReason,
-    /// 0 for a link that comes directly from the history. A derived link has a higher rank than its
-    /// premises.
+    /// 0 for a link that comes directly from the history. A derived link has a higher rank than the
+    /// links that imply it.
     pub rank: u32,
 }
 
@@ -103,7 +103,7 @@ impl Neighbours {
         neighbours
     }
 
-    /// The nearest access of the same session that precedes `number`, or [`NONE`].
+    /// The nearest predecessor of the given access within its session, or [`NONE`].
     fn before(&self, order: SessionOrder, session: u32, number: AccessId) -> AccessId {
         let list = match order {
             SessionOrder::Nothing => return NONE,
@@ -171,7 +171,7 @@ impl<'a> AccessGraph<'a> {
         self.found.len()
     }
 
-    /// Calls `take` with each link that leads to `number`.
+    /// Calls `take` with each link that leads to the given access.
     pub fn links_to(&self, number: AccessId, mut take: impl FnMut(Link)) {
         let item = self.accesses.item(number);
         let before = self.neighbours.before(self.order, item.session, number);
@@ -189,7 +189,7 @@ impl<'a> AccessGraph<'a> {
         }
     }
 
-    /// A short cycle among `numbers` and their predecessors, if one exists.
+    /// A short cycle among the given accesses and their predecessors, if one exists.
     pub fn cycle(&self, numbers: &[AccessId]) -> Option<Vec<Link>> {
         let member = self.sorted(numbers).err()?;
         let around = self.path(member, &[member], u32::MAX);
@@ -201,8 +201,8 @@ impl<'a> AccessGraph<'a> {
         others.min_by_key(Vec::len)
     }
 
-    /// Sorts `numbers` and their predecessors topologically. Iterative, because recursion would
-    /// overflow the stack on long histories.
+    /// Sorts the given accesses and their predecessors topologically. Iterative, because recursion
+    /// would overflow the stack on long histories.
     ///
     /// # Errors
     /// An access on a cycle, if there is one.

@@ -147,7 +147,7 @@ impl<'a> WeakChecker<'a> {
         Ok(())
     }
 
-    /// For each session, its last write to the same register that precedes `read`.
+    /// Finds the last write of each session that precedes `read` and accesses the same register.
     fn last_writes_before<'b>(
         &'b self,
         clocks: &'b Clocks,
@@ -184,7 +184,8 @@ impl<'a> WeakChecker<'a> {
         numbers: &[AccessId],
     ) -> Result<(), Inconsistency> {
         let mut last_write = None;
-        // Own writes that the session later read, each paired with the last read that returned it.
+        // Pairs `(write, read)`: a write of this session, and the session's last read of that
+        // write.
         let mut returned: Vec<(AccessId, AccessId)> = Vec::new();
         for &number in numbers {
             match (self.accesses.item(number).is_write, sources[number as usize], last_write) {
@@ -207,7 +208,7 @@ impl<'a> WeakChecker<'a> {
             }
             is_same
         });
-        // Prefix maximum of `returned`, by read.
+        // Element `i` is the pair with the latest read in `returned[..=i]`.
         let mut latest: Vec<(AccessId, AccessId)> = Vec::new();
         for &(write, read) in &returned {
             let before = returned.partition_point(|&(other, _)| other < write.min(read));

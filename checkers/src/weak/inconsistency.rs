@@ -15,11 +15,11 @@ pub(super) enum Inconsistency {
     InitialRead { write: AccessId, read: AccessId, reasons: Vec<Link> },
     /// A cycle. Each derived link comes with the path that justifies it.
     Cycle(Vec<(Link, Vec<Link>)>),
-    /// `read` returned `source`, although `write` lies between them.
+    /// A read returned an old write (`source`), although another write lies between the two.
     Overwritten { source: AccessId, write: AccessId, read: AccessId, reasons: Vec<Link> },
     /// A session read the initial value after its own write.
     OwnWriteMissed { write: AccessId, read: AccessId },
-    /// After two of its own writes, a session read both values.
+    /// A session wrote two values, and afterwards read both. Only one can be the latest.
     OwnWritesSwapped { writes: [AccessId; 2], reads: [AccessId; 2] },
 }
 

@@ -17,15 +17,15 @@
 //!
 //! - *sequential*: one total order of all operations that respects session order. Each read returns
 //!   the latest preceding write of its key.
-//! - *causal-memory*: for each process, an order of all writes and its own reads that respects
-//!   causality, with the same rule for its reads.
+//! - *causal-memory*: each process has its own order of all writes and its own reads. The order
+//!   respects causality, and each read returns the latest preceding write of its key.
 //! - *causal-convergence*: one total order of all writes that respects causality. Each read returns
 //!   the last write in its causal past.
 //! - *causal*: no read returns a value that was overwritten in its causal past.
-//! - *pram*: for each process, an order of all writes and its own reads that respects every
-//!   session's order.
+//! - *pram*: like causal-memory, but the order must respect only the order within each session.
 //! - *monotonic-reads*: like pram, but only the process's own reads must stay in order.
-//! - *read-your-writes*: like pram, but only the process's writes must precede its later reads.
+//! - *read-your-writes*: like pram, with only one ordering rule. The process's writes must precede
+//!   its later reads.
 //! - *monotonic-writes*: monotonic-reads, and the writes of each session stay in order.
 //! - *writes-follow-reads*: monotonic-reads, and each write follows the writes that its process had
 //!   read.
@@ -40,12 +40,13 @@
 //! - Session guarantees: Terry et al., "Session guarantees for weakly consistent replicated data",
 //!   1994.
 //!
-//! A history violates a level only if no order of the writes satisfies it. For example, reading 2
-//! and then 1 is monotonic unless the history shows that 1 was written first. Read-your-writes
-//! alone lets a process see two of its writes in either order. Only a monotonic reader reveals the
-//! order of writes, so monotonic-writes and writes-follow-reads include monotonic-reads.
-//! [`ConsistencyLevel::implies`] gives the hierarchy. Linearizability implies sequential
-//! consistency.
+//! A history violates a level only if no order of the writes satisfies the level. For example,
+//! reading 2 and then 1 is monotonic unless the history shows that 1 was written first.
+//! Read-your-writes alone lets a process see two of its writes in either order.
+//!
+//! Monotonic-writes and writes-follow-reads include monotonic-reads, because reads reveal the order
+//! of writes only if they are monotonic. [`ConsistencyLevel::implies`] gives the full hierarchy.
+//! Linearizability implies sequential consistency.
 //!
 //! # Algorithms
 //! If values are unique per key, the source of each read is known. All levels except sequential

@@ -1,9 +1,11 @@
 //! Matches reads to writes when values repeat.
 //!
-//! The checks need the source of each read. This backtracking search tries the candidates of each
-//! ambiguous read, and reruns the check after each choice. The checks ignore reads without a
-//! source, so a violation rules out all extensions of the current choices. The search is exact, but
-//! exponential in the number of ambiguous reads at worst.
+//! The checks need to know which write each read returned (its *source*). This backtracking search
+//! tries the candidates of each ambiguous read, and reruns the check after each choice. The checks
+//! ignore reads that have no source yet. So later choices cannot repair a violation, and the search
+//! backtracks immediately.
+//!
+//! The search is exact. In the worst case, it is exponential in the number of ambiguous reads.
 
 use crate::budget::{Budget, Spent};
 

@@ -1,15 +1,22 @@
 //! The view of one process: an order of all writes and the process's own reads. Each read must
 //! return the latest preceding write of its register.
 //!
-//! A write *enters* the view at the first read that it must precede. The initial entry points
-//! follow from the level's order and the sources of the reads. Suppose that write `w` has entered
-//! when a read returns another write `v` of the same register. Then `w` must precede `v`. This link
-//! can make `w` and its predecessors enter earlier, so the rule repeats until a fixed point.
+//! The *source* of a read is the write that it returned. A write *enters* the view at the first
+//! read that must come after the write. The level's order and the sources give the initial entry
+//! points.
 //!
-//! The view exists under two conditions. The links must be acyclic, and no write may enter before a
-//! read of its register's initial value. To build the view, take the reads in order. Before each
-//! read, insert the writes that enter there, in topological order. The read's source is then the
-//! register's latest write, because the other inserted writes link to the source.
+//! Suppose that write `w` has entered, and a read then returns another write `v` of the same
+//! register. Then `w` must precede `v`. Such a constraint is a *link*. It can make `w` and its
+//! predecessors enter earlier, so the rule repeats until nothing changes.
+//!
+//! The view exists under two conditions:
+//!
+//! - The links are acyclic.
+//! - If a read returns a register's initial value, no write of that register has entered yet.
+//!
+//! To build the view, take the reads in order. Before each read, insert the writes that enter
+//! there, in topological order. The read's source is then the register's latest write, because
+//! links put the other writes before it.
 //!
 //! This is the relation `HB_o` of Bouajjani, Enea, Guerraoui & Hamza ("On verifying causal
 //! consistency", POPL 2017, section 3.3), for the last operation `o` of the process. Here it is
@@ -119,7 +126,7 @@ impl<'g, 'a> Observer<'g, 'a> {
         sort_by_words(&mut self.reads, |read| (read.key.into(), read.index.into()));
     }
 
-    /// Lowers the entry point of `number` and its predecessors to at most `index`.
+    /// Makes the given access and its predecessors enter the view no later than read `index`.
     fn enter_by(&mut self, number: AccessId, index: u32) {
         self.stack.push((number, index));
         while let Some((number, index)) = self.stack.pop() {

@@ -269,7 +269,7 @@ fn nothing_appears_before_it_was_submitted() {
 
 #[test]
 fn places_are_matched_to_submissions_by_time_not_by_index() {
-    // Index 2 was seen before index 1, and the first submission accounts for it.
+    // Index 2 was read before index 1, so the first submission must have written index 2.
     let appended = builder().info("a", (0, 50)).info("a", (25, 50)).info("b", (0, 50));
     appended.read((10, 20), "b a").read((30, 40), "a").violates_only(
         LogClause::OneIndexOneCommand,

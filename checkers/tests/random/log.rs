@@ -46,7 +46,7 @@ struct Simulation {
     may_repeat: bool,
 }
 
-/// The kind, client, random argument and preceding delay (in nanoseconds) of a step.
+/// One step: `(kind, client, random argument, delay before the step in nanoseconds)`.
 type Step = (u8, usize, usize, u64);
 
 impl Simulation {

@@ -13,7 +13,7 @@ use crate::{CommandError, Exit, Laboratory};
 
 use super::DETERMINISM;
 
-/// Starts the second process, and adds each run whose digest differs to the outcome.
+/// Starts the second process, and records each digest mismatch in the outcome.
 pub fn check(
     laboratory: &Laboratory,
     plan: &SweepPlan,
@@ -37,7 +37,8 @@ pub fn check(
     }
 }
 
-/// The work of the second process: reads runs from stdin, and writes a line for each to stdout.
+/// Runs in the second process. Repeats each run listed on stdin, and writes one line per run to
+/// stdout.
 pub fn serve(laboratory: &Laboratory) -> Result<Exit, CommandError> {
     let text = io::read_to_string(io::stdin()).map_err(CommandError::disk(Path::new("stdin")))?;
     let task = serde_json::from_str(&text).map_err(|error| {

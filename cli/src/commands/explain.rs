@@ -52,8 +52,8 @@ impl RunSource {
 pub struct ExplainArgs {
     #[command(flatten)]
     run: RunSource,
-    /// Finds the point of no return: continues the run from several points in time with N other
-    /// seeds each (default 50), and counts how many still fail.
+    /// Finds the time at which the failure became inevitable. Continues the run from several points
+    /// in time, each with N other seeds (default 50), and counts the failures.
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "50", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     causality: Option<u32>,

@@ -48,7 +48,7 @@ impl ExportArgs {
     ) -> Result<Exit, CommandError> {
         let (unit, seed) = self.run.load(laboratory)?;
         let events = laboratory.run(&unit, seed, &RunOptions::default()).record.events;
-        // Each event of ShiViz has a clock with an entry for each host.
+        // ShiViz stores a vector clock with each event, so more hosts mean a lower event limit.
         let is_shiviz = matches!(self.to, ExportFormat::Shiviz);
         let events_max =
             EVENTS_MAX / if is_shiviz { unit.scenario.nodes.count().div_ceil(50) } else { 1 };

@@ -104,8 +104,8 @@ impl JudgeArgs {
         Ok(question)
     }
 
-    /// Suggests models that support the operations in the first file. The user must choose, because
-    /// the model decides which guarantee is checked.
+    /// The error for a missing `--model`. It suggests models that fit the first file. The user must
+    /// choose, because the model decides which guarantee is checked.
     fn missing_model(&self) -> Result<CommandError, CommandError> {
         let path = &self.histories[0];
         let sources = self.read(path)?;
@@ -134,7 +134,7 @@ impl JudgeArgs {
         Ok(CommandError::new(Exit::CommandLine, message))
     }
 
-    /// Checks the histories in a file that match the model.
+    /// Checks the histories in a file. Skips those of other models.
     fn judge_file(
         &self,
         path: &Path,
@@ -166,7 +166,8 @@ impl JudgeArgs {
             bytes = gunzip(&bytes).map_err(|problem| CommandError::bad_file(path, problem))?;
         }
         let text = String::from_utf8(bytes).or_else(|error| {
-            // The file ends inside a character. The readers skip a last record that is cut off.
+            // The file ends in the middle of a UTF-8 character. This is harmless, because the
+            // parsers skip a truncated last record.
             if error.utf8_error().error_len().is_none() {
                 return Ok(String::from_utf8_lossy(error.as_bytes()).into_owned());
             }

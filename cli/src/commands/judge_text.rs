@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use crate::Console;
 use crate::text::{glossary_hint, indented, push_field, shell_path};
 
-/// Text output shows only this many operations from the end of the evidence.
+/// Text output shows only the last operations of the evidence, up to this number.
 const EVIDENCE_MAX: usize = 30;
 
 /// A history with its judgement.
@@ -180,7 +180,7 @@ fn durations(quantiles: &Map<String, Value>) -> Option<String> {
     Some(format!("p50 {half}, p99 {most}, max {greatest} (n={count})"))
 }
 
-/// The lines of an operation: `lines 3, 9`, or `line 3` if it never ends.
+/// Formats the line numbers of an operation: `lines 3, 9`, or `line 3` if it never completed.
 fn place(lines: &(usize, Option<usize>)) -> String {
     match lines {
         (begin, Some(end)) if begin != end => format!("lines {begin}, {end}"),

@@ -17,7 +17,8 @@ const STARTER: &str = "starter";
 /// The features of the crate `seedbed` that add protocols.
 const FAMILIES: [&str; 7] =
     ["raft", "gossip", "membership", "crdt", "storage", "baselines", "standard"];
-/// Names that cargo refuses for a binary, or that hide a crate which the package uses.
+/// Forbidden package names. Cargo rejects some, and the others clash with crates that the new
+/// package uses.
 const RESERVED: [&str; 8] =
     ["build", "core", "deps", "examples", "incremental", "self", "std", "test"];
 
@@ -51,7 +52,7 @@ pub struct NewArgs {
     /// Includes a family of seedbed's protocols, or all with `standard`. The build takes longer.
     #[arg(long, value_name = "FAMILY", value_delimiter = ',', value_parser = FAMILIES)]
     with: Vec<String>,
-    /// Depends on seedbed in this repository. By default the package depends on the checkout that
+    /// The Git repository to get seedbed from. By default the package depends on the checkout that
     /// built this program.
     #[arg(long, value_name = "URL")]
     git: Option<String>,

@@ -55,7 +55,7 @@ impl ReplayArgs {
     ) -> Result<Exit, CommandError> {
         let Some(seed) = self.seed else {
             return self.replay_file(laboratory, console).or_else(|error| match self.bisect {
-                // Another commit may be able to read the file.
+                // Tell `git bisect` to skip this commit. Others may be able to read the file.
                 true => {
                     error.report(console);
                     Ok(Exit::Skip)

@@ -22,8 +22,8 @@ use crate::{CommandError, Console, Exit, Laboratory, sweep_page};
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("output").required(true).multiple(true)))]
 pub struct ReportArgs {
-    /// One failure file, or results: output folders of `sweep --out`, results.jsonl or summary.json
-    /// files. Several results share the same plots.
+    /// One failure file, or the results of sweeps. A result is a `sweep --out` folder, a
+    /// results.jsonl or a summary.json. Several results share the same plots.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Writes the failure or the results as a self-contained HTML page.
@@ -50,7 +50,7 @@ impl ReportArgs {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         for (file, ending) in [(&self.html, "html"), (&self.svg, "svg")] {
-            // This also protects the input files.
+            // Checking the extension also prevents overwriting an input file by mistake.
             if let Some(file) = file
                 && file.extension().is_some_and(|it| it != ending && it != "htm")
             {

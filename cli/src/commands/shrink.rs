@@ -50,7 +50,7 @@ impl ShrinkArgs {
         let jobs = self.jobs.map_or_else(cores, NonZeroUsize::get);
         let seconds = self.time.duration().as_secs_f64();
         let options = ShrinkOptions { seconds, runs: u64::MAX, jobs };
-        // Every step is written, so that a killed process can continue.
+        // Save the progress after every step, so that `shrink` can resume if it is killed.
         let progress = output.with_extension("progress");
         let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
         let save = |path: &Path, case: &Case| {
@@ -82,7 +82,7 @@ impl ShrinkArgs {
         written?;
         write(&output, &text_of(&shrunk.after.scenario))?;
         if shrunk.is_done {
-            // The file exists only if there was a step.
+            // Ignore errors, because the file does not exist if shrinking made no progress.
             let _ = fs::remove_file(&progress);
         }
         let page = path.with_extension("html");
@@ -93,7 +93,8 @@ impl ShrinkArgs {
             }
             Ok(())
         });
-        // The folder of the failure may be read-only. The result is in `output` anyway.
+        // This error is not fatal. The failure's folder may be read-only, and the shrunk scenario
+        // is already saved.
         let _ = drawn.map_err(|error| error.report(console));
         let to_json = || {
             json!({

@@ -64,8 +64,8 @@ pub struct SweepArgs {
     /// Varies a field over these values: `network.loss=1%,2%`. Repeat the option to sweep a grid.
     #[arg(long, value_name = "PATH=A,B,C", value_parser = Vary::parse)]
     vary: Vec<Vary>,
-    /// Adds time series to the results: messages, operations, latencies and faults per bin, and the
-    /// time at which each host reached a milestone.
+    /// Adds time series of messages, operations, latencies and faults to the results. Also records
+    /// when each host reached each milestone.
     #[arg(long, requires = "out")]
     series: bool,
     /// The bin width for --series: `100ms`. By default a run has at most 200 bins.
@@ -110,7 +110,7 @@ fn strategies() -> impl TypedValueParser<Value = Strategy> {
     PossibleValuesParser::new(Strategy::ALL.map(Strategy::name)).map(of_name)
 }
 
-/// A shard, and the CI service that it was detected from, if any.
+/// A shard and, for `--shard auto`, the name of the detected CI service.
 type ChosenShard = (Shard, Option<&'static str>);
 
 fn read_shard(text: &str) -> Result<ChosenShard, String> {
@@ -190,7 +190,7 @@ impl SweepArgs {
         let unreached = self.unreached(console, shard, &outcome);
         exit = exit.or(sweep_text::report_unreached(console, &unreached));
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
-        // Pages come last, so that a job that is killed now still has its verdict.
+        // Write the pages last. If a CI job is killed meanwhile, the verdict is already out.
         write_all_pages(laboratory, console, &plan, &outcome, &options);
         if !invalid.is_empty() {
             exit = exit.or(CommandError::Scenarios(invalid).report(console));
@@ -364,7 +364,7 @@ fn write_all_pages(
 ) {
     let groups = outcome.summary.signatures.iter();
     let shown = groups.filter_map(|it| sweep_text::representative(plan, outcome, &it.signature));
-    // Planted bugs must not make a sweep overrun its time limit.
+    // If the time is up, skip the pages of expected failures, such as planted bugs.
     let shown =
         shown.filter(|it| outcome.ended != SweepEnd::TimeUp || sweep_text::is_unexpected(plan, it));
     let shown: Vec<_> = shown.map(|written| (written.path.as_path(), &written.report)).collect();
@@ -377,7 +377,8 @@ fn write_all_pages(
 
 /// The seeds that failed in a results file.
 fn pick_failed(file: &Path, units: &[Unit], strategy: Strategy) -> Result<Seeds, CommandError> {
-    // Only `novelty` needs this check: the other strategies are settings in the scenario.
+    // A rerun must use `novelty` if and only if the original sweep did. The other strategies need
+    // no check here, because they are scenario settings.
     let novelty = Strategy::Novelty.name();
     let found_by = peek_header(file).and_then(|header| header.0.get("strategy").cloned());
     if found_by.is_some_and(|name| name == novelty) != (strategy == Strategy::Novelty) {
@@ -428,7 +429,7 @@ fn bin_width(text: &str) -> Result<Nanos, String> {
 #[derive(Debug)]
 pub struct SweepRequest {
     files: Vec<PathBuf>,
-    /// The settings of every point.
+    /// The settings that apply at every grid point.
     pub set: Vec<(String, Value)>,
     /// The axes of the grid.
     pub vary: Vec<Vary>,
@@ -453,8 +454,8 @@ impl SweepRequest {
     }
 }
 
-/// Keeps only scenarios that suit the strategy `pct`. It keeps files with errors, which
-/// [`SweepRequest::load_units`] reports.
+/// Drops the scenarios that do not suit the `pct` strategy. Keeps invalid files, so that
+/// [`SweepRequest::load_units`] can report their errors.
 fn keep_suitable(
     files: &mut Vec<PathBuf>,
     laboratory: &Laboratory,

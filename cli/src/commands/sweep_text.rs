@@ -37,7 +37,7 @@ pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
     !plan.units[written.job.unit].standard.tolerates(&written.report.failure.property)
 }
 
-/// The failure that represents a signature: the shortest unexpected one, or else the shortest.
+/// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
 pub fn representative<'a>(
     plan: &SweepPlan,
     outcome: &'a SweepOutcome,
@@ -47,7 +47,7 @@ pub fn representative<'a>(
     same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
 }
 
-/// The result of a sweep: failures by signature, a line for each scenario, the counts.
+/// Formats the result of a sweep: failures grouped by signature, one line per scenario, and counts.
 pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut text = String::new();
     let mut shown = 0;
@@ -92,7 +92,7 @@ fn unreached_lists(summary: &Summary, is_shard: bool) -> String {
     text
 }
 
-/// A list in one line: the names that fit, and the number of the others.
+/// Formats as many names as fit on one line, followed by the number of omitted names.
 fn shortened(list: &UnreachedList<'_>) -> String {
     let line = |shown: usize| {
         let start = format!("{}: {}", list.label, list.names[..shown].join(", "));
@@ -163,7 +163,7 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     text + &counts(&merged.summary) + &unreached_lists(&merged.summary, false)
 }
 
-/// Formats one line per judgement, followed by its unexpected findings and its example, if any.
+/// Formats one line per judgement. Any unexpected findings and an example follow below that line.
 /// `rows` may begin with a header.
 fn judgement_lines(
     console: &Console,
@@ -281,7 +281,7 @@ fn share_row(name: &str, seeds: u64, of: u64, note: String) -> Vec<String> {
     vec![name.to_owned(), format!("{seeds} of {of} seeds"), format!("{percent:>5.1} %"), note]
 }
 
-/// A table below a title, unless it is empty.
+/// Formats a table with a title. Returns an empty string if the table is empty.
 fn titled(title: &str, rows: Vec<Vec<String>>) -> String {
     if rows.is_empty() {
         return String::new();
@@ -308,7 +308,7 @@ fn point_text(point: &Point) -> String {
     point.iter().map(|(path, value)| format!(" {path}={value}")).collect()
 }
 
-/// The speed of a sweep, and how to continue it. For stderr.
+/// The closing message for stderr. It gives the sweep's speed and says how to continue.
 pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
     let host = &outcome.summary.host;
     let speed = format!(
@@ -321,7 +321,7 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
     let (why, how) = match outcome.ended {
         SweepEnd::Complete => return speed,
         SweepEnd::TimeUp => ("time limit reached", "with --resume"),
-        // The failure that was found would stop a resumed sweep at once.
+        // With the same --fail-fast limit, a resumed sweep would stop immediately.
         SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
         SweepEnd::Interrupted => ("interrupted after finishing the current runs", "with --resume"),
     };

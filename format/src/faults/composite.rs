@@ -65,13 +65,14 @@ record! {
         stable: Option<Nanos>,
         /// The candidate hosts. Defaults to all.
         select: Option<Targets>,
-        /// Injects only the faults with these numbers, counted from 1. The others are generated but
-        /// skipped, so the listed faults do not change. `shrink` writes this field.
+        /// Injects only the faults with these numbers, counted from 1. The run still generates the
+        /// others, so the listed faults keep their times and targets. `shrink` writes this field.
         #[range("1..10000", usual = "1..1000")]
         only: Option<Vec<u32>>,
         /// A name for reports. It also selects the fault's random stream.
         name: Option<String>,
-        /// The reason why this fault may have no effect. If set, such a run is not vacuous.
+        /// Allows this fault to have no effect without making the run vacuous. The text gives the
+        /// reason.
         optional: Option<String>,
     }
 }

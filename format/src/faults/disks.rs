@@ -1,7 +1,7 @@
 //! Disk faults: lost writes, corruption, I/O errors, and full or slow disks.
 //!
-//! Some of them damage stored data. Within the contract, the director limits the damage to as many
-//! hosts as the protocol tolerates.
+//! Some of these faults damage stored data. With `"contract": "within"`, they damage at most as
+//! many hosts as the protocol tolerates.
 
 use seedbed_terms::FaultClass;
 
@@ -131,7 +131,7 @@ fault! {
     pub struct BitRot {
         /// The hosts whose disks are affected.
         select: Targets,
-        /// The number of bits to flip. Defaults to 1. Within the contract, each bit is in a
+        /// The number of bits to flip. Defaults to 1. If `contract` is `within`, each bit is in a
         /// different record.
         #[range("1..10000", usual = "1..100")]
         places: u32 = 1 => omitted,
@@ -165,8 +165,8 @@ impl FaultKind for BitRot {
 }
 
 fault! {
-    /// Fills disks. A write stores the part that fits and then fails, until a file is truncated or
-    /// removed.
+    /// Fills disks. A write stores the part that fits and then fails. Truncating or removing a file
+    /// frees space again.
     pub struct DiskFull {
         /// The hosts whose disks are affected.
         select: Targets,

@@ -23,13 +23,13 @@ pub(crate) trait FaultKind: FaultDeclaration {
         self.common().duration
     }
 
-    /// The class of fault that a protocol must tolerate. `None` if tolerating a slow and lossy
-    /// network is enough. Ignores the faults inside `sequence` and `random`.
+    /// The class of fault that a protocol must tolerate. `None` if the fault is no worse than a
+    /// slow and lossy network. Ignores the faults inside `sequence` and `random`.
     fn fault_class(&self) -> Option<FaultClass> {
         self.manual().fault_class
     }
 
-    /// Fields of `params` that it replaces on hosts.
+    /// The `params` overrides that this fault applies to hosts.
     fn params(&self) -> Option<&Value> {
         None
     }
@@ -110,15 +110,16 @@ pub struct CommonFields<'a> {
     pub every: Option<Every>,
     /// How long it lasts.
     pub duration: Option<Nanos>,
-    /// Its name in reports, and for its random stream.
+    /// A name for reports. It also selects the fault's random stream.
     pub name: Option<&'a str>,
-    /// The reason why it may have no effect. If set, such a run is not vacuous.
+    /// If set, the fault may have no effect without making the run vacuous. The text gives the
+    /// reason.
     pub optional: Option<&'a str>,
 }
 
 impl CommonFields<'_> {
-    /// When the fault fires. Validation allows only one of `at`, `when` and `every`; before
-    /// validation, the first of these wins.
+    /// When the fault fires. Validation allows only one of `at`, `when` and `every`. If several are
+    /// set, the first in that order applies.
     #[must_use]
     pub fn placement(&self) -> Placement {
         match (self.at, self.when, self.every) {
@@ -133,7 +134,7 @@ impl CommonFields<'_> {
     }
 }
 
-/// The entry of a kind in the catalogue. `AREA` is a constant of the file that declares the kind.
+/// Builds the catalogue entry of a fault kind. The calling file must define the constant `AREA`.
 macro_rules! manual {
     (
         models: $models:literal,
@@ -161,7 +162,7 @@ macro_rules! manual {
 }
 
 /// Declares the struct and the catalogue entry of a fault kind. The struct gets the common fields.
-/// If `lasts` is given, the struct also gets the field `for`, with that text as its documentation.
+/// The optional argument `lasts` adds a `for` field and supplies its documentation.
 macro_rules! fault {
     (
         $(#[doc = $about:literal])+
@@ -199,7 +200,8 @@ macro_rules! fault {
                 every: Option<$crate::placement::Every>,
                 /// A name for reports. It also selects the fault's random stream.
                 name: Option<String>,
-                /// The reason why this fault may have no effect. If set, such a run is not vacuous.
+                /// Allows this fault to have no effect without making the run vacuous. The text
+                /// gives the reason.
                 optional: Option<String>,
             }
         }
@@ -229,7 +231,7 @@ macro_rules! fault {
     };
 }
 
-/// The field `for` of a fault that has it.
+/// Expands to the fault's `for` field, or to `None` if it has no such field.
 macro_rules! duration {
     ($fault:ident) => {
         None

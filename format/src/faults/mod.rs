@@ -147,7 +147,8 @@ words! {
         ClockStrobe = "clock_strobe",
         /// The clocks of a host freeze.
         ClockFreeze = "clock_freeze",
-        /// A random minority or one host is cut off, or one host can only send or only receive.
+        /// The partition cuts off a random minority or one host. It may cut off a single host in
+        /// one direction only.
         Partition = "partition",
         /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
         PartialPartition = "partial_partition",
@@ -268,7 +269,7 @@ impl Fault {
         })
     }
 
-    /// Fields of `params` that it replaces on hosts.
+    /// The `params` overrides that this fault applies to hosts.
     #[must_use]
     pub fn params(&self) -> Option<&Value> {
         self.kind().params()

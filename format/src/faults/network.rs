@@ -65,8 +65,8 @@ fault! {
     pub struct SwizzleClog {
         /// The affected hosts. Defaults to a random half, but at least two.
         select: Option<Targets>,
-        /// The time from the first clog to the last unclog. Hosts are clogged in the first half and
-        /// unclogged in the second.
+        /// The time from the first clog to the last unclog. Hosts are clogged in the first half of
+        /// this time and unclogged in the second.
         #[range("1ns..87600h", usual = "1ms..24h")]
         duration as "for": Nanos,
     }
@@ -83,8 +83,9 @@ impl FaultKind for SwizzleClog {
 }
 
 fault! {
-    /// Loses, duplicates or delays one message: the `nth` of its kind from one host to another.
-    /// Counting begins at the start of the run, or at `at`, `when` or `every` if set.
+    /// Loses, duplicates or delays the `nth` message of one kind from one host to another. Counting
+    /// begins when `at`, `when` or `every` fires the fault. By default it begins at the start of
+    /// the run.
     pub struct MessageFault {
         /// The sender. With several hosts, any of them matches.
         from: Targets,

@@ -22,8 +22,8 @@ fault! {
         isolate: Option<Targets>,
         /// Drops messages in one direction. The reverse direction still works.
         one_way: Option<Direction>,
-        /// Splits the other hosts into two random halves that cannot reach each other. This host
-        /// stays connected to both halves. `"random"` picks any host. Like Jepsen's `bridge`.
+        /// The host that bridges a partition. The other hosts form two random halves, which can
+        /// reach this host but not each other. `"random"` picks any host. Like Jepsen's `bridge`.
         bridge: Option<Targets>,
         /// Each host can reach a different majority, which includes itself. The hosts form a ring
         /// in random order, and each reaches only its nearest neighbours. Needs at least four
@@ -201,7 +201,7 @@ impl Partition {
 fn check_cut_kinds(partition: &Partition, at: &Cursor<'_>) {
     check_kinds(partition.kinds.as_ref(), at);
     let among_hosts = match partition.shape() {
-        // These may name clients, too.
+        // These forms can name both hosts and clients, so they allow any message kind.
         PartitionShape::Groups(_) | PartitionShape::OneWay(_) => None,
         PartitionShape::Clients(_) => Some(false),
         PartitionShape::Isolate(_)

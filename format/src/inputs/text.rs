@@ -69,8 +69,8 @@ impl RandomText {
     }
 }
 
-/// A random index below `count`. Each power-of-two bound is equally likely, which approximates
-/// Zipf's law.
+/// A random index below `count`, roughly following Zipf's law. Picks a random power of two, then an
+/// index below it.
 fn frequent(count: u64, rng: &mut Rng) -> usize {
     let doublings = u64::from(count.ilog2()) + 1;
     let top = 1 << (rng.below(doublings) + 1);

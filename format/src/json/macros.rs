@@ -89,7 +89,7 @@ macro_rules! record {
     };
 }
 
-/// The definition of a field of a record. Options are left out when they are `None`.
+/// Builds the `Field` for one field of a record. Writing omits an `Option` that is `None`.
 macro_rules! field {
     (@ranges) => { None };
     (@ranges $valid:literal $usual:literal) => {
@@ -137,7 +137,7 @@ macro_rules! one_key {
             /// The keys, in the order in which the documentation lists them.
             pub const NAMES: &'static [&'static str] = &[$($key),+];
 
-            /// The key under which this is written.
+            /// The JSON key of this variant.
             #[must_use]
             pub fn key(&self) -> &'static str {
                 match self { $($name::$variant(_) => $key,)+ }
@@ -207,7 +207,7 @@ macro_rules! words {
         })?
 
         impl $name {
-            /// The word for it in files.
+            /// The JSON string of this variant.
             #[must_use]
             pub fn key(self) -> &'static str {
                 match self { $($name::$variant => $word,)+ }

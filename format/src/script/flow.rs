@@ -30,8 +30,8 @@ pub struct Times {
 record! {
     /// Repeats steps.
     pub struct Repeat {
-        /// The number of rounds. Optional inside `beside`: the loop then runs until the script ends
-        /// or reaches `finish`, and completes its current round.
+        /// The number of rounds. Inside `beside`, omit it to loop until the script ends or reaches
+        /// `finish`. The loop then completes its current round.
         #[range("0..1000000000000", usual = "0..100000")]
         times: Option<Times>,
         /// The steps to repeat.
@@ -135,8 +135,8 @@ pub struct Comparison {
 }
 
 impl If {
-    /// The condition. Validation requires exactly one. Before validation, the first wins, and the
-    /// fallback is `Leader(true)`.
+    /// The condition. Validation requires exactly one. If several are set, returns the first. If
+    /// none is set, returns `Leader(true)`.
     #[must_use]
     pub fn condition(&self) -> StepCondition {
         self.conditions().next().unwrap_or(StepCondition::Leader(true))

@@ -39,7 +39,7 @@ macro_rules! steps {
             /// The built-in verbs, excluding faults.
             pub const NAMES: &'static [&'static str] = &[$($name),+];
 
-            /// The verb under which this is written.
+            /// The JSON key of this step.
             #[must_use]
             pub fn key(&self) -> &str {
                 match self {

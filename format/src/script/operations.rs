@@ -22,7 +22,7 @@ record! {
         times: Times = Times::ONCE => omitted,
         /// The expected reply.
         expect: Option<ExpectReply>,
-        /// The maximum time to wait for any host to apply the last accepted operation. A timeout is
+        /// Waits up to this long until some host applies the last accepted operation. A timeout is
         /// not a failure. By default the step does not wait.
         wait: Option<Nanos>,
         /// Names the submission, for `ref` in `committed` and `not_committed`. The selector `$name`
@@ -163,7 +163,7 @@ impl fmt::Display for Indexes {
     }
 }
 
-/// Completes "expected ...".
+/// The text after "expected" in error messages.
 const EXPECTED: &str = "an index: a whole number, \"next\" or \"later\"";
 
 impl JsonType for LogIndex {

@@ -9,7 +9,7 @@ use crate::selector::Targets;
 use super::Cursor;
 use super::hosts::static_hosts;
 
-/// Within the contract, rejects a fault class that any of the protocols does not tolerate.
+/// With `"contract": "within"`, requires every protocol to tolerate this class of fault.
 /// [`check_crashes`] checks the number of crashes.
 pub(super) fn check_tolerated(fault_class: Option<FaultClass>, at: &Cursor<'_>) {
     let scenario = at.scenario;
@@ -64,16 +64,18 @@ fn named_members(targets: &Targets, at: &Cursor<'_>) -> Vec<usize> {
     named.filter(|host| (*host as u64) < members).collect()
 }
 
-/// Whether `join` can happen after `left`. False only if fixed times schedule `join` first.
+/// Whether the first fault can fire after the second. False only if both have fixed times and the
+/// first is earlier.
 fn joins_later(join: &Fault, left: &Fault) -> bool {
     let at = |fault: &Fault| fault.common().and_then(|common| common.at);
     !matches!((at(join), at(left)), (Some(joined), Some(left)) if joined < left)
 }
 
-/// Within the contract, rejects a scenario that keeps more hosts down than the protocol tolerates.
+/// With `"contract": "within"`, rejects a scenario that keeps more hosts down than the protocol
+/// tolerates.
 ///
-/// Counts only hosts that are known before the run: those that leave without rejoining, and those
-/// that crash without a restart before the heal.
+/// A host counts as down if it leaves and never rejoins, or if it stays crashed until the heal. The
+/// check ignores hosts that are selected at run time.
 pub(super) fn check_crashes(at: &Cursor<'_>) {
     let scenario = at.scenario;
     if scenario.contract == Contract::Beyond {

@@ -32,7 +32,7 @@ pub(super) fn check(at: &Cursor<'_>) {
     contract::check_crashes(at);
 }
 
-/// Checks one fault; `at` is the object with the one key.
+/// Validates one fault. The cursor points at the outer object, such as `{"crash": ..}`.
 pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     for (selectors, at) in at.selectors(fault) {
         at.error_if(selectors.is_empty(), "the list of hosts is empty");

@@ -78,7 +78,7 @@ fn check_nodes(at: &Cursor<'_>) {
         let help = "use counts for all roles, or host names for all roles";
         return at.error_with_help("roles cannot mix host counts and host names", help);
     }
-    // Counts always give distinct numbers, so only names can collide.
+    // Hosts given as a count get distinct numbers. Only hosts listed by name can collide.
     let mut role_of: BTreeMap<u32, &str> = BTreeMap::new();
     for (role, set) in roles {
         let HostSet::Names(numbers) = set else { continue };
@@ -128,7 +128,7 @@ fn check_zones(at: &Cursor<'_>) {
         if targets.0.is_empty() {
             at.error(format!("zone `{zone}` has no hosts"));
         }
-        // Selector validation reports nested zones.
+        // Skip nested zones, because `selectors.rs` already reports them as errors.
         let members = at.each(&targets.0).filter(|(it, _)| !matches!(it, Selector::Zone(_)));
         for (selector, at) in members {
             let mut overlap = None;

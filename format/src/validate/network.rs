@@ -74,7 +74,8 @@ pub(crate) fn check_effect_on_streams(kind: &str, at: &Cursor<'_>) {
     }
 }
 
-/// Validates link settings. If one setting requires another, `general` may supply it.
+/// Validates link settings. A setting may depend on another one that the link inherits from
+/// `general`.
 fn check_link(link: &LinkFields<'_>, general: &LinkFields<'_>, at: &Cursor<'_>) {
     for (key, latency) in [("latency", link.latency), ("reorder_by", link.reorder_by)] {
         if let Some(latency) = latency {

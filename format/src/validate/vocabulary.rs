@@ -12,7 +12,7 @@ pub(super) struct Vocabulary<'a> {
     pub(super) protocols: Vec<(String, &'a ProtocolEntry)>,
     /// The numbers of all hosts, spare ones included, in order.
     pub(super) hosts: Vec<u32>,
-    /// The service that they offer.
+    /// The service that the protocols offer.
     pub(super) service: Option<&'a ServiceEntry>,
     /// Whether all protocols are known. If not, unknown names are not reported.
     pub(super) is_complete: bool,
@@ -134,7 +134,7 @@ impl<'a> Vocabulary<'a> {
     }
 }
 
-/// Which list of the vocabulary a name must be in.
+/// The kind of a name. It selects the vocabulary list to search.
 #[derive(Clone, Copy)]
 pub(crate) enum NameKind {
     Milestone,

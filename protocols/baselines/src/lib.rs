@@ -10,7 +10,7 @@
 //! | [`PrimaryBackup`] | all backups that seem alive | writes to a primary presumed dead |
 //! | [`LastWriterWins`] | one host | the write with the earlier wall-clock timestamp |
 //!
-//! A [`PrimaryBackup`] of one host is the single server of the first key/value lab of MIT 6.5840.
+//! With one host, [`PrimaryBackup`] is the server from the first key/value lab of MIT 6.5840.
 
 mod last_writer;
 mod primary;

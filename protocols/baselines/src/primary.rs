@@ -34,12 +34,12 @@ pub struct PrimaryBackup {
     epoch: Epoch,
     /// `None` until this host has a snapshot from the current epoch.
     store: Option<Store>,
-    /// For each peer: the arrival time of its last message, and whether it had a store at that
-    /// time.
+    /// For each peer: when its last message arrived, and whether the peer had a store then.
     heard: VecMap<NodeId, (Duration, bool)>,
     /// On the primary: the number of changes that each backup has acknowledged.
     held: VecMap<NodeId, u64>,
-    /// On the primary: pending replies. Each waits until the backups acknowledge the given change.
+    /// The primary's pending replies, each with the sequence number of a change. The primary sends
+    /// a reply once the backups have acknowledged that change.
     waiting: VecDeque<(u64, OpId, Waiter)>,
     /// On a backup: read results that await the primary's confirmation.
     reads: VecMap<OpId, KvRet>,
@@ -84,11 +84,11 @@ impl fmt::Debug for Epoch {
 /// Messages between replicas.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 pub enum BackupMessage {
-    /// A heartbeat with the epoch of the sender's store, if it has one.
+    /// A heartbeat. Carries the sender's epoch, or `None` if the sender has no store.
     Alive(Option<Epoch>),
     /// Replicates the change with this sequence number.
     Change(Epoch, u64, OpId, KvOp),
-    /// Acknowledges this number of changes. `None` requests a snapshot.
+    /// Reports how many changes the backup has applied. `None` requests a snapshot.
     Have(Epoch, Option<u64>),
     /// A snapshot of the store.
     Copy(Epoch, Box<Store>),
@@ -223,7 +223,7 @@ impl Node for PrimaryBackup {
             let answer = store.apply(id, &op, remembers);
             ctx.broadcast(BackupMessage::Change(epoch, store.applied, id, op));
             match answer {
-                // An earlier attempt of this same request may have changed the version.
+                // A retry may fail only because an earlier attempt succeeded and changed the key.
                 KvRet::Refused | KvRet::NoKey if !remembers => Answer::Once(answer),
                 answer => Answer::Done(answer),
             }
@@ -268,8 +268,8 @@ impl PrimaryBackup {
         self.send_ack(ctx);
     }
 
-    /// The first live host that has a store replaces a silent primary. If no host has a store, the
-    /// first live host starts with an empty one.
+    /// Replaces a silent primary with the first live host that has a store. If no host has a store,
+    /// the first live host takes over with an empty store.
     fn take_over(&mut self, ctx: &mut Context<'_, Self>) {
         let others: Vec<NodeId> = self.live_peers(ctx).collect();
         let somebody_has = others.iter().any(|host| self.heard[host].1);

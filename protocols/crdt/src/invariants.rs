@@ -7,7 +7,7 @@ use super::node::{Message, Replicated};
 
 /// Checks that merging is commutative and idempotent (Shapiro et al. 2011, section 2.3).
 ///
-/// Observes messages as they arrive, and the state of the receiver before and after.
+/// Observes each incoming message, and the receiver's state before and after the merge.
 pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
     // The expected state of each host after it handles the current message.
     let mut expected: VecMap<NodeId, C> = VecMap::new();

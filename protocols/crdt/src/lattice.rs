@@ -42,7 +42,8 @@ pub trait Crdt:
     /// A one-line description.
     const ABOUT: &'static str;
 
-    /// Computes an operation's result and delta at replica `me`, or `None` if it is unsupported.
+    /// Computes an operation's result and delta on the given replica. Returns `None` if this type
+    /// does not support the operation.
     fn prepare(&self, me: Replica, op: &<Self::Service as Service>::Op) -> Option<Outcome<Self>>;
 
     /// Merges another state into this one.

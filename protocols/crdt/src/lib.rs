@@ -27,7 +27,7 @@
 //! # How this differs from the papers
 //!
 //! - A host persists a client's update before it replies. It does not persist updates from peers,
-//!   because they send them again after a restart.
+//!   because the peers resend those updates when the host restarts.
 //! - Each incarnation of a host is a separate [`Replica`].
 //! - A host without new deltas sends a digest, to detect peers that have lost state.
 //!

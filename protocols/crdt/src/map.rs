@@ -10,8 +10,8 @@ use seedbed_services::{Kv, KvOp};
 /// A last-writer-wins register with logical timestamps (Shapiro et al. 2011, specification 8). A
 /// write supersedes every write that its host has seen. One of two concurrent writes is lost.
 ///
-/// Hosts do not persist writes from peers, so a crash erases them. Such a write can later return
-/// and override a write made just after the restart.
+/// A host does not persist writes from its peers, so it forgets them in a crash. When a peer
+/// resends such an old write, the old write can override one made just after the restart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LwwRegister {
     written: (u64, Replica),

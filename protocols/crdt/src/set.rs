@@ -45,12 +45,13 @@ type Dot = (Replica, u64);
 /// The set needs no tombstones: an add that is in `seen` but not in `adds` has been removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrSet {
-    /// The live adds of each value.
+    /// For each value, the adds that no removal has cancelled.
     adds: VecMap<u64, VecSet<Dot>>,
     seen: Dots,
 }
 
-/// The causal context: a version vector, plus the dots that arrived out of order.
+/// The ids of all adds seen so far (the causal context). A version vector covers the consecutive
+/// ids, and a set holds the ids that arrived out of order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Dots {
     upto: VecMap<Replica, u64>,
@@ -71,7 +72,8 @@ impl Dots {
             let upto = self.upto.entry(*replica).or_default();
             *upto = (*upto).max(*count);
         }
-        // Visit the dots in order, because each may close the gap before the next.
+        // Visit the dots in ascending order, so that one pass moves all consecutive dots into the
+        // version vector.
         let mut beyond = std::mem::take(&mut self.beyond);
         beyond.extend(other.beyond.iter().copied());
         for (replica, number) in beyond {
@@ -114,7 +116,7 @@ impl Crdt for OrSet {
     }
 
     fn merge(&mut self, other: &Self) {
-        // If only one side has a dot, keep it unless the other side has already removed it.
+        // If only one set has an add, keep the add unless the other set has seen and removed it.
         for (value, dots) in &mut self.adds {
             let theirs = other.adds.get(value);
             dots.retain(|dot| {

@@ -123,7 +123,8 @@ fn a_suspect_refutes() {
     assert_eq!(sent(&desk.message(OTHER, late))[0].1.incarnation, 1);
 }
 
-/// Section 4.2: the higher incarnation wins, then the worse state, regardless of arrival order.
+/// Section 4.2: the higher incarnation wins, and the worse state breaks a tie. The arrival order
+/// does not matter.
 #[test]
 fn old_news_changes_nothing() {
     let (mut desk, _) = member(Params::default());

@@ -1,4 +1,4 @@
-//! History checkers from closures.
+//! Builds history checkers from closures.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -74,8 +74,8 @@ impl<S: Service> CheckKind<S> {
     /// A checker that reads all operations, in order of invocation. The verdict is unknown if none
     /// of them succeeded.
     ///
-    /// Name the operations at fault with [`Broken::item`](seedbed_sim::Broken::item). The story of
-    /// the failure then starts from them.
+    /// Name the offending operations with [`Broken::item`](seedbed_sim::Broken::item). The
+    /// explanation of the failure then starts from those operations.
     ///
     /// ```
     /// # use seedbed_checkers::CounterRet;
@@ -148,7 +148,7 @@ fn failure<S: Service>(
     Verdict::Fail(Explanation::new(name, message, &history, cited.map(|((id, _), _)| id)))
 }
 
-/// A history in which nothing succeeded proves nothing.
+/// Returns an unknown verdict if no operation succeeded, because such a history tests nothing.
 fn require_success<S: Service>(name: &str, records: &[HistoryRecord<S>]) -> Verdict {
     match records.iter().any(|record| matches!(record.event, HistoryEvent::Ok(_))) {
         true => Verdict::Pass,
@@ -202,9 +202,9 @@ impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Specification<S, T> {
         is_linearizable(self, &printable::<S>(records), Budget::default(), Rules::ALL).0
     }
 
-    /// Finds the shortest prefix that is not linearizable. The explanation is not a minimal proof.
-    /// The specification is an opaque closure, so such a proof would have to list most of the
-    /// prefix.
+    /// Reports the operation at which the history stops being linearizable, and the last two
+    /// updates before it. A complete proof would have to list most earlier operations, because the
+    /// specification is an opaque closure.
     fn explain(&self, records: &[HistoryRecord<S>]) -> Verdict {
         let ends: Vec<usize> = (0..records.len()).collect();
         let last = ends.partition_point(|end| self.accepts(&records[..=*end]) != Some(false));
@@ -261,7 +261,7 @@ mod tests {
 
     crate::operations!(Sum = "sum": u64 => u64);
 
-    /// Operations that follow each other. Each adds a number and returns the sum.
+    /// Builds a history of sequential operations. Each adds a number and returns the sum.
     fn history(calls: &[(u64, HistoryEvent<u64, u64>)]) -> Vec<HistoryRecord<Sum>> {
         let mut records = Vec::new();
         for (client, (op, end)) in (0..).zip(calls) {

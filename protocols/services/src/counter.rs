@@ -118,7 +118,8 @@ fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
     scan.verdict
 }
 
-/// A read may miss any addition. It must not include an addition invoked after the read completed.
+/// Checks that no read includes an addition that started after the read ended. A read may miss any
+/// addition.
 fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
     let history = translated(records, |_, op| Some(*op), |ret| *ret);
     // For each invocation: its time, and the lowest and highest possible sums from then on.

@@ -93,7 +93,8 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
     fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>> {
         let params = match given {
             Json::Null => P::Params::default(),
-            // This also accepts `type Params = ()`.
+            // Use the default for `{}`, because `type Params = ()` cannot be decoded from an
+            // object.
             Json::Object(fields) if fields.is_empty() => P::Params::default(),
             given => decode(given)?,
         };
@@ -117,7 +118,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         sim.set_milestones(P::milestones());
         sim.record_receivers(|node| match node.status().name {
             Cow::Borrowed(name) => name,
-            // Computed names could make the record of a run grow without bound.
+            // Drop computed status names. They could make the run's record grow without bound.
             Cow::Owned(_) => "",
         });
         Box::new(TypedRun { sim, selectors: P::selectors(), measures: taken })
@@ -132,7 +133,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
     }
 }
 
-/// The params of `P`. Panics if they are another protocol's.
+/// Downcasts the options to `P::Params`. Panics if they belong to another protocol.
 fn typed<P: Protocol>(params: &dyn AnyParams) -> &Rc<P::Params> {
     params.as_any().downcast_ref().expect("the params of this protocol")
 }

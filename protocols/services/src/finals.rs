@@ -75,7 +75,8 @@ impl Finals {
         })
     }
 
-    /// Checks each final read with `wrong`, which returns a summary and evidence on a violation.
+    /// Calls the closure on each final read. For a wrong read, the closure returns a summary and
+    /// evidence.
     fn judge(
         &self,
         clause: &str,

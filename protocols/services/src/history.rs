@@ -27,8 +27,9 @@ pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> 
     Subject { hosts: Vec::new(), items: cited.map(|record| record.op.to_string()).collect() }
 }
 
-/// The share of successful operations and the longest gap between them, or `None` without
-/// operations. Final operations are excluded because clients retry them until they succeed.
+/// Computes the share of operations that succeeded, and the longest gap between two successes.
+/// Ignores final operations, because clients retry those until they succeed. Returns `None` if
+/// there are no operations.
 pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
     let finals: BTreeSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
@@ -69,7 +70,7 @@ pub(crate) fn translated<Asked, Answered, O, R>(
 }
 
 /// Maps the client of a record to the checkers' `Process`. Clients and generations are numbered
-/// from 1. Each operator becomes one generation of `Process::OPERATOR`.
+/// from 1. All operators share `Process::OPERATOR` and differ only in their generation.
 pub(crate) fn process_of<O, R>(record: &Record<O, R>) -> Process {
     if record.op.client.is_operator() {
         let generation = record.op.client.index() as u32 + 1;

@@ -3,8 +3,8 @@
 use seedbed_sim::NodeId;
 use serde::{Serialize, Serializer};
 
-/// A vector of entries sorted by host. Lookups index it directly if no host is missing, and use
-/// binary search otherwise.
+/// A vector of entries sorted by host. If the map has every host, a lookup indexes the vector
+/// directly. Otherwise it uses binary search.
 #[derive(Clone, Debug)]
 pub struct HostMap<T>(Vec<(NodeId, T)>);
 

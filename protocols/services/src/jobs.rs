@@ -77,7 +77,7 @@ pub enum JobRet {
     Idle,
 }
 
-/// A progress event, delivered by the host on which it happens.
+/// An event in the progress of a job. The host where the event happens delivers it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum JobEvent {

@@ -49,7 +49,7 @@ pub fn encode_into<T: Serialize>(record: &T, seed: u64, bytes: &mut Vec<u8>) -> 
 /// Returns the payload and checksum of the first record in `bytes`, if it is valid.
 pub fn first(bytes: &[u8], seed: u64) -> Option<(&[u8], u64)> {
     let (len, checksum) = read_header(bytes)?;
-    // No value has an empty encoding: zeros are not a record.
+    // Reject length 0, so that zeroed bytes are never a record. No value has an empty encoding.
     let payload = bytes.get(HEADER_BYTES..HEADER_BYTES.checked_add(len)?).filter(|_| len > 0)?;
     (checksum == checksum_of(payload, seed)).then_some((payload, checksum))
 }
@@ -72,8 +72,8 @@ pub fn checksum_of(payload: &[u8], seed: u64) -> u64 {
 pub fn append<T: Serialize>(disk: &mut DiskHandle<'_>, path: &str, record: &T) -> DiskResult {
     let before = disk.len(path);
     disk.append(path, &encoded(record)).inspect_err(|_| {
-        // A torn record would hide all later ones. If the truncation fails too, the disk accepts no
-        // further records anyway.
+        // Remove the partial record, which would hide all later ones. If the truncation also fails,
+        // the disk accepts no further records anyway.
         if let Some(before) = before {
             let _ = disk.truncate(path, before);
         }

@@ -61,5 +61,5 @@ pub use service::{
 };
 pub use set::Set;
 
-/// The time allowed for a client's final read of one host, at 30% message loss.
+/// The time allowed for a client's final read of one host. It allows for 30% message loss.
 pub const FINAL_READ_TIME: Duration = Duration::from_millis(750);

@@ -46,7 +46,7 @@ pub enum Command {
     Number(u64),
     /// A string.
     Text(Arc<str>),
-    /// The encoded operation of a protocol that keeps its state in a log.
+    /// An encoded operation, for protocols that store their state in the log.
     Bytes(#[serde(with = "seedbed_sim::codec::bytes")] Arc<[u8]>),
 }
 
@@ -100,7 +100,7 @@ pub enum LogRet {
 pub struct Committed {
     /// The log index, from 1.
     pub index: u64,
-    /// The term (or ballot) in which it was first appended.
+    /// The term (or ballot) in which the entry was first appended.
     pub term: u64,
     /// The command, or `None` for an internal entry such as a new leader's no-op.
     pub command: Option<Command>,
@@ -188,8 +188,8 @@ impl Tested for Log {
     }
 }
 
-/// Converts a history for the log checker. Every read must be complete, like a final read. Barriers
-/// and operator requests are dropped.
+/// Converts a history for the log checker, and drops barriers and operator requests. Marks every
+/// read as final, because each read must include all previously committed entries.
 fn checked_history<V>(
     records: &[HistoryRecord<Log>],
     value: impl Fn(&Command) -> V,
@@ -265,8 +265,8 @@ impl LogOptions {
     /// The group of clients that these options describe.
     pub fn plan(&self) -> Result<WorkloadPlan<Log>, OptionsError> {
         let config = client_config(self.clients, self.rate, self.timeout);
-        // Final reads are retried until they succeed, so a lossy network needs short attempts.
-        // (Seed 26703 of the quickstart lost five replies.)
+        // Keep attempts short, so that clients can retry final reads often on a lossy network. Seed
+        // 26703 of the quickstart lost five replies.
         let config = eight_attempts(config);
         let payload = self.payload.map(|payload| payload.0 as usize);
         let mut mix = OperationMix::<Log>::new();

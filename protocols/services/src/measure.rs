@@ -23,8 +23,8 @@ pub trait Measure<N: Node> {
     fn value(&self, run: &Totals<'_>, world: &View<'_, N>) -> Option<f64>;
 }
 
-/// A byte counter for one activity, such as reading input, which is plotted as a rate over time.
-/// Each node keeps its own count. The runner samples it at the end of each bin of a time series.
+/// A byte counter for one activity, such as reading input. Plots show it as a rate over time. Each
+/// node keeps its own count. The runner samples the counts after each bin of a time series.
 pub struct Flow<N> {
     /// The name, in kebab case.
     pub name: &'static str,

@@ -1,4 +1,4 @@
-//! Declares workloads as lists of operations, so that they need no client program of their own.
+//! Declares a workload as a list of operations instead of a custom client program.
 
 use std::rc::Rc;
 
@@ -8,7 +8,8 @@ use crate::options::chance;
 use crate::service::WorkloadPlan;
 use crate::units::{Chance, Nanos, Rate};
 
-/// The operations that clients choose from. A client invokes the first one that applies.
+/// The operations that clients choose from. A client goes through them in order, and picks each
+/// with its given probability. It invokes the first one that it picks.
 ///
 /// ```
 /// # use seedbed_checkers::SetOp;
@@ -27,7 +28,7 @@ pub struct OperationMix<S: Service, K = u64> {
     keep: fn(&S::Op, &S::Ret) -> Option<K>,
 }
 
-/// Makes an operation, if it applies.
+/// Returns an operation, or `None` to make the client try the next choice.
 type Choice<S, K> = Box<dyn Fn(&mut ClientState<'_, S, K>) -> Option<<S as Service>::Op>>;
 
 /// The state of a client when it chooses its next operation. See [`OperationMix`] for an example.
@@ -38,7 +39,7 @@ pub struct ClientState<'a, S: Service, K = u64> {
     pub rng: &'a mut Rng,
     /// The previous operation and its outcome.
     pub last: Option<(&'a S::Op, &'a Outcome<S::Ret>)>,
-    /// The values that [`OperationMix::keep`] has kept.
+    /// The values that [`OperationMix::keep`] stored from this client's successful operations.
     pub kept: &'a mut Vec<K>,
     count: &'a mut u64,
 }
@@ -50,7 +51,7 @@ impl<S: Service, K> ClientState<'_, S, K> {
         *self.count
     }
 
-    /// Returns a number that no other call returns, for this client or another.
+    /// Returns a number that is unique across all calls and all clients.
     pub fn unique(&mut self) -> u64 {
         u64::from(self.number) << 32 | self.count()
     }
@@ -63,7 +64,8 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         OperationMix { choices: Vec::new(), keep: |_, _| None }
     }
 
-    /// Adds an operation that is chosen with probability `share` if no earlier one applies.
+    /// Adds an operation. If a client picks no earlier operation, it picks this one with
+    /// probability `share`.
     pub fn share(
         self,
         share: Chance,
@@ -74,7 +76,8 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         self.or(target, move |client| client.rng.chance(share).then(|| make(client)))
     }
 
-    /// Like [`Self::share`], but the operation consumes a random value from `kept`.
+    /// Like [`Self::share`], but the operation removes and uses a random value from
+    /// [`ClientState::kept`]. The client skips the operation if it has no such value.
     pub fn share_of_kept(
         self,
         share: Chance,
@@ -109,7 +112,8 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         self
     }
 
-    /// Calls `keep` on each successful operation and stores the returned value in `kept`.
+    /// Calls the function on each successful operation, and stores any returned value in
+    /// [`ClientState::kept`].
     pub fn keep(self, keep: fn(&S::Op, &S::Ret) -> Option<K>) -> Self {
         OperationMix { keep, ..self }
     }
@@ -189,7 +193,8 @@ macro_rules! workload_options {
     };
 }
 
-/// The settings for `clients` that share `rate`. Without a rate, they run in a closed loop.
+/// Builds the client settings. `rate` is the total for all clients. Without a rate, each client
+/// starts its next operation when the previous one completes.
 pub fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
     let interval = rate.map(|rate| rate.interval(clients));
     ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() }

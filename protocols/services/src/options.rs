@@ -10,15 +10,15 @@ pub type Schema = serde_json::Value;
 
 /// A struct that [`options!`](crate::options!) declared.
 pub trait Options: serde::de::DeserializeOwned + 'static {
-    /// Returns its schema.
+    /// Returns the schema of the options.
     const SCHEMA: fn() -> Schema;
 }
 
 /// Declares the options of a protocol or a workload: a struct, its `Default`, and its `schema()`.
 ///
-/// Pass `schema` to [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) in a protocol. A workload needs
-/// no such step. A value outside its range is then rejected, and `check`
-/// warns about a value outside `usual`. Ranges are inclusive.
+/// For a protocol, set [`Protocol::OPTIONS`](crate::Protocol::OPTIONS) to `schema`. A workload uses
+/// its schema automatically. Validation rejects a value outside its range, and `seedbed check`
+/// warns about a value outside the `usual` range. Ranges are inclusive.
 ///
 /// ```
 /// use seedbed_services::{options, units::Nanos};
@@ -35,7 +35,7 @@ pub trait Options: serde::de::DeserializeOwned + 'static {
 /// ```
 ///
 /// - `#[nested(Gossip::schema)]` marks a field that contains nested options.
-/// - A trailing `in = "tree"` applies either attribute to one variant of an enum.
+/// - A trailing `in = "tree"` applies `#[range]` or `#[nested]` to one variant of an enum.
 /// - A field with `#[serde(skip)]` is not an option.
 #[macro_export]
 macro_rules! options {
@@ -99,7 +99,7 @@ pub struct OptionField {
     pub nested: ByVariant<fn() -> Schema>,
 }
 
-/// An empty name stands for the whole field.
+/// Values keyed by the name of an enum variant. An empty name stands for the whole field.
 type ByVariant<T> = &'static [(&'static str, T)];
 
 #[doc(hidden)]

@@ -14,8 +14,9 @@ use crate::service::Tested;
 
 /// A protocol that scenarios can name: a [`Node`] with its properties and its contract.
 ///
-/// Only `NAME` is required. This protocol also declares roles. A scenario assigns them with
-/// `"nodes": {"relay": 1, "worker": 4}`. All hosts run the same type, which reads `ctx.role()`.
+/// Only `NAME` is required. The example also declares roles, which a scenario assigns with
+/// `"nodes": {"relay": 1, "worker": 4}`. All hosts run the same node type. A node learns its role
+/// from `ctx.role()`.
 ///
 /// ```
 /// # use {seedbed_services::*, seedbed_sim::*};
@@ -50,8 +51,8 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
     /// A one-line description.
     const ABOUT: &'static str = "";
 
-    /// The schema of `params`. Use `Params::schema` if [`options!`](crate::options!) declares them.
-    /// By default, no ranges are checked.
+    /// The schema of `params`. If you declare the options with [`options!`](crate::options!), use
+    /// `Params::schema`. The default schema checks no ranges.
     const OPTIONS: fn() -> Schema = Schema::default;
     /// Whether a scenario may provide input files.
     const TAKES_INPUTS: bool = false;
@@ -93,8 +94,8 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         Vec::new()
     }
 
-    /// The node's current role and term. Traces record each change, and diagrams show it.
-    /// It is called before every message, so it should not allocate.
+    /// The node's current role and term. Traces and diagrams show each change. The simulator calls
+    /// this method before every message, so avoid allocating in it.
     fn status(&self) -> Status {
         Status::default()
     }
@@ -145,8 +146,8 @@ pub trait Protocol: Node<Params: DeserializeOwned + Clone + Default, Service: Te
         Tolerance { crashes: hosts, ..Tolerance::default() }
     }
 
-    /// Byte ranges on the disk of `host`. The protocol always detects a single flipped bit in each
-    /// of them. Within the contract, bit rot is limited to one bit per range. `None` allows rot
+    /// The byte ranges on the host's disk in which the protocol always detects a single flipped
+    /// bit. A scenario within the contract flips at most one bit per range. `None` allows bit rot
     /// anywhere. Scenarios that go beyond the contract ignore these ranges.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let _ = (world, host);

@@ -14,8 +14,8 @@ use crate::measure::Measure;
 use crate::mix::{ClientState, OperationMix};
 use crate::options::{Options, Schema};
 
-/// Declares a [`Service`] by its name, its operations and their result. Both types need `Clone`,
-/// `Debug`, `Serialize` and `Deserialize`. Implement [`Tested`] next.
+/// Declares a [`Service`] from a name, an operation type and a result type. Both types need
+/// `Clone`, `Debug`, `Serialize` and `Deserialize`. Implement [`Tested`] next.
 ///
 /// ```
 /// # use seedbed_services::operations;
@@ -108,13 +108,13 @@ pub trait Tested: Service + Sized {
         checkable::<Self>(records).to_json_lines()
     }
 
-    /// Parses an operation from a script (`"submit": {"op": 20}`). By default it has the JSON
-    /// form that serde gives it.
+    /// Parses an operation from a script (`"submit": {"op": 20}`). The default implementation
+    /// deserializes the JSON with serde.
     fn parse_op(value: &Value) -> Result<Self::Op, OptionsError> {
         parse_options(value)
     }
 
-    /// The hosts that an operation refers to, so that validation can check that they exist.
+    /// The hosts that an operation refers to. Validation checks that these hosts exist.
     fn hosts_named(op: &Self::Op) -> Vec<NodeId> {
         let _ = op;
         Vec::new()
@@ -125,15 +125,15 @@ pub trait Tested: Service + Sized {
         Vec::new()
     }
 
-    /// For totally ordered services: the item's commit index (from 1) and its operation, in the
-    /// syntax of [`Tested::parse_op`].
+    /// Returns the commit index (from 1) and the operation of a delivered item. The operation has
+    /// the syntax of [`Tested::parse_op`]. Only totally ordered services implement this.
     fn committed(item: &Self::Item) -> Option<(u64, Value)> {
         let _ = item;
         None
     }
 
-    /// For totally ordered services: if the item represents a snapshot, returns the snapshot's last
-    /// index.
+    /// If the delivered item represents a snapshot, returns the snapshot's last index. Only totally
+    /// ordered services implement this.
     fn caught_up(item: &Self::Item) -> Option<u64> {
         let _ = item;
         None
@@ -154,7 +154,7 @@ pub struct WorkloadKind<S: Service> {
     pub name: &'static str,
     /// A one-line description.
     pub about: &'static str,
-    /// The schema of its options; `Schema::default` if they have no ranges.
+    /// The schema of the workload's options. Use `Schema::default` if no option has a range.
     pub options: fn() -> Schema,
     /// Builds the workload from its options. Their ranges have already been checked.
     pub build: BuildFn<S>,
@@ -169,8 +169,8 @@ crate::workload_options! {
 }
 
 impl<S: Tested> WorkloadKind<S> {
-    /// A workload in which `next` chooses each operation. Its options are `clients` (3),
-    /// `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
+    /// Creates a workload that calls `next` to choose each operation. Its options and their
+    /// defaults are `clients` (3), `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
     ///
     /// ```
     /// # use seedbed_checkers::CounterOp;
@@ -225,7 +225,7 @@ pub struct WorkloadPlan<S: Service> {
     pub clients: u32,
     /// The client settings.
     pub config: ClientConfig,
-    /// Creates a client's program from its number. Clients are numbered across all workloads.
+    /// Creates the program for a given client number. Clients are numbered across all workloads.
     pub program: Box<dyn Fn(u32) -> Box<dyn Workload<S>>>,
     /// Operations that undo the workload's side effects, such as membership changes. Every client
     /// runs them after heal, before the final operations. Usually empty.
@@ -270,7 +270,7 @@ impl<S: Service> CheckKind<S> {
     }
 }
 
-/// A measure computed from the client history, if the scenario names it.
+/// A measure computed from the client history. It runs only if the scenario names it.
 pub struct HistoryMeasure<S: Service> {
     /// The name, in snake case and ending in the unit.
     pub name: &'static str,

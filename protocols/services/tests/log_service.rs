@@ -86,7 +86,7 @@ fn the_final_operations_read_every_member() {
     assert_eq!(finals, expected);
 }
 
-/// One append, acknowledged at index 1, and a read that comes after it and returns `log`.
+/// Builds a history in which an append succeeds at index 1, and a later read returns `log`.
 fn history(last: bool, log: Vec<Option<Command>>) -> Vec<HistoryRecord<Log>> {
     let record = |time, client, last, event| HistoryRecord::<Log> {
         time: SimTime::from_nanos(time),

@@ -54,7 +54,7 @@ pub enum DirectoryMessage {
     Ask(OpId, FileOp),
     /// A reply.
     Told(OpId, FileRet),
-    /// From the server to itself: this host's operation is now durable.
+    /// The server sends this to itself to learn when the given host's operation is durable.
     Durable(NodeId, OpId, FileRet),
 }
 
@@ -229,7 +229,8 @@ impl FileServer {
         }
     }
 
-    /// Changes the disk before `files`, so that the two still agree after a disk error.
+    /// Applies an operation to the disk first and to the in-memory index second. A disk error
+    /// therefore leaves the two consistent.
     fn apply(&mut self, ctx: &mut Context<'_, Directory>, op: &FileOp) -> DiskResult<FileRet> {
         let mut disk = ctx.disk();
         Ok(match op {

@@ -44,7 +44,7 @@ const HEADER_BYTES: usize = 40;
 pub(crate) struct Extents {
     /// The file's logical length in bytes.
     len: u64,
-    /// The latest mark.
+    /// The latest mark. A mark is a number stored with the file, such as its version.
     mark: u64,
     #[serde(skip)]
     records: Vec<LogRecord>,
@@ -245,7 +245,8 @@ impl Extents {
         })
     }
 
-    /// Assembles a range of the file. `read` takes an offset and a length in the log.
+    /// Assembles a range of the file. The callback reads from the log, given an offset and a
+    /// length.
     fn assemble(
         &self,
         range: Range<u64>,
@@ -305,7 +306,7 @@ impl Extents {
         }
     }
 
-    /// Splits the extent that spans `at`, if any.
+    /// Splits the extent that spans the given offset, if any.
     fn split(&mut self, at: u64) {
         if let Some((_, piece)) = self.pieces.range_mut(..at).next_back()
             && piece.end > at

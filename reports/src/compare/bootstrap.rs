@@ -27,7 +27,8 @@ pub struct Ratio {
     pub ratio: f64,
     /// The lower bound of the 95% confidence interval.
     pub low: f64,
-    /// The upper bound. It is infinite (`null` in JSON) if the second result often has no value.
+    /// The upper bound. It is infinite (`null` in JSON) if many runs in the second result never
+    /// reached the milestone.
     pub high: f64,
 }
 

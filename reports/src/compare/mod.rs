@@ -89,7 +89,7 @@ pub struct QuantityComparison {
     pub name: String,
     /// The number of runs with a value in each result.
     pub runs: [u64; 2],
-    /// Whether the comparison is paired by seed, which requires nearly the same seeds.
+    /// Whether runs are paired by seed. Pairing requires that the two results share most seeds.
     pub paired: bool,
     /// The median of each result. Runs that never reached a milestone count as infinitely slow; the
     /// median is `None` if they are the majority.
@@ -250,7 +250,7 @@ impl GroupComparison {
     }
 }
 
-/// Groups the seeds whose verdict changed by their old and new verdict.
+/// Finds the seeds whose verdict changed, and groups them by old and new verdict.
 fn changes(one: &Side, other: &Side) -> Vec<Change> {
     let mut found: BTreeMap<(&RunOutcome, &RunOutcome), Change> = BTreeMap::new();
     for (seed, from) in &one.outcomes {

@@ -127,7 +127,7 @@ fn show_ratio(ratio: Option<Ratio>) -> [String; 2] {
     [format!("{:.3}{star}", ratio.ratio), format!("({:.3} to {high})", ratio.low)]
 }
 
-/// Times as durations of at most four digits, everything else as a number.
+/// Formats a time as a duration of at most four digits, and any other value as a number.
 fn show(name: &str, number: f64) -> String {
     let is_time = name.ends_with("_ns") || name.starts_with("milestones");
     if !is_time {

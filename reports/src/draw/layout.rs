@@ -24,7 +24,7 @@ pub(super) const NOTE_SIZE: f64 = 11.5;
 
 const TITLE_LINE: f64 = 22.0;
 pub(super) const NOTE_LINE: f64 = 16.0;
-/// From the axis to the bottom of its labels.
+/// The distance from the axis to the bottom of its labels.
 const TICK_ROOM: f64 = 20.0;
 const AXIS_LABEL_ROOM: f64 = 20.0;
 

@@ -21,8 +21,8 @@ pub(super) struct Entry {
     pub role: Role,
 }
 
-/// One entry per curve. Published data gets no entry if it shares the style of a measured curve. A
-/// note explains such data instead.
+/// One legend entry per curve. If a published curve has the style of a measured curve, it gets a
+/// note instead of an entry.
 pub(super) fn entries(figure: &Figure) -> Vec<Entry> {
     let drawn = figure.curves.iter().filter(|curve| !curve.points.is_empty());
     let has_twin = |curve: &&Curve| {

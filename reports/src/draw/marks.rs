@@ -21,7 +21,7 @@ pub(super) fn paint(position: Position, style: Style, role: Role, canvas: &mut d
             canvas.line(&closed, &Stroke::solid(Colour::PAPER, 1.6));
             canvas.fill(&outline, style.colour(), 1.0);
         }
-        // A measured value at the same position stays visible inside.
+        // Draw only the outline, so that a measured marker at the same position stays visible.
         Role::Published => canvas.line(&closed, &Stroke::solid(style.colour(), 1.6)),
     }
 }

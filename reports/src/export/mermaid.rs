@@ -16,7 +16,8 @@ const LINE_MAX: usize = 32;
 
 /// An arrow or a note.
 struct SequenceRow {
-    /// Empty for a note across all lanes. In that case, `text` has no Mermaid syntax around it.
+    /// The lanes that the row touches. Empty for a note across all lanes, whose `text` is not yet
+    /// wrapped in Mermaid syntax.
     lanes: Vec<usize>,
     text: String,
 }

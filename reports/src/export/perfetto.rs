@@ -44,7 +44,7 @@ pub fn perfetto(graph: &EventGraph, story: Option<&Story>) -> String {
 impl ChromeTrace {
     fn push(&mut self, track: usize, mut record: Value) {
         record["pid"] = 1.into();
-        // Thread 1 would be shown as the main thread.
+        // Avoid thread id 1, which Perfetto shows as the main thread.
         record["tid"] = (track + 1).into();
         self.records.push(record.to_string());
     }

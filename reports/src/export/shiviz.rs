@@ -5,14 +5,15 @@ use seedbed_scenarios::text::seconds;
 
 use super::event_text;
 
-/// The pattern of an event. The empty second line says that the file has only one execution.
+/// The regular expression that parses an event. The empty second line says that the file has only
+/// one execution.
 const HEADER: &str = "(?<host>\\S+) (?<clock>\\S+) (?<time>\\S+) (?<event>.*)\n\n";
 
 /// All events as a file that `ShiViz` can open.
 #[must_use]
 pub fn shiviz(graph: &EventGraph, story: Option<&Story>) -> String {
     let mut log = HEADER.to_owned();
-    // Sparse, because most hosts of a large cluster have not heard of each other.
+    // The vector clocks are sparse, because most entries are zero in a large cluster.
     let mut clocks: Vec<Vec<(usize, usize)>> = Vec::with_capacity(graph.events.len());
     for (index, event) in graph.events.iter().enumerate() {
         let mut counts = vec![0; graph.lanes.len()];

@@ -1,4 +1,4 @@
-//! Packs a run for the page's script: JSON, deflated, in base64. `data.js` unpacks it.
+//! Packs a run for the page's script as deflated, base64-encoded JSON. `data.js` unpacks it.
 //!
 //! Long lists become tables, stored by column. Numbers are delta-encoded. A text column stores each
 //! distinct text once and refers to it by index. A missing index is -1.
@@ -117,7 +117,7 @@ impl Packer {
     }
 }
 
-/// `states` are the numbers of the events whose state changes were recorded.
+/// Packs a scene. `states` is the range of events that have recorded state changes.
 pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     let Scene { graph, story, timeline, .. } = scene;
     let head = json!({

@@ -70,7 +70,8 @@ fn paragraph(
 ) -> f64 {
     for mut line in wrapped(text, size, is_bold, RIGHT - x) {
         if text_width(&line, size, is_bold) > RIGHT - x {
-            // One word is too long. `shortened` measures the plain font, which is narrower.
+            // A single word is wider than the line. Scale the size up, because `shortened` measures
+            // the plain font and this text may be wider.
             line = shortened(&line, size * 1.25, RIGHT - x);
         }
         sheet.text(class, x, y, &line);

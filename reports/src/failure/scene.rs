@@ -1,6 +1,7 @@
 //! The content of a space-time diagram, without pixels. `still.rs` and `diagram.js` both draw it.
 //!
-//! A `class` refers to `diagram.css`. `labels` are alternatives, longest first.
+//! Each `class` field names a class in `diagram.css`. Each `labels` field lists alternative texts,
+//! longest first.
 
 use seedbed_scenarios::explain::{EventGraph, Explanation, Fate, Message, Story, Trigger};
 use seedbed_scenarios::run::{Rank, Status};
@@ -8,9 +9,9 @@ use seedbed_scenarios::text::abridge;
 
 use super::timeline::Timeline;
 
-/// Hosts outside the story are shown if the diagram then has at most this many lanes.
+/// The diagram also shows hosts outside the story, if the lane count stays within this limit.
 const LANES_USUAL: usize = 10;
-/// The maximum number of lanes. Lanes with steps of the story may exceed it.
+/// The maximum number of lanes. A lane with a story step is shown even beyond this limit.
 const LANES_MAX: usize = 14;
 /// The number of message kinds with their own colour. All other kinds share one extra colour.
 const COLOURS: usize = 5;
@@ -24,9 +25,9 @@ const BARRIER: &str = "M0-6v12";
 const DIAMOND: &str = "M0 0l-5-4-5 4 5 4z";
 const OPEN_HEAD: &str = "M0 0l-5-4M0 0l-5 4";
 
-/// A status of a host, a client operation, or a fault.
+/// A bar in the diagram. It shows a client operation, a fault, or a host's status.
 pub(super) struct Band {
-    /// The lane. For a fault, the row above the lanes.
+    /// The lane index. For a fault, the index of its row above the lanes.
     pub lane: usize,
     pub from_ns: u64,
     pub until_ns: u64,
@@ -185,8 +186,8 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The symbols of the diagram, each as a sample of 34 by 14 pixels with its meaning. With
-    /// `is_still`, returns only the symbols that occur in the decisive stretch.
+    /// The legend entries: a symbol of 34 by 14 pixels and its meaning. If `is_still` is true,
+    /// returns only the symbols that occur in the decisive stretch.
     pub fn legend(&self, is_still: bool) -> Vec<(String, &str)> {
         let arrow = |class: &str, tip| arrow_markup(class, tip, (0.0, 7.0), (30.0, 7.0));
         let mut legend = Vec::new();

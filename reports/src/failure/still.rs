@@ -121,7 +121,7 @@ impl Still<'_> {
 
     fn badges(&mut self, top: f64, bottom: f64) {
         let Scene { graph, story, .. } = self.scene;
-        // Steps that are too close on one lane move to the left.
+        // If two steps on a lane are too close, move the earlier one to the left.
         let mut limits = vec![RIGHT; graph.lanes.len()];
         for (index, step) in story.steps.iter().enumerate().rev() {
             let event = &graph.events[step.event];

@@ -8,7 +8,7 @@ use crate::canvas::shortened;
 
 const WIDTH: f64 = 400.0;
 const HEIGHT: f64 = 110.0;
-/// Further lanes appear only in the text.
+/// The maximum number of lanes to draw. Further lanes appear only in the text.
 const LANES_MAX: usize = 9;
 
 /// Draws the lanes in a row. Arcs above the row point right, and arcs below the row point left.

@@ -1,4 +1,4 @@
-//! Replaces a plot that would show only a flat line with a sentence.
+//! If a plot would show only a flat line, this module replaces it with a sentence.
 
 use seedbed_scenarios::text::abridge;
 
@@ -12,8 +12,8 @@ const SPREAD_MIN: f64 = 0.01;
 const MESSAGE_MAX: usize = 300;
 
 impl Figure {
-    /// The figure to draw. If all curves form one flat line, it has no curves, and its message
-    /// gives the values.
+    /// Returns the figure to draw. If all curves form one flat line, replaces them with a message
+    /// that gives the values.
     #[must_use]
     pub fn without_flat_line(&self) -> Figure {
         match self.describe_flat() {

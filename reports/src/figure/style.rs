@@ -88,8 +88,8 @@ impl Style {
     }
 }
 
-/// Names with a fixed style, given by their index in a list. Add new names at the end of a list.
-/// All other names get a style from their hash.
+/// Names with a fixed style. A name's index in its list selects the style, so add new names at the
+/// end. All other names get a style from their hash.
 const FIXED: [&[&str]; 5] = [
     // Message kinds of Raft and clients, then those of the example protocol.
     &[
@@ -206,7 +206,7 @@ mod tests {
         let one = StyleMap::new(["vote", "append-entries"].into_iter());
         let other = StyleMap::new(["raft/vote", "zzz", "append-reply"].into_iter());
         assert_eq!(one.style("vote"), other.style("raft/vote"));
-        // Added names do not change existing styles, wherever they sort.
+        // Adding a name must not change existing styles, even if the new name sorts first.
         let mut names = vec!["bid".to_owned(), "raft/bid".to_owned(), "offer".to_owned()];
         let before = StyleMap::new(names.iter().map(String::as_str));
         names.extend(["ask", "lot", "raft/vote", "zebra"].map(str::to_owned));

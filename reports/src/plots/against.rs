@@ -147,7 +147,7 @@ fn measured(
     curves
 }
 
-/// The median of a group, with the band; runs without a value count as higher than all others.
+/// The median of a group, with a band from p10 to p90. Runs without a value sort last.
 fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Point> {
     let sample = group.quantities.get(quantity)?;
     let number = |thousandths: u64| sample.quantile(thousandths, group.runs);

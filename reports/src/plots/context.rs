@@ -22,7 +22,7 @@ pub(super) struct PlotContext<'a> {
     /// The file name prefix, if there are several scenarios.
     prefix: String,
     pub members: Vec<Member<'a>>,
-    /// Paths that differ between members, in the order of the grid.
+    /// The parameter paths whose values differ between the groups, in grid order.
     pub varied: Vec<String>,
     names: Names,
     pub label_styles: LabelStyles,
@@ -42,7 +42,8 @@ pub(super) struct Member<'a> {
     parts: Vec<Part>,
 }
 
-/// One component of a label: a parameter value, or the source or protocol if `path` is `None`.
+/// One component of a label. With a `path`, it names a parameter value. Otherwise it names the
+/// source or the protocol.
 struct Part {
     path: Option<String>,
     text: String,
@@ -53,7 +54,8 @@ fn joined<'p>(parts: impl Iterator<Item = &'p Part>) -> String {
 }
 
 impl Member<'_> {
-    /// Registers the full label, and each variant of it that omits one parameter.
+    /// Registers the full label. For each parameter, also registers the label without that
+    /// parameter.
     fn register_labels(&self, label_styles: &mut LabelStyles) {
         let sort = |without: Option<&str>| {
             let paths = self.parts.iter().map(|part| part.path.as_deref());
@@ -72,7 +74,8 @@ impl Member<'_> {
     }
 }
 
-/// One entry per wanted scenario, in result order. An empty `wanted` selects all scenarios.
+/// Builds a context for each scenario in `wanted`, in the order of the results. An empty list
+/// selects all scenarios.
 pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotContext<'a>> {
     let mut names: Vec<&str> = Vec::new();
     for group in &results.groups {
@@ -138,7 +141,8 @@ fn milestones_of(group: &Group) -> impl Iterator<Item = &str> {
     timed.chain(reached.map(String::as_str))
 }
 
-/// The paths whose values differ between groups. Those from `--vary` come first, in its order.
+/// The paths whose values differ between groups. Paths from `--vary` come first, in the order
+/// given.
 fn varied_paths(results: &Results, groups: &[&Group]) -> Vec<String> {
     let mut paths: Vec<&str> = Vec::new();
     let sources: BTreeSet<usize> = groups.iter().map(|group| group.source).collect();

@@ -49,7 +49,8 @@ pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String
     (figures, hints)
 }
 
-/// The name and the figures of each wanted scenario. Empty if there are too many scenarios.
+/// The name and the figures of each scenario that `wanted` selects. Empty if there are too many
+/// scenarios.
 pub(crate) fn by_scenario<'a>(
     results: &'a Results,
     wanted: &[String],
@@ -85,7 +86,7 @@ pub(crate) fn without_series(results: &Results, wanted: &[String]) -> Option<Str
     Some(format!("no time series in {}; {WITHOUT_SERIES}", labels.join(", ")))
 }
 
-/// Warns about sweeps with missing runs, because their plots look complete.
+/// Warns about sweeps with missing runs, because the plots do not reveal that runs are missing.
 fn incomplete(results: &Results) -> Vec<String> {
     let mut hints = Vec::new();
     for (index, source) in results.sources.iter().enumerate() {

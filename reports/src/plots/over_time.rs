@@ -103,7 +103,7 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
         kind == HEAL && !self.moments().is_empty()
     }
 
-    /// Vertical lines at the bins in which at least half of the runs heal.
+    /// Returns a vertical line at each bin in which at least half of the runs heal.
     fn moments(&self) -> Vec<Moment> {
         let heals = self.timeline.instants.get(HEAL).map_or(&[][..], Vec::as_slice);
         let ticks = ticks(self.timeline, heals).into_iter().filter(|tick| tick.share >= 0.5);
@@ -276,7 +276,8 @@ fn bytes<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure
     figure
 }
 
-/// Plots the byte flows: all in one figure for a single group, or one figure per flow otherwise.
+/// Plots throughput by activity (a flow). A single group gets one figure with all flows. Several
+/// groups get one figure per flow.
 fn flows<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Vec<Figure> {
     let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let names: BTreeSet<&String> = timed.iter().flat_map(|one| one.timeline.flows.keys()).collect();
@@ -308,7 +309,8 @@ fn flows<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Vec<Fi
     names.into_iter().map(of_name).collect()
 }
 
-/// Plots completed operations: all outcomes for a single group, or only successes otherwise.
+/// Plots completed operations. With one group, shows every outcome. With several groups, shows only
+/// successes.
 fn operations<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure {
     let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let (title, label) = match timed {
@@ -335,8 +337,8 @@ fn operations<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> F
     figure
 }
 
-/// Plots latency by completion time: p50, p99 and maximum for a single group, or only p99
-/// otherwise.
+/// Plots latency by completion time. With one group, shows p50, p99 and the maximum. With several
+/// groups, shows only p99.
 fn latency<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure {
     let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let longest = timed.iter().flat_map(|one| &one.timeline.longest).copied().max();

@@ -19,7 +19,7 @@ fn of_quantity<'a>(
     all.filter(move |published| Quantity::parse(&published.measure) == quantity)
 }
 
-/// One note per publication, with its source and its appearance in the plot.
+/// One note per publication. The note cites the source and says how the plot draws its data.
 pub(super) fn sources(
     context: &PlotContext<'_>,
     quantity: &Quantity,
@@ -41,8 +41,9 @@ pub(super) fn sources(
     notes
 }
 
-/// The published curves whose x axis is `against`. `place` converts a pair of values to a point.
-/// `style` returns the style of the matching measured curve.
+/// Builds the published curves for one plot. `against` names the parameter on the x axis, if any.
+/// `place` converts a pair of values to a point. `style` returns the style of the matching measured
+/// curve.
 pub(super) fn curves(
     context: &PlotContext<'_>,
     quantity: &Quantity,
@@ -165,8 +166,8 @@ pub(super) fn curves_against(
     curves(context, quantity, Some(picture.path), point, |at| picture.look(at))
 }
 
-/// Published medians or means against a varied parameter. There is one curve per statistic and
-/// combination of the other parameters.
+/// Plots published medians or means against a varied parameter. Each combination of the other
+/// parameters gets one curve per statistic.
 pub(super) fn points_against(
     context: &PlotContext<'_>,
     quantity: &Quantity,
@@ -201,7 +202,8 @@ pub(super) fn points_against(
     curves
 }
 
-/// The published mean or median, preferring the plot's statistic, with a band if available.
+/// The published mean or median, with a band if available. If both were published, picks the one
+/// that the plot shows.
 fn central(
     at: &PublishedPoint,
     x: f64,

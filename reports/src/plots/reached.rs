@@ -12,7 +12,8 @@ use super::unit::Unit;
 /// With more curves than this, bands would cover each other.
 const BANDS_MAX: usize = 3;
 
-/// One curve per milestone for a single group, or one figure per milestone otherwise.
+/// A single group gets one figure with a curve per milestone. Several groups get one figure per
+/// milestone.
 pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     let (members, note) = context.shown();
     let series = |group: &'_ crate::results::Group| group.series.is_some();
@@ -61,8 +62,8 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     figures
 }
 
-/// The time at which `share` of the hosts had reached the milestone, as p10, p50 and p90 over all
-/// runs.
+/// The time until a given share of the hosts reached the milestone. The three times are the p10,
+/// p50 and p90 over all runs.
 struct Step {
     share: f64,
     /// In nanoseconds, or `None` if too few runs reached this share.

@@ -14,7 +14,7 @@ use super::sample::Sample;
 pub enum Quantity {
     /// When a milestone was first reached, in nanoseconds.
     Milestone(String),
-    /// The time from heal until a milestone held, in nanoseconds.
+    /// The time from the heal until a milestone was reached, in nanoseconds.
     AfterHeal(String),
     /// A number computed from a run, such as the time without a leader.
     Measure(String),
@@ -65,7 +65,7 @@ pub struct Group {
     pub runs: u64,
     /// The values of each quantity.
     pub quantities: BTreeMap<Quantity, Sample>,
-    /// Messages sent in a run, by kind; runs that sent none are not counted.
+    /// The number of messages per run, by kind. A kind's sample omits runs that never sent it.
     pub by_kind: BTreeMap<String, Sample>,
     /// The violations, by property.
     pub found: BTreeMap<String, ViolationCount>,

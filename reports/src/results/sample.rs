@@ -8,7 +8,7 @@ const EXACT_MAX: usize = 200_000;
 /// One value per run. Runs without a value are not counted.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sample {
-    /// Sorted by [`Sample::finish`]; empty once there are buckets.
+    /// The exact values, which [`Sample::finish`] sorts. Empty after the switch to a histogram.
     exact: Vec<f64>,
     buckets: Histogram,
     /// Values are multiplied by this factor before they enter the integer histogram.

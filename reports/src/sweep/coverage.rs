@@ -11,8 +11,8 @@ use crate::figure::grouped;
 #[derive(Default)]
 struct Coverage {
     runs: u64,
-    /// The denominator for `runs`. A unit's runs count if the unit names the fault or milestone, or
-    /// if it occurred there.
+    /// The denominator for `runs`. It includes all runs of each relevant unit. A unit is relevant
+    /// if its scenario names the fault or milestone, or if any of its runs had it.
     of: u64,
     /// How often a fault took effect.
     times: u64,
@@ -127,7 +127,8 @@ pub(super) fn unreached_section(overview: Overview<'_>) -> String {
     )
 }
 
-/// The counts of [`tables`] in two lines, which keeps a page with hundreds of scenarios small.
+/// Formats the same counts as [`tables`] in only two lines. This keeps the page small even with
+/// hundreds of scenarios.
 pub(super) fn lines(overview: Overview<'_>) -> String {
     let line = |(noun, rows): (&str, CoverageMap<'_>)| {
         let parts = rows.iter().map(|(name, row)| format!("{name} ({})", grouped(row.runs)));

@@ -14,7 +14,7 @@ use crate::html::document;
 use crate::plots::{self, count_of};
 use crate::results::Results;
 
-/// The scenarios share this many bytes for their plots.
+/// The size limit for the plots of all scenarios together, in bytes.
 const PLOT_BYTES_MAX: usize = 1_500_000;
 /// Longer lists of scenarios or failure groups are cut.
 const ROWS_MAX: usize = 1000;

@@ -17,7 +17,7 @@ const OPEN_MAX: usize = 8;
 /// Messages are abridged to this many characters.
 const MESSAGE_MAX: usize = 400;
 
-/// The result of a scenario, in the words of `sweep`.
+/// The result of a scenario. The page uses the same terms as the output of `sweep`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Standing {
     Violated,
@@ -47,7 +47,7 @@ impl Standing {
         all.filter(|unit| Standing::of(&overview.judgements[*unit]) == self).collect()
     }
 
-    /// States this result for `subject`, which is HTML.
+    /// Formats a phrase saying that `subject` has this result. `subject` is HTML.
     fn state(self, subject: &str) -> String {
         let (class, sign, words) = match self {
             Standing::Violated => ("bad", '✗', "not as expected"),

@@ -63,7 +63,7 @@ fn bug_files(library: &Path) -> Vec<PathBuf> {
     bugs.flat_map(|path| if path.is_dir() { folders(&path) } else { vec![path] }).collect()
 }
 
-/// The failure of the first seed that violates the expected property.
+/// Tries seeds until one violates the expected property, and returns that failure.
 fn failure(runner: &RegistryRunner, file: &Path) -> Option<Failure> {
     let loaded = load(file, &[], &runner.catalog).expect("a valid scenario");
     let Expect::Violation(expected) = &loaded.scenario.expect else {

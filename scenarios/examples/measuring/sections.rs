@@ -5,8 +5,8 @@ use std::fs;
 
 use crate::measuring::reference;
 
-/// Writes the reference page `file`: `head`, then the sections in the order of `titles`. A section
-/// that is missing from `new` keeps its text. A section that is empty in `new` is removed.
+/// Writes the reference page `file`: first `head`, then the sections in the order of `titles`. Only
+/// the sections in `new` change. An empty text in `new` removes its section.
 pub fn write_sections(file: &str, head: &str, titles: &[String], new: &BTreeMap<String, String>) {
     let path = reference(file);
     let old = fs::read_to_string(&path).unwrap_or_default();

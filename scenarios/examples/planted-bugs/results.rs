@@ -20,7 +20,7 @@ pub struct Measured {
     pub without_early: bool,
     /// For each range, the number of seeds until a run failed, or `None` if no run failed.
     pub seeds: Vec<Option<u64>>,
-    /// For each property, the number of ranges in which it was violated first.
+    /// For each property, the number of seed ranges whose search ended with its violation.
     pub properties: BTreeMap<String, u64>,
     /// The median virtual time until the violation.
     pub time_ns: Option<u64>,

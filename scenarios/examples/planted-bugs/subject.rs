@@ -13,7 +13,7 @@ pub struct Subject {
     pub damage: &'static [&'static str],
     /// The phrase that describes `damage` on the page.
     pub damage_words: &'static str,
-    /// Hosted protocols, each with the bugs that are visible through this subject's service.
+    /// Each hosted protocol and its bugs. Lists only the bugs that affect this subject's service.
     pub inner: &'static [(&'static str, &'static [&'static str])],
     /// Published bugs that cannot be planted, as JSON.
     pub unplantable: &'static str,
@@ -86,7 +86,7 @@ pub const SUBJECTS: [Subject; 4] = [
     },
 ];
 
-/// A bug that `params.bug` plants, or `params.<hosted protocol>.bug`.
+/// A planted bug. The setting `params.bug` or `params.<hosted protocol>.bug` enables it.
 #[derive(Clone, Copy)]
 pub struct Planted {
     pub bug: &'static Bug,

@@ -195,8 +195,8 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Renders the table of a group. A bug is counted but not listed if no strategy finds it, or if
-/// every strategy finds it in the first run.
+/// Renders the table of a group. A bug gets no row if all strategies miss it, or if all find it in
+/// the first run. The page only counts such bugs.
 fn section(tasks: &[Task], results: &[Option<u64>]) -> String {
     let each = Strategy::ALL.len();
     let rows: Vec<(&Task, &[Option<u64>])> =

@@ -21,7 +21,7 @@ pub(super) struct FieldRanking {
     stems: Vec<String>,
 }
 
-/// The last part of a path that is not an index or a key.
+/// The field's name, which is the last part of its path apart from indices and keys.
 fn name(change: &Change) -> &str {
     change.path.rsplit('.').find(|part| !part.contains(char::is_numeric)).unwrap_or_default()
 }
@@ -34,8 +34,8 @@ fn values(change: &Change) -> impl Iterator<Item = &String> {
     change.before.iter().chain(&change.after)
 }
 
-/// Whether the field's path mentions the topic, or the change adds or removes a mention in its
-/// value.
+/// Whether a change concerns the topic. Either the field's path mentions the topic, or the value
+/// gains or loses a mention of it.
 pub(super) fn mentions(change: &Change, topic: &Topic) -> bool {
     topic.is_in(&change.path) || values(change).filter(|value| topic.is_in(value)).count() == 1
 }
@@ -95,7 +95,8 @@ impl FieldRanking {
             let is_about_value = is_mentioned
                 && !topic.is_in(&change.path)
                 && !change.path.ends_with(char::is_numeric);
-            // An empty field that gains content is replaced by its parts.
+            // When an empty field gains content, the diff lists it as removed and its parts as new.
+            // Skip that removal.
             let is_filled = change.after.is_none()
                 && values(change).all(|it| ["none", "[]", "{}"].contains(&it.as_str()));
             if is_filled

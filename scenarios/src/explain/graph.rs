@@ -82,7 +82,8 @@ pub struct Event {
     pub lane: usize,
     /// The kind of event.
     pub trigger: Trigger,
-    /// The timer, the error, the losses of a crash, or the content of a message to oneself.
+    /// A description of the trigger: the timer, the error, the data lost in a crash, or a message
+    /// that the host sent to itself.
     pub text: String,
     /// The message that arrived from another lane.
     pub received: Option<usize>,
@@ -92,15 +93,16 @@ pub struct Event {
     pub previous: Option<usize>,
     /// The messages that this event produced. They may have left later.
     pub produced: Vec<usize>,
-    /// The node's notes and the items that it delivered, as phrases without a subject.
+    /// The node's notes, followed by its delivered items. Each is a phrase without a subject.
     pub notes: Vec<String>,
-    /// The number of notes that the node wrote itself. They precede the delivered items.
+    /// How many of the first entries in `notes` the node wrote itself.
     pub written: usize,
     /// The operation that ended.
     pub ended: Option<usize>,
     /// The new status, if it changed. A boot resets the status to the default.
     pub status: Option<Box<Status>>,
-    /// The changes of the node's state. A restart is compared with the state before the crash.
+    /// The changes of the node's state. For a restart, they are relative to the state before the
+    /// crash.
     pub changes: Vec<Change>,
     /// Whether this is the lane's first recorded state, so that `changes` lists all fields.
     pub is_snapshot: bool,
@@ -159,7 +161,8 @@ pub struct Message {
     pub text: String,
     /// The event whose handler produced it.
     pub producer: usize,
-    /// The event in which it left. This is later than `producer` if it waited for a sync.
+    /// The event in which the message left its host. If the message waited for a sync, this is
+    /// later than the event that produced it.
     pub sent: usize,
     /// The event that handled it.
     pub handled: Option<usize>,
@@ -171,8 +174,8 @@ pub struct Message {
     pub is_copy: bool,
     /// Whether the network changed its content or its receiver.
     pub is_damaged: bool,
-    /// The request that this message answers. Set if the sender produced this message while it
-    /// handled one from the receiver.
+    /// The request that this message answers. A message from A to B counts as a reply if A produced
+    /// it while handling a message from B.
     pub reply_to: Option<usize>,
     /// Whether it is a reply whose receiver has restarted or changed its term since the request.
     pub is_late: bool,
@@ -220,7 +223,7 @@ pub struct FaultSpan {
 }
 
 impl EventGraph {
-    /// For each event, whether one of `ends` depends on it (Lamport 1978).
+    /// Marks each event that is in the causal past of an event in `ends` (Lamport 1978).
     #[must_use]
     pub fn past(&self, ends: &[usize]) -> Vec<bool> {
         let mut past = vec![false; self.events.len()];

@@ -9,8 +9,8 @@
 //! phrases   events -> sentences
 //! ```
 //!
-//! No rule here knows a protocol. A protocol improves its stories with `Protocol::status`,
-//! `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
+//! The rules are independent of the protocol. A protocol can improve its stories with
+//! `Protocol::status`, `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
 
 mod fields;
 mod graph;
@@ -49,7 +49,7 @@ pub struct Explanation {
     pub states: Range<u64>,
     /// The events that matter, in words.
     pub story: Story,
-    /// For each of the last faults, the result of the run without it.
+    /// The results of repeating the run with one fault removed. Only the latest faults are tested.
     pub without: Vec<FaultRemoval>,
 }
 
@@ -80,8 +80,8 @@ pub struct Story {
     pub past: Vec<bool>,
     /// The decisive stretch: the times of the first step and of the violation.
     pub stretch_ns: (u64, u64),
-    /// The faults needed to reproduce the failure, one per line, or a line that says why there are
-    /// none.
+    /// The faults needed to reproduce the failure, one per line. If there are none, a single line
+    /// gives the reason.
     pub faults: Vec<String>,
 }
 
@@ -120,7 +120,7 @@ pub struct FaultRemoval {
     pub violated: Option<String>,
 }
 
-/// Explains a run. Returns `None` if it has no violation, or panics outside a handler.
+/// Explains a run. Returns `None` if the run violated nothing or panicked outside a handler.
 #[must_use]
 pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Explanation> {
     let trace = |last: u64| {
@@ -150,7 +150,8 @@ pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Ex
     Some(Explanation { output, graph, states, story, without })
 }
 
-/// Repeats the run without each of the last faults that began up to `time_ns`.
+/// Repeats the run several times, each time without one fault. Tests only the latest faults that
+/// started by `time_ns`.
 fn remove_faults(
     loader: &dyn ScenarioLoader,
     unit: &Unit,
@@ -158,7 +159,8 @@ fn remove_faults(
     graph: &EventGraph,
     time_ns: u64,
 ) -> Vec<FaultRemoval> {
-    // The failing run stopped early. Without its fault it could go on for much longer.
+    // The violation ended the original run early. A run without the fault could take much longer,
+    // so limit its events.
     let events_max = 3 * output.record.events + 20_000;
     let count = (REMOVAL_EVENTS_MAX / events_max).clamp(1, REMOVALS_MAX);
     let mut sources = Vec::new();
@@ -178,8 +180,8 @@ fn remove_faults(
     removals.collect()
 }
 
-/// A fault, and the scenario without it. An omitted random fault still consumes its random
-/// numbers, so the other faults do not change.
+/// Returns a fault and a copy of the scenario without that fault. An omitted random fault still
+/// consumes its random numbers, so the other faults do not change.
 fn without_fault(
     scenario: &Value,
     source: FaultSource,

@@ -14,7 +14,8 @@ impl Event {
         self.notes[..self.written].iter()
     }
 
-    /// Up to two notes in order. Notes about the topic have priority, then the node's own.
+    /// Selects up to two notes and keeps their order. Prefers notes about the topic, and then notes
+    /// that the node wrote itself.
     pub(super) fn best_notes(&self, topic: &Topic) -> Vec<&String> {
         let rank = |note: &String| (!topic.is_in(note), !self.notes[..self.written].contains(note));
         let mut best: Vec<&String> = Vec::new();
@@ -39,7 +40,7 @@ impl Message {
         self.kind.rsplit('/').next().unwrap_or_default()
     }
 
-    /// The content without the wrappers that only name its kind.
+    /// The message's content, without outer wrappers that only repeat the kind.
     #[must_use]
     pub fn content(&self) -> &str {
         let mut text = self.text.as_str();

@@ -105,7 +105,7 @@ impl GraphBuilder {
         index
     }
 
-    /// The event that a line belongs to, and the event whose handler produced the line.
+    /// Returns two events: the one that contains the line, and the one whose handler produced it.
     fn current(&mut self, lane: usize, line: &TraceLine) -> (usize, usize) {
         let last = self.graph.lanes[lane].events.last().copied();
         let last = last.filter(|it| self.graph.events[*it].number == line.event);
@@ -140,8 +140,8 @@ impl GraphBuilder {
     }
 
     fn add_effect(&mut self, lane: usize, line: &TraceLine) {
-        // An operator's request and reply may share an event number. The reply must still come
-        // after the host's step.
+        // An operator's request and reply may share an event number. Start a new event, so that the
+        // reply comes after the host's step.
         if self.graph.lanes[lane].name == OPERATORS {
             self.begin(lane, Trigger::Continue, line);
         }
@@ -163,7 +163,8 @@ impl GraphBuilder {
                 operation.ended = Some(current);
                 let events = &mut self.graph.events;
                 events[current].ended = Some(index);
-                // An operator gets its reply without a message, in an event of the replying host.
+                // No message carries the reply to an operator. The reply appears in an event of the
+                // replying host.
                 if current > 0 && events[current - 1].number == line.event {
                     events[current].cause = Some(current - 1);
                 }

@@ -21,7 +21,7 @@ impl Selection<'_> {
         let is_leading = status.rank == Rank::Leading;
         self.propose(if is_leading { Weight::Essential } else { Weight::Background }, risen);
         let before = graph.events[risen].previous.and_then(|it| graph.status(lane, it));
-        // An election matters in detail only if the violation is itself a change of status.
+        // Show the details of an election only if the violating event changed a status.
         let matters = is_leading && graph.events[graph.handler(self.last)].status.is_some();
         let (Some((began, _)), Some(deciding), true) = (before, graph.received(risen), matters)
         else {
@@ -94,8 +94,8 @@ impl Selection<'_> {
         self.findings.insert(if message.is_late { 0 } else { self.findings.len() }, finding);
     }
 
-    /// Adds each attempt of an operation that changed a host's state. Any such attempt may have
-    /// taken effect.
+    /// Adds an operation's attempts if they changed a host's state. Each of those may have taken
+    /// effect.
     pub(super) fn attempts(&mut self, operation: usize) {
         let (graph, operation) = (self.graph, &self.graph.operations[operation]);
         let messages = operation.messages.iter().map(|it| &graph.messages[*it]);
@@ -155,7 +155,7 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds the events that wrote the values which `event` overwrote.
+    /// For each value that `event` overwrote, adds the event that had written it.
     pub(super) fn last_writers(&mut self, event: usize) {
         let graph = self.graph;
         let best = self.fields.best(&graph.events[event], &self.topic);
@@ -224,8 +224,8 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds up to three of a host's latest notes since `start`, skipping similar ones. Returns the
-    /// event of the latest.
+    /// Adds up to three of a host's latest notes since `start`, and skips similar ones. Returns the
+    /// event that wrote the latest note.
     pub(super) fn last_notes(&mut self, lane: usize, start: usize) -> Option<usize> {
         let graph = self.graph;
         let mut told: Vec<(usize, &String)> = Vec::new();
@@ -285,7 +285,8 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds the last state change of a host that the violation names, if no step shows that host.
+    /// Makes sure that a host named in the violation appears in the story. If no step shows the
+    /// host yet, adds its last state change.
     pub(super) fn other_side(&mut self, lane: usize) {
         let events = &self.graph.events;
         let mut changes =
@@ -297,8 +298,8 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds the last restarts after needed crashes. A wrong history may show their damage much
-    /// later, and on another host.
+    /// Adds the latest restarts from crashes that the failure needs. The damage of such a crash may
+    /// appear in the history much later, and on another host.
     pub(super) fn needed_restarts(&mut self) {
         let graph = self.graph;
         let crashes =

@@ -50,8 +50,8 @@ fn cited_operations(graph: &EventGraph, point: &ViolationPoint) -> Vec<usize> {
     (0..graph.operations.len()).filter(is_cited).collect()
 }
 
-/// The event that violated an invariant. If a history check failed, returns the end of the latest
-/// cited operation, or its invocation if it did not succeed.
+/// The event that violated an invariant. For a failed history check, this is the end of the latest
+/// cited operation. If that operation did not succeed, it is the invocation.
 pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Option<usize> {
     if point.is_invariant {
         let first = graph.events.partition_point(|event| event.number < point.event);
@@ -86,7 +86,7 @@ fn title(graph: &EventGraph, point: &ViolationPoint, message: &str) -> String {
 fn median_latency(graph: &EventGraph) -> u64 {
     let latency = |it: &Message| Some((it.arrived_ns? - graph.events[it.sent].time_ns) as usize);
     let mut latencies: Vec<usize> = graph.messages.iter().filter_map(latency).collect();
-    // The requests of a script take no time.
+    // Ignore the requests of a script, which have zero latency.
     latencies.retain(|it| *it > 0);
     latencies.sort_unstable();
     latencies.get(latencies.len() / 2).map_or(0, |it| *it as u64)
@@ -240,7 +240,8 @@ impl Selection<'_> {
         let graph = self.graph;
         self.proposals.push((Weight::Decisive, self.last));
         let cited = self.story.operations.clone();
-        // The written values are the topic. Short words would match terms, indices and hosts.
+        // Use the written values as the topic. Skip short words, which would also match terms,
+        // indices and hosts.
         let requests = cited.iter().map(|it| &graph.operations[*it].request);
         let values =
             requests.flat_map(|it| it.split(|it: char| !it.is_alphanumeric() && it != '-'));
@@ -356,7 +357,8 @@ impl Selection<'_> {
         }
     }
 
-    /// Reports the hosts that are down or leading at the end, and the status of the waiting ones.
+    /// Reports which hosts are down at the end and which are leaders. Also reports the status of
+    /// each waiting host.
     fn final_statuses(&mut self, waiting: &[usize]) {
         let graph = self.graph;
         let (mut leaders, mut down) = (Vec::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! For a liveness failure: finds the requests that keep being sent without progress.
+//! Explains a liveness failure by finding requests that are resent without progress.
 
 use super::Wait;
 use super::graph::{EventGraph, Fate, Message};
@@ -8,10 +8,10 @@ use crate::text::{count_of, seconds};
 
 /// The maximum number of waits in a story.
 const WAITS_MAX: usize = 4;
-/// The number of final messages that are examined.
+/// The search examines this many messages at the end of the run.
 const MESSAGES_MAX: usize = 2000;
 
-/// Finds the first client that ended with an unsuccessful operation, and returns that operation.
+/// Finds the first client whose last operation did not succeed, and returns that operation.
 pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
     let mut last = vec![None; graph.lanes.len()];
     for (index, operation) in graph.operations.iter().enumerate() {

@@ -56,7 +56,8 @@ pub fn fault_entries(words: &SchemaDescriber<'_>) -> Vec<FaultEntry> {
         let inner = words.resolve(&kind["properties"][name]);
         let manual = Fault::manual(name)?;
         let mut fields = words.fields(inner);
-        // `random` has no common keys. Its fields of the same names have their own meaning.
+        // Omit the common keys, except for `random`. It uses some of the same names with a
+        // different meaning.
         if inner["properties"].get("at").is_some() {
             fields.retain(|field| !COMMON_KEYS.contains(&field.name.as_str()));
         }

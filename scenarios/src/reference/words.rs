@@ -155,7 +155,8 @@ impl<'s> SchemaDescriber<'s> {
     }
 }
 
-/// The ranges of a schema as a sentence with a space before it; empty if it has none.
+/// Describes the valid ranges of a schema in a sentence with a leading space. Returns an empty
+/// string if there are no ranges.
 pub fn range_sentence(schema: &Value) -> String {
     let range = |which: &str| Some(schema["range"][which].as_str()?.replace("..", " to "));
     match range("valid").zip(range("usual")) {
@@ -226,7 +227,7 @@ pub fn one_line(description: &Value) -> String {
     line.replace("[`", "`").replace("`]", "`")
 }
 
-/// "a, b or c".
+/// Joins words as "a, b or c".
 fn join(words: &[String]) -> String {
     match words {
         [] => String::new(),

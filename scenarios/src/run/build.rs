@@ -54,7 +54,7 @@ pub(crate) fn build(
             }
         }
     }
-    // Drop params that no host uses because later entries replaced them.
+    // Drop unused params. Later entries may have replaced them on every host.
     variants.retain(|variant| Rc::strong_count(variant) > 1);
     check_fault_params(protocol, scenario, &variants)?;
     let network = build_network(scenario, &topology);
@@ -80,10 +80,10 @@ pub(crate) fn build(
     Ok(RunSetup { config, params, host_params, workloads, topology })
 }
 
-/// The number of clients, if they fit into the memory limit beside the hosts.
+/// Counts the clients. Fails if clients and hosts together exceed the memory limit.
 fn count_clients(scenario: &Scenario, workloads: &[ClientPlan]) -> Result<u32, OptionsError> {
     let clients: u64 = workloads.iter().map(|plan| u64::from(plan.clients)).sum();
-    // Gaps between the numbers of hosts take memory, too.
+    // Unused host numbers below the highest one also take memory.
     let last = scenario.nodes.hosts().last().map_or(0, |host| host.number);
     let (hosts, limit) = (u64::from(last) + u64::from(scenario.spare), scenario.limits.memory);
     let needed = seedbed_sim::Limits::initial_memory(hosts, clients);
@@ -143,7 +143,7 @@ fn deliver_inputs(
     }
 }
 
-/// Every host must be able to boot with the params that a fault gives it.
+/// Checks that every host can boot with the params that faults set.
 fn check_fault_params(
     protocol: &dyn AnyProtocol,
     scenario: &Scenario,

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::recording::Change;
 
-/// A traced state keeps this many of the last items of each list and map. Without a limit, the
-/// cost of a trace would grow with the square of a log's length.
+/// A trace keeps only this many items from the end of each list and map. Without a limit, the cost
+/// of a trace would grow with the square of a log's length.
 pub(super) const ITEMS_MAX: usize = 32;
 /// The maximum number of characters in a value.
 const VALUE_MAX: usize = 160;
@@ -16,7 +16,8 @@ pub(super) fn diff(path: &str, old: Option<&Value>, new: Option<&Value>, out: &m
         return;
     }
     let (before, after) = (old.and_then(leaf_text), new.and_then(leaf_text));
-    // Two long values may differ only in the part that their texts omit.
+    // Record the change even if both texts are equal. Long values may differ only in the part that
+    // was cut.
     if before.is_some() || after.is_some() {
         out.push(Change { path: path.to_owned(), before, after });
     }

@@ -57,7 +57,7 @@ pub(crate) struct Driver<'a> {
     end_at: SimTime,
     /// The time after the heal within which clients must finish. `None` if liveness is not checked.
     liveness_bound: Option<Duration>,
-    /// The watch on the milestone that ends the run, and its name.
+    /// The watch id and the name of the milestone that ends the run.
     end_watch: Option<(u64, String)>,
     end_reached: bool,
     /// While this is set, reaching the end milestone does not end the run.

@@ -113,7 +113,8 @@ fn simulate(
     let bound = judges(scenario, &*params, CLIENTS_FINISHED)
         .then(|| world.convergence + params.liveness_bound(hosts));
     let mut driver = Driver::new(&mut world, director, scenario, options, bound);
-    // The director and the script call the kernel between events, and may reach its limits there.
+    // The director and the script call the kernel between events. Those calls can also reach a
+    // kernel limit.
     let over = catch_unwind(AssertUnwindSafe(|| drive(&mut driver, &ledger)));
     let over = over.unwrap_or_else(|payload| match payload.downcast_ref() {
         Some(limit) => RunEnd::at_limit(*limit, scenario),
@@ -178,7 +179,7 @@ impl FinishedRun<'_> {
         }
     }
 
-    /// The record without series, and the first violation.
+    /// Builds the record, which has no series yet. Also returns the first violation.
     fn judge(&self, protocol: &str) -> (RunRecord, Option<Violation>) {
         let (sim, director) = (self.world.run.kernel(), &self.director);
         let messages = messages_of(sim.kinds(), sim.messages());

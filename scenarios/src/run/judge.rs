@@ -18,7 +18,8 @@ const OPERATIONS_INFO: &str = "operations_info";
 const AVAILABILITY: &str = "availability";
 const LONGEST_SILENCE: &str = "longest_silence_ns";
 
-/// The name and summary of each measure that all protocols have. `checks` can bound each of them.
+/// The name and summary of each measure that all protocols share. A scenario can set bounds on them
+/// in `checks`.
 pub fn measure_names() -> &'static [(&'static str, &'static str)] {
     &[
         ("messages_per_operation", "messages between hosts per successful operation"),
@@ -137,8 +138,8 @@ pub(crate) fn describe_miss(name: &str, value: f64, band: Band) -> String {
 /// The completion time and latency of each successful operation, except final operations. Latency
 /// counts from the intended start, in nanoseconds.
 pub(crate) fn latencies(records: &ClientHistory) -> Vec<(SimTime, u64)> {
-    // Each client has few operations in flight. Unsuccessful ones stay at the front of its list, so
-    // the search starts at the back.
+    // Search each client's list from the back, where its few operations in flight are. Unsuccessful
+    // operations accumulate at the front.
     let mut begun: VecMap<NodeId, Vec<(OpId, u64)>> = VecMap::new();
     let mut latencies = Vec::new();
     for record in records.iter().filter(|record| !record.last) {

@@ -17,7 +17,7 @@ pub(crate) const IN_ORDER: &str = "applied-in-order";
 /// removed.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    /// Operations by index, each with the hosts that delivered it there.
+    /// For each log index, the operations applied there and the hosts that applied them.
     delivered: VecMap<u64, Vec<(Value, BTreeSet<NodeId>)>>,
     progress: BTreeMap<NodeId, ApplyProgress>,
     /// Traffic by sender, receiver and kind. Messages from a host to itself are not counted.

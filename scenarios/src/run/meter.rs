@@ -15,7 +15,7 @@ use crate::format::{EndShape, Scenario};
 
 /// When a run reaches this number of bins, the bins are widened.
 const BINS_MAX: usize = 200;
-/// Replaces [`BINS_MAX`] if the user chose a width.
+/// The limit that applies instead of [`BINS_MAX`] if the user chose the bin width.
 const CHOSEN_BINS_MAX: usize = 10_000;
 /// The smallest automatic bin width.
 const NARROWEST_NS: u64 = 1_000_000;
@@ -45,7 +45,7 @@ impl FlowRow {
         let mut sum = 0;
         for (host, now) in moved {
             let before = self.before.insert(host, now).unwrap_or(0);
-            // The counter restarts from zero when the host does.
+            // A host's counter resets to zero when the host restarts.
             sum += now.checked_sub(before).unwrap_or(now);
         }
         self.bins.push(sum);
@@ -157,7 +157,8 @@ impl Meter {
         hosts.extend(host_times.iter().flat_map(|(_, times)| times).map(|(host, _)| *host));
         let host_milestones = host_times.iter().map(|(name, times)| {
             let times = times.iter().map(|(host, at)| (host.to_string(), at.nanos()));
-            // Names sort differently from numbers, and a `VecMap` is only fast to fill in order.
+            // Sort by name first, because a `VecMap` fills quickly only in key order. The order of
+            // host names differs from that of host numbers.
             let mut times: Vec<(String, u64)> = times.collect();
             times.sort_unstable();
             ((*name).to_owned(), times.into_iter().collect())
@@ -217,7 +218,7 @@ fn ended(records: &ClientHistory, width_ns: u64, end: SimTime) -> VecMap<String,
     rows
 }
 
-/// Quantiles of latencies by the bin in which their operation ended.
+/// Computes latency quantiles per bin. An operation belongs to the bin in which it ended.
 fn latency_by_bin(took: &[(SimTime, u64)], width_ns: u64) -> LatencyByBin {
     let mut bins: Vec<Vec<u64>> = Vec::new();
     for (at, latency) in took {

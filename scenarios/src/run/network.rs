@@ -25,11 +25,11 @@ pub(super) fn build_network(scenario: &Scenario, topology: &Topology) -> Network
     let mut zones = place(topology, &names);
     let mut pairs = zone_pairs(general, &names, &everywhere);
     let mut links = Vec::new();
-    // Many entries may name the same large set, such as `all`.
+    // Cache the resolved hosts, because many entries may name the same large set, such as `all`.
     let mut known_ends = BTreeMap::new();
     for settings in &general.links {
-        // Later entries win, and host links override zone pairs. So after the first entry that
-        // names hosts, all entries become host links.
+        // Later entries must override earlier ones, but host links always override zone pairs. So
+        // once an entry names hosts, store all later entries as host links too.
         match zone_ends(settings, &names).filter(|_| links.is_empty()) {
             Some(ends) => overlay_zones(&mut pairs, &ends, settings, &everywhere),
             None => {
@@ -166,8 +166,8 @@ impl LinkEnd {
     }
 }
 
-/// Appends the links of one entry of `network.links`. If a pair of zones has its own settings, its
-/// links inherit them. Those links are appended last, so they take precedence.
+/// Appends the links of one entry of `network.links`. A link inherits the settings of its zone
+/// pair, if there are any. Such links come last, so that they take precedence.
 fn overlay_links(
     links: &mut Vec<(Links, LinkConfig)>,
     pairs: &ZonePairs,

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 /// no status, its role is also the second key.
 pub type Received = VecMap<String, VecMap<String, KindSet>>;
 
-/// A set of message kinds: one `0` or `1` per kind, in the protocol's order, without trailing
-/// zeros. Names would double the size of a results file.
+/// A set of message kinds, stored as one `0` or `1` per kind in the protocol's order. Trailing
+/// zeros are omitted. Storing names would double the size of a results file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct KindSet(String);

@@ -65,7 +65,7 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// The record of a run that left no counters: it panicked or never returned.
+    /// The record of a run that panicked or never returned. Such a run has no counters.
     pub(crate) fn aborted(
         scenario: &str,
         protocol: &str,
@@ -86,7 +86,7 @@ impl RunRecord {
         }
     }
 
-    /// Whether the run has violated a property, first or later.
+    /// Whether any of the run's violations concerns this property.
     #[must_use]
     pub fn violates(&self, property: &str) -> bool {
         let mut violated = self.property.iter().chain(&self.also);
@@ -122,7 +122,7 @@ fn plain_numbers<S: Serializer>(
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// Every property held, and every fault that was reached took effect.
+    /// Every property held, and every required fault that was due took effect.
     #[default]
     Pass,
     /// Every property held, but a required fault never took effect, so the run proves little.

@@ -44,7 +44,7 @@ pub struct TraceLine {
     pub host: Option<String>,
     /// The type of the line: `boot`, `sent`, `handled`, `timer-fired`, ...
     pub what: String,
-    /// The message's kind, the milestone's or property's name, the fault's kind.
+    /// The kind of the message or fault, or the name of the milestone or property.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// The other end of a message.
@@ -65,7 +65,7 @@ pub struct TraceLine {
     /// For a duplicate: the number of the original.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copy_of: Option<u64>,
-    /// For a sent message, the network's decision. For a dropped one, the reason.
+    /// For a sent message, what the network did with it. For a dropped message, why it was dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fate: Option<String>,
     /// The client operation, such as `c1#7`.
@@ -80,7 +80,7 @@ pub struct TraceLine {
     /// For a fault: the affected hosts. Empty if it affects the whole network.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
-    /// For the first line of a fault: its end and its origin.
+    /// The end and the origin of a fault. Only the fault's first line has this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub span: Option<Box<FaultInterval>>,
 }
@@ -101,7 +101,7 @@ pub struct Change {
 pub struct FaultInterval {
     /// The virtual time of its end. `None` if it was active when the run ended.
     pub until_ns: Option<u64>,
-    /// `None` for a fault of the script, and for the final heal.
+    /// The fault's position in the scenario. `None` for script faults and for the final heal.
     pub source: Option<FaultSource>,
 }
 

@@ -8,9 +8,9 @@ use crate::histogram::Histogram;
 /// Options of time series.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesOptions {
-    /// The bin width, in nanoseconds. The default is the smallest of 1, 2, 10, 20, 100 ms and so on
-    /// that gives fewer than 200 bins. Bins are widened whenever a run reaches 200 of them, or
-    /// 10,000 with an explicit width.
+    /// The bin width, in nanoseconds. The default is the first width in the sequence 1, 2, 10, 20,
+    /// 100 ms, ... that gives fewer than 200 bins. The width grows whenever a run reaches 200 bins.
+    /// With an explicit width, that limit is 10,000 bins.
     pub bin_ns: Option<u64>,
 }
 
@@ -26,14 +26,14 @@ pub struct Series {
     pub sent: VecMap<String, Vec<u64>>,
     /// Bytes sent per bin.
     pub bytes: Vec<u64>,
-    /// Bytes per bin in each data flow that the protocol reports. A host's bytes are missing from
-    /// the bin in which it crashed.
+    /// Bytes per bin for each data flow that the protocol reports. If a host crashes, its bytes in
+    /// the current bin are not counted.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub flows: VecMap<String, Vec<u64>>,
     /// Completed operations per bin, by outcome: `ok`, `fail`, `info`.
     pub operations: VecMap<String, Vec<u64>>,
-    /// The latency of successful operations from their intended start, in nanoseconds. Final
-    /// operations are excluded.
+    /// The latency of successful operations, in nanoseconds. It counts from an operation's intended
+    /// start. Final operations are excluded.
     pub latency: Histogram,
     /// The same latencies, by bin of completion.
     pub latency_by_bin: LatencyByBin,
@@ -58,8 +58,9 @@ pub struct LatencyByBin {
     pub max: Vec<u64>,
 }
 
-/// The factor by which bins are widened: 2 or 5, so that widths stay round (1, 2, 10, 20, 100 ms).
-/// It depends only on the width, so runs that start with the same width have compatible bins.
+/// The factor for widening bins. It is 2 or 5, so that widths stay round (1, 2, 10, 20, 100 ms).
+/// The factor depends only on the current width. Runs that start with the same width therefore have
+/// compatible bins.
 #[must_use]
 pub fn bins_together(width_ns: u64) -> u64 {
     let mut digits = width_ns.max(1);

@@ -82,7 +82,7 @@ impl Topology {
             Selector::Clients => self.all_clients(),
             Selector::Role(name) => self.roles.get(name).cloned().unwrap_or_default(),
             Selector::Zone(name) => self.zone(name)?,
-            // Only in a scenario that did not go through validation.
+            // This case occurs only in a scenario that skipped validation.
             Selector::Named { name, offset: 0 } => match self.roles.get(name) {
                 Some(hosts) => hosts.clone(),
                 None => self.zone(name)?,

@@ -35,10 +35,10 @@ pub(crate) struct Recorder {
 /// The recorder's data about one host or client.
 #[derive(Default)]
 struct NodeTrace {
-    /// Its last event that ran a handler or crashed it.
+    /// The last event in which the node ran a handler or crashed.
     last_step: Option<u64>,
-    /// Its latest sync completion, sync failure or resume. Only these events release messages that
-    /// wait for a sync.
+    /// The last event in which a sync completed, a sync failed or the host resumed. Only such
+    /// events release messages that wait for a sync.
     last_release: Option<u64>,
     /// The events in which syncs failed, in order. An entry is removed when the node learns of the
     /// failure.
@@ -50,15 +50,16 @@ struct NodeTrace {
     /// The event that started each pending sync.
     syncs: VecMap<u64, u64>,
     /// Maps each unsent message to the event that produced it. Entries can be stale, because
-    /// discarded messages stay here and ids are reused. So a send trusts an entry only during the
-    /// event `last_release`.
+    /// discarded messages stay here and ids are reused. An entry is therefore used only if the
+    /// message leaves in the event stored in `last_release`.
     queued: VecMap<u64, u64>,
     status: Option<Status>,
     /// The last recorded state. It survives a crash, so that the next boot can show what was lost.
     state: Option<Value>,
 }
 
-/// The entry for a node or message id. Both kinds of id are dense, apart from their two top bits.
+/// The table entry for a node id or a message id. Ids are small apart from their two top bits, so
+/// rotating those bits to the bottom keeps the table small.
 fn slot_of<T: Default>(table: &mut Vec<T>, id: u32) -> &mut T {
     let index = id.rotate_left(2) as usize;
     if table.len() <= index {
@@ -67,7 +68,7 @@ fn slot_of<T: Default>(table: &mut Vec<T>, id: u32) -> &mut T {
     &mut table[index]
 }
 
-/// A handle on a recorder that the simulation can own.
+/// A shared handle to the recorder. The simulation owns this handle as its tracer.
 pub(crate) struct SharedRecorder(pub(crate) Rc<RefCell<Recorder>>);
 
 impl Tracer for SharedRecorder {
@@ -215,8 +216,8 @@ impl Recorder {
         line.cause = cause.filter(|cause| *cause != line.event);
     }
 
-    /// Links the requests and the end of an operation to its invocation. The client's previous
-    /// event may belong to another operation.
+    /// Sets an operation's invocation as the cause of its requests and of its end. The client's
+    /// previous event would be wrong, because it may belong to another operation.
     fn link_operation(&mut self, host: NodeId, what: TraceEvent<'_>, line: &mut TraceLine) {
         let (TraceEvent::Invoke { operation }
         | TraceEvent::Ended { operation, .. }

@@ -1,4 +1,5 @@
-//! The simulation as the director and the script use it: a kernel and its type-erased protocol.
+//! The interface through which the director and the script use the simulation. It combines the
+//! kernel with a type-erased protocol.
 
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
@@ -32,7 +33,8 @@ pub(crate) enum Reply {
 pub(crate) struct World {
     pub(crate) run: Box<dyn AnyRun>,
     pub(crate) service: &'static dyn AnyService,
-    /// The time between the heal and the final operations, in which hosts must converge.
+    /// The time that hosts get to converge. It starts at the heal and ends with the final
+    /// operations.
     pub(crate) convergence: Duration,
     /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
@@ -44,7 +46,7 @@ pub(crate) struct World {
     selectors: Vec<&'static str>,
     /// The cleanup operations of each workload, which clients run after the heal.
     cleanup: Vec<CleanupOps>,
-    /// The params of each host in the scenario. Faults override fields of these.
+    /// Each host's params, as the scenario sets them. A fault may override single fields.
     params: Vec<Rc<Value>>,
     /// Whether params are keyed by protocol.
     keyed: bool,
@@ -94,7 +96,7 @@ impl World {
         }
     }
 
-    /// Runs until the kernel stops, at most through `until`. Pauses between events to take samples.
+    /// Runs until the kernel stops, but not past `until`. Pauses between events to take samples.
     pub(crate) fn run(&mut self, until: SimTime) -> Stop {
         while let Some(pause) = self.next_look().filter(|pause| *pause < until) {
             match self.run.kernel_mut().run(pause) {

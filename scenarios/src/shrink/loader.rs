@@ -13,8 +13,8 @@ use crate::sweep::{Point, Reachable, Runner, Unit, plan_units};
 pub trait ScenarioLoader: Runner {
     /// Loads a scenario. Returns `None` if it is invalid.
     ///
-    /// This does not check access to input files. Pass only scenarios derived from one that has
-    /// already passed that check.
+    /// This does not check whether the scenario may read its input files. Derive `scenario` from a
+    /// scenario that has passed that check.
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit>;
 }
 

@@ -34,7 +34,7 @@ use crate::run::{Decision, RunRecord};
 const SEEDS: [u64; 3] = [0, 12, 100];
 /// With more lost messages than this, a loss rate is easier to read than explicit faults.
 const NAMED_MAX: usize = 12;
-/// The number of seeds searched for the lowest failing one.
+/// The search for the lowest failing seed tries this many seeds.
 const LOWEST_MAX: u64 = 500;
 
 /// The order of fields in a written scenario.
@@ -47,7 +47,7 @@ const ORDER: &str = "$schema format_version extends name about protocol params n
 pub struct ShrinkOptions {
     /// The time limit, in seconds.
     pub seconds: f64,
-    /// The approximate limit on runs, for results that do not depend on real time.
+    /// The approximate limit on runs. Unlike the time limit, it gives reproducible results.
     pub runs: u64,
     /// The number of threads.
     pub jobs: usize,
@@ -73,7 +73,7 @@ pub struct Case {
 pub struct Extent {
     /// Events until the violation.
     pub events: u64,
-    /// Virtual time until then, in nanoseconds.
+    /// Virtual time until the violation, in nanoseconds.
     pub virtual_time_ns: u64,
     /// Hosts.
     pub hosts: u64,
@@ -123,7 +123,7 @@ pub struct ShrinkOutcome {
 /// Shrinks a failure. Returns `None` if the original run no longer fails.
 ///
 /// `watch` receives every improvement, so that the caller can save progress. To resume, pass a
-/// saved scenario and seed as `from`. It is ignored if it no longer fails.
+/// saved scenario and seed as `from`. Shrinking ignores a saved scenario that no longer fails.
 pub fn shrink(
     loader: &dyn ScenarioLoader,
     failure: &Failure,
@@ -201,7 +201,7 @@ impl Shrinker<'_> {
     }
 }
 
-/// The scenario for one of its protocols.
+/// Restricts the scenario to one of its protocols.
 fn single_protocol(scenario: &Value, protocol: &str) -> Value {
     let mut scenario = scenario.clone();
     if scenario["protocol"].is_array() {

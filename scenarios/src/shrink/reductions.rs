@@ -14,7 +14,7 @@ use crate::format::Nanos;
 /// Proposes simpler scenarios.
 pub(super) type Reduction = fn(&Case) -> Vec<Value>;
 
-/// From coarse to fine.
+/// All reductions, ordered from coarse to fine.
 pub(super) const REDUCTIONS: &[Reduction] = &[
     fewer_faults,
     fewer_draws,

@@ -56,15 +56,16 @@ impl<'a> Trials<'a> {
             || self.begun.elapsed().as_secs_f64() >= self.options.seconds
     }
 
-    /// Runs the starting point. This ignores the budget, so that saved progress is never lost.
+    /// Runs the scenario that shrinking starts from. Ignores the budget, so that saved progress is
+    /// never lost.
     pub(super) fn beginning(&self, scenario: &Value, seed: u64) -> Option<Case> {
         let case = self.fails((scenario, seed))?;
         self.mark_tried((canonical::hash_value(scenario), seed));
         Some(case)
     }
 
-    /// The first scenario that still fails. All are tried with the first seed before any other
-    /// seed.
+    /// Finds the first scenario that still fails. Tries all scenarios with the first seed before it
+    /// tries other seeds.
     pub(super) fn first(&self, scenarios: Vec<Value>, seeds: &[u64]) -> Option<Case> {
         let (own, others) = seeds.split_first()?;
         let tasks: Vec<Trial<'_>> = scenarios.iter().map(|scenario| (scenario, *own)).collect();

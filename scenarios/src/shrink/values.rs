@@ -39,7 +39,8 @@ pub(super) fn smaller(scenario: &Value) -> Vec<Value> {
     })
 }
 
-/// Candidates with one time rounded, coarsest first, or with one time range made constant.
+/// Proposes candidates that each round one time or replace one time range by a constant. The
+/// coarsest rounding comes first.
 pub(super) fn rounded(scenario: &Value) -> Vec<Value> {
     replaced(scenario, &|_| true, &|value| match value {
         Value::String(_) => {
@@ -66,7 +67,7 @@ fn time_of(value: &Value) -> Option<Nanos> {
     serde_json::from_value(value.clone()).ok()
 }
 
-/// One candidate for each proposed value of each field that matches `names`.
+/// Proposes new values for the fields that match `names`. Each candidate changes one value.
 fn replaced(
     scenario: &Value,
     names: &dyn Fn(&str) -> bool,

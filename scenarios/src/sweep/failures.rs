@@ -71,7 +71,7 @@ impl ShortestFailures {
         self.by_signature.into_values().flat_map(BTreeMap::into_values)
     }
 
-    /// The positions in [`Self::best`] at which a signature starts.
+    /// The position in [`Self::best`] of each signature's first failure.
     pub(super) fn firsts(&self) -> Vec<usize> {
         let groups = self.by_signature.values();
         groups.scan(0, |next, group| Some(std::mem::replace(next, *next + group.len()))).collect()
@@ -122,12 +122,12 @@ pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::R
     Ok(path)
 }
 
-/// Removes the page of a failure file that is about to be replaced. Most failures have none.
+/// Removes a failure's page before the failure file is replaced. Most failures have no page.
 pub(super) fn remove_page(failure: &Path) {
     let _ = fs::remove_file(failure.with_extension("html"));
 }
 
-/// Removes the files of resumed failures that are no longer among the shortest.
+/// Removes the failure files from before a resume if shorter failures have replaced them.
 pub(super) fn remove_displaced(
     folder: &Path,
     plan: &SweepPlan,

@@ -96,10 +96,11 @@ fn split_list(text: &str) -> Option<Vec<&str>> {
     if quoted || depth > 0 { None } else { Some(items) }
 }
 
-/// Every combination, the first `--vary` outermost. There is always at least one point.
+/// All combinations of the values. The first `--vary` changes slowest. There is always at least one
+/// point.
 ///
 /// # Errors
-/// A path that is given twice, or too many points.
+/// Fails if a path is given twice or there are too many points.
 pub fn grid_points(set: &[(String, Value)], vary: &[Vary]) -> Result<Vec<Point>, String> {
     let mut paths = set.iter().map(|(path, _)| path).chain(vary.iter().map(|vary| &vary.path));
     let mut seen = VecSet::new();

@@ -119,7 +119,7 @@ impl Criteria {
     }
 }
 
-/// Whether `params`, or the params of a nested protocol inside them, plant a bug.
+/// Whether `params` plant a bug, either directly or in a hosted protocol.
 fn plants_bug(params: &Value) -> bool {
     match params {
         Value::Object(fields) => fields
@@ -214,7 +214,8 @@ fn judge_measures(standard: &Criteria, tally: &UnitTally, findings: &mut Vec<Fin
             continue;
         };
         let mut sorted = values.clone();
-        // Sort for the mean too: a float sum must not depend on the order in which runs finish.
+        // The mean also needs sorted values. Otherwise the float sum would depend on the order in
+        // which runs finish.
         sorted.sort_by(f64::total_cmp);
         for (statistic, band) in measure.bounds() {
             let (title, value) = statistic_of(statistic, &sorted);
@@ -240,7 +241,8 @@ fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
 fn judge_sometimes(standard: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
     for (name, wanted) in &standard.sometimes {
         let reached = tally.reached(name);
-        // Probabilities are rounded to 2^-32. The tolerance keeps 30 % of 10 seeds at 3, not 4.
+        // Probabilities are rounded to multiples of 2^-32. Without the tolerance, 30 % of 10 seeds
+        // would round up to 4.
         let needed = (wanted.ratio() * tally.runs as f64 - 1e-6).ceil();
         if (reached as f64) < needed {
             findings.push(not_shown(format!(

@@ -26,11 +26,12 @@ pub struct MergeOutcome {
     pub judgements: Vec<Judgement>,
     /// The counters of each unit.
     pub tallies: Vec<UnitTally>,
-    /// The failure files, the shortest run of each signature first.
+    /// The failure files. Within each signature, the shortest run comes first.
     pub failures: Vec<PathBuf>,
     /// The number of missing runs, with the unit and seed of the first.
     pub missing: Option<(u64, UnitInfo, u64)>,
-    /// The unit and seed of each failure without a file. A sweep only writes the files at its end.
+    /// The unit and seed of each failure that has no file. A sweep writes failure files only when
+    /// it ends.
     pub without_file: Vec<(UnitInfo, u64)>,
     /// How many scenario files the shards could not read.
     pub invalid_files: u64,
@@ -105,8 +106,8 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
 /// The copied failure files, and the failures for which no shard has a file.
 type CopiedFailures = (Vec<PathBuf>, Vec<(UnitInfo, u64)>);
 
-/// Copies the failure files that an unsharded sweep would have written. A failure that is among the
-/// shortest overall is also among the shortest of its shard.
+/// Copies the failure files that an unsharded sweep would have written. The shards have these
+/// files, because each shard keeps its own shortest failures.
 fn copy_failures(
     shards: &[PathBuf],
     out: &Path,
@@ -162,7 +163,7 @@ fn copy_failures(
 /// the page again.
 fn copy_page(failure: &Path, copy: &Path) {
     let page = failure.with_extension("html");
-    // A symbolic link could copy any file into published results.
+    // Skip symbolic links. Following one could copy an arbitrary file into published results.
     let is_regular = page.symlink_metadata().is_ok_and(|it| it.is_file());
     if is_regular && fs::copy(page, copy.with_extension("html")).is_err() {
         remove_page(copy);

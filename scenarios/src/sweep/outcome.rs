@@ -170,7 +170,7 @@ fn resume(
 }
 
 fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) -> SweepEnd {
-    // Resumed runs of other shards can raise the count above this shard's total.
+    // The count can exceed this shard's total if the resumed results include other shards.
     if plan.total.is_some_and(|total| collected.tally.runs() >= total) {
         SweepEnd::Complete
     } else if options.stop.load(Ordering::Relaxed) {
@@ -227,8 +227,8 @@ pub struct Summary {
     pub signatures: Vec<SignatureSummary>,
     /// The number of runs that reached each milestone of `sometimes`.
     pub sometimes: VecMap<String, u64>,
-    /// For each protocol, the parts that no run has reached. `None` if the protocol had no runs, or
-    /// if the results are from a version that did not record this.
+    /// For each protocol, the milestones and message kinds that no run reached. `None` if the
+    /// protocol had no runs, or if older results lack this data.
     #[serde(default)]
     pub unreached: VecMap<String, Option<Unreached>>,
     /// The counters of each fault kind.

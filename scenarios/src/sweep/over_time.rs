@@ -13,8 +13,8 @@ use crate::run::Series;
 pub struct OverTime {
     /// How many runs have series.
     pub runs: u64,
-    /// The latencies of all runs from the intended start, in nanoseconds. Final operations are
-    /// excluded.
+    /// The operation latencies of all runs, in nanoseconds. Latency counts from the intended start.
+    /// Final operations are excluded.
     pub latency: Histogram,
     /// The times at which hosts reached each per-host milestone.
     pub reached: VecMap<String, Reach>,
@@ -45,11 +45,13 @@ impl OverTime {
     }
 }
 
-/// Larger clusters get one histogram per 5 % of the hosts, instead of one per host.
+/// The maximum number of levels in a [`Reach`]. A cluster with more hosts gets one level per 5 % of
+/// its hosts, instead of one per host.
 const LEVELS_MAX: u64 = 20;
 
-/// Histograms of the time until a share of the hosts reached a milestone, in nanoseconds. Each
-/// share is a *level*. A run only counts for the levels that it reached.
+/// How long a milestone takes to spread across the hosts, in nanoseconds. A *level* is a share of
+/// the hosts, such as 50 %. Each level has a histogram of the time until that share reached the
+/// milestone. A run counts only for the levels that it reached.
 ///
 /// Runs with different host counts can have different numbers of levels. Such runs use separate
 /// histograms, so the result does not depend on the order of runs.
@@ -60,7 +62,8 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// Adds a run of `hosts` hosts, some of which reached the milestone at `times`.
+    /// Adds a run. `hosts` is the cluster size, and `times` has one entry for each host that
+    /// reached the milestone.
     pub fn add(&mut self, hosts: u64, times: impl Iterator<Item = u64>) {
         let mut times: Vec<u64> = times.collect();
         times.sort_unstable();
@@ -85,8 +88,8 @@ impl Reach {
         }
     }
 
-    /// Each share of hosts with its histogram, in ascending order. For runs with fewer levels, the
-    /// share is rounded up to their next level.
+    /// Each share of hosts with its histogram, in ascending order. If a run has no level for a
+    /// share, its next higher level is used.
     #[must_use]
     pub fn shares(&self) -> Vec<(f64, Histogram)> {
         let most = self.by_levels.keys().copied().max().unwrap_or(0).min(LEVELS_MAX);

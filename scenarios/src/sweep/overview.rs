@@ -23,8 +23,8 @@ pub struct Overview<'a> {
 }
 
 impl Overview<'_> {
-    /// Groups either the expected or the unexpected failures by signature, the most frequent first.
-    /// Each group includes the unit index of its shortest run.
+    /// Groups failures by signature, the most frequent first. `expected` selects the expected or
+    /// the unexpected failures. Each group includes the unit index of its shortest run.
     #[must_use]
     pub fn failure_groups(&self, expected: bool) -> Vec<(usize, FailureGroup)> {
         let mut groups: VecMap<&str, (usize, FailureGroup)> = VecMap::new();

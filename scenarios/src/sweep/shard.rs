@@ -2,7 +2,7 @@
 
 use super::seeds::number;
 
-/// Part `part` of `parts`, counted from 1.
+/// One shard of a sweep, such as 2 of 5. Shards are numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
     part: u64,
@@ -14,7 +14,8 @@ type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Supported job schedulers, as `(name, index variable, first index, total variable)`.
 const SERVICES: [(&str, &str, u64, &str); 5] = [
-    // Only `srun` sets this total. `SLURM_NTASKS` is also set in a batch script that runs alone.
+    // Use the total that only `srun` sets. `SLURM_NTASKS` would be wrong, because it is also set in
+    // a batch script that starts no tasks.
     ("Slurm", "SLURM_PROCID", 0, "SLURM_STEP_NUM_TASKS"),
     ("GitLab", "CI_NODE_INDEX", 1, "CI_NODE_TOTAL"),
     ("CircleCI", "CIRCLE_NODE_INDEX", 0, "CIRCLE_NODE_TOTAL"),
@@ -120,7 +121,8 @@ impl Shard {
         count.saturating_sub(self.part - 1).div_ceil(self.parts)
     }
 
-    /// The position of this shard's run number `index`; `None` beyond 2^64.
+    /// Converts a run's index in this shard to its position across all shards. Returns `None` on
+    /// overflow.
     #[must_use]
     pub fn position(self, index: u64) -> Option<u64> {
         index.checked_mul(self.parts)?.checked_add(self.part - 1)
@@ -213,12 +215,13 @@ mod tests {
 
     #[test]
     fn what_is_not_clear_is_refused() {
-        // `sbatch --array=3` to run one task again, and `--array=0,5,9`.
+        // Reject partial reruns, such as `sbatch --array=3` and `--array=0,5,9`.
         assert!(array("3", "1", "3", "3", "1").is_err());
         assert!(array("5", "3", "0", "9", "1").is_err());
         let unclear: [&[(&str, &str)]; 7] = [
             &[],
-            // A batch script that starts no tasks, and an array whose tasks start several.
+            // The first case is a batch script that starts no tasks. In the second, each array task
+            // starts several tasks.
             &[("SLURM_PROCID", "0"), ("SLURM_NTASKS", "8")],
             &[("SLURM_ARRAY_TASK_ID", "1"), ("SLURM_STEP_NUM_TASKS", "4")],
             &[("JOB_COMPLETION_INDEX", "0")],

@@ -18,7 +18,7 @@ pub struct Spread {
     pub protocol: String,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// The number of runs. Runs that are missing from a milestone's histogram never reached it.
+    /// The number of runs. A milestone's histogram counts only the runs that reached the milestone.
     pub runs: u64,
     /// When each milestone was first reached, in nanoseconds.
     pub milestones: VecMap<String, Histogram>,
@@ -39,8 +39,8 @@ pub struct Spread {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MeasureSpread {
-    /// The scale factor applied before rounding to integers: 1 for nanoseconds and counts, else
-    /// 1000.
+    /// Values are multiplied by this factor and then rounded to integers. It is 1 for nanoseconds
+    /// and counts, and 1000 otherwise.
     pub parts: u64,
     /// The scaled value of each run that has the measure.
     pub histogram: Histogram,

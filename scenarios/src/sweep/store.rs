@@ -1,4 +1,4 @@
-//! `results.part.jsonl` while a sweep runs, and `results.jsonl` at its end.
+//! Stores results in `results.part.jsonl` during a sweep, and in `results.jsonl` at its end.
 //!
 //! Each finished run appends its row with a single write. At the end, the rows are sorted into a
 //! new file, which is then renamed. So `results.jsonl` is never half-written. Only the offsets of
@@ -119,7 +119,7 @@ pub fn header_of(plan: &SweepPlan, build: &Build, made: &SweepSettings<'_>) -> H
     if let Some(series) = made.series {
         header["series"] = json!({ "bin_ns": series.bin_ns });
     }
-    // The other strategies appear in `set`.
+    // The other strategies need no entry, because they only change settings that `set` records.
     if made.strategy == Strategy::Novelty {
         header["strategy"] = json!(made.strategy.name());
     }
@@ -293,8 +293,8 @@ pub fn read_header(folder: &Path) -> Result<Option<Header>, StoreError> {
     results_of(folder).last().map(|path| read_rows(&path, |_| Ok(()))).transpose()
 }
 
-/// Locks a folder against other sweeps until the file is dropped. Returns `None` if the platform or
-/// the file system cannot lock folders.
+/// Locks a folder against other sweeps. Dropping the returned file releases the lock. Returns
+/// `None` if the platform or the file system cannot lock folders.
 pub(super) fn lock_folder(folder: &Path) -> Result<Option<File>, StoreError> {
     fs::create_dir_all(folder).map_err(StoreError::io(folder))?;
     let Ok(file) = File::open(folder) else { return Ok(None) };
@@ -314,15 +314,15 @@ pub(super) struct PartStore {
     folder: PathBuf,
     file: File,
     length: u64,
-    /// The lock on a folder that had to be created again.
+    /// The new lock, if the folder was deleted and recreated during the sweep.
     lock: Option<File>,
     /// The unit, seed, offset and length of each row.
     places: Vec<(usize, u64, u64, usize)>,
 }
 
 impl PartStore {
-    /// Starts a part file with the rows of `files`. `take` sees each row, and returns false for a
-    /// duplicate, which is dropped.
+    /// Starts a part file with the rows of `files`. Calls `take` for each row, and drops the row as
+    /// a duplicate if the call returns false.
     pub(super) fn gather(
         folder: &Path,
         header: &Header,

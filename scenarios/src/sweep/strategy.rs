@@ -52,8 +52,8 @@ impl Strategy {
         }
     }
 
-    /// Whether the strategy applies to a scenario. PCT delays links until the heal, so the scenario
-    /// must have a heal. It must not have a script, because the delays would break its deadlines.
+    /// Whether the strategy applies to a scenario. PCT needs a heal, because it delays links until
+    /// then. PCT also excludes scripts, because the delays would break their deadlines.
     #[must_use]
     pub fn suits(self, scenario: &Scenario) -> bool {
         let heals = scenario.end.as_ref().is_some_and(|end| end.heal_at.is_some());
@@ -126,8 +126,8 @@ struct ArchiveEntry {
 }
 
 impl Archive {
-    /// The reseeds of run `number`. Run 0 has none. Later runs alternate between a fresh start and
-    /// one of the rarest states.
+    /// The reseeds for the run with this number. Run 0 has none. Later runs alternate between
+    /// starting from scratch and continuing from one of the rarest states.
     fn reseeds(&self, seed: u64, number: u64) -> Vec<Reseed> {
         if number == 0 {
             return Vec::new();

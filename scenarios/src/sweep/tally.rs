@@ -25,12 +25,13 @@ pub struct UnitTally {
     pub unknown: u64,
     /// Runs that failed.
     pub fail: u64,
-    /// If a violation is expected, the number of finished runs among the first `within_seeds`
-    /// seeds.
+    /// How many of the first `within_seeds` seeds have finished. Used only if a violation is
+    /// expected.
     pub early: u64,
-    /// The position and seed of the first such run that found the violation.
+    /// The position and seed of the first run that found the expected violation. Only the first
+    /// `within_seeds` seeds count.
     pub shown: Option<(u64, u64)>,
-    /// The number of such runs that found the violation.
+    /// How many of the first `within_seeds` seeds found the expected violation.
     pub shown_count: u64,
     /// The first run without a verdict.
     pub first_unknown: Option<InconclusiveRun>,

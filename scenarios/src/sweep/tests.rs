@@ -38,7 +38,7 @@ fn plan_of(scenarios: Vec<ScenarioGrid>, count: u64) -> SweepPlan {
     SweepPlan::new(units, Seeds::Range { from: 0, count }, Shard::WHOLE)
 }
 
-/// Every fifth seed breaks one property or the other.
+/// Every fifth seed fails.
 fn every_fifth() -> Fake {
     Fake::new(|_, seed| match seed % 10 {
         0 => (Verdict::Fail, "safe"),
@@ -328,7 +328,7 @@ fn a_missing_violation_is_a_failure_only_once_all_its_seeds_ran() {
         findings(bug(), 7, pass),
         ["`safe` should be violated within 8 seeds, but only 7 ran"]
     );
-    // The wrong property, and the right one too late.
+    // It is not enough to violate another property, or to violate the expected one too late.
     assert_eq!(findings(bug(), 20, |_| (Verdict::Fail, "live")).len(), 1);
     let late = |seed| if seed == 8 { (Verdict::Fail, "safe") } else { (Verdict::Pass, "") };
     assert_eq!(findings(bug(), 20, late).len(), 1);
@@ -371,7 +371,7 @@ fn measures_are_judged_by_mean_and_quantile() {
     let missed = findings(load(json!({"mean": {"at_most": 1}})), 10, pass);
     assert_eq!(missed, ["the mean of `load` is 1.5, but must be at most 1"]);
     assert!(findings(load(json!({"mean": {"at_most": 1}})), 9, pass).is_empty());
-    // The fake milestone is reached after 5 ns, by even seeds.
+    // Runs with even seeds reach the fake milestone after 5 ns.
     let reached = |time: u64| {
         let bound = json!({"name": "milestones.even", "mean": {"at_most": time}});
         json!({"measures": [bound], "seeds": 2})

@@ -32,13 +32,13 @@ pub struct Timeline {
     pub p50_sum: Vec<u64>,
     /// The sum of the runs' 99th percentiles, in nanoseconds.
     pub p99_sum: Vec<u64>,
-    /// The number of terms in `p50_sum` and `p99_sum`.
+    /// For each bin, how many values were added to `p50_sum` and to `p99_sum`.
     pub latencies: Vec<u64>,
     /// The longest latency of all runs, in nanoseconds.
     pub longest: Vec<u64>,
     /// The total active time of each fault kind per bin, in nanoseconds.
     pub faults: VecMap<String, Vec<u64>>,
-    /// The number of runs per bin with each instantaneous fault, such as `heal` or `restart`.
+    /// For each instantaneous fault, such as `heal` or `restart`, how many runs had it in each bin.
     pub instants: VecMap<String, Vec<u64>>,
 }
 

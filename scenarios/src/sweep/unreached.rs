@@ -14,12 +14,13 @@ use crate::run::{Received, add_received};
 /// that `merge` does not need the protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reachable {
-    /// The protocol's own milestones. The kernel's milestones depend on the scenario's faults.
+    /// The protocol's own milestones. Kernel milestones are excluded, because they depend on the
+    /// scenario's faults.
     milestones: Vec<String>,
     /// The message kinds. Invariant: entry `i` matches digit `i` of a
     /// [`KindSet`](crate::run::KindSet).
     kinds: Vec<String>,
-    /// `Protocol::RECEIVES`.
+    /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
     receives: VecMap<String, Vec<String>>,
 }
 
@@ -45,9 +46,9 @@ pub struct Unreached {
     /// For each role, the kinds from `Protocol::RECEIVES` that it never received. Omits those
     /// already in `kinds`.
     pub by_role: VecMap<String, Vec<String>>,
-    /// For each status, the kinds that never arrived in that status. A kind is listed only if a
-    /// host with the same scenario role received it in another status. These kinds are optional,
-    /// because the combination may be impossible.
+    /// For each status, the message kinds that no host received while in that status. Lists only
+    /// kinds that hosts of the same role did receive in another status. A sweep need not reach
+    /// these combinations, because they may be impossible.
     pub by_role_optional: VecMap<String, Vec<String>>,
 }
 
@@ -143,8 +144,8 @@ pub fn unreached(
 }
 
 impl Summary {
-    /// The findings of `--require-reached`; none if the sweep has reached all that is required. For
-    /// a sharded sweep, call this on the merged summary.
+    /// Checks `--require-reached`. Returns no findings if the sweep reached everything required.
+    /// For a sharded sweep, call this on the merged summary.
     #[must_use]
     pub fn require_reached(&self) -> Vec<Finding> {
         let mut findings = Vec::new();

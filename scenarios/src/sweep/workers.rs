@@ -74,8 +74,9 @@ pub trait SweepObserver: Sync {
         let _ = (plan, runs);
     }
 
-    /// Called when a run times out, after its row and all finished rows are written. A thread
-    /// cannot be killed, so the sweep waits for the run unless this method exits the process.
+    /// Called when a run times out. The rows of this run and of all finished runs are already
+    /// written. A thread cannot be killed, so the sweep waits for the run unless this method exits
+    /// the process.
     fn stuck(&self, plan: &SweepPlan, run: &ActiveRun);
 }
 
@@ -161,7 +162,7 @@ impl Work<'_> {
     }
 
     pub(super) fn locked(&self) -> MutexGuard<'_, SweepState> {
-        // A thread that panicked takes the process down anyway, after the others have finished.
+        // Ignore poisoning. A thread's panic ends the process once the other threads have finished.
         self.collected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -217,8 +218,8 @@ impl Work<'_> {
             // Hold the lock during the callbacks. If one exits the process, no row is half-written.
             let mut collected = self.locked();
             if let Some(store) = &mut collected.store {
-                // Another process may still be deleting the folder. The sweep reports a persistent
-                // error at its end.
+                // Ignore errors, because another process may still be deleting the folder. If the
+                // error persists, the sweep reports it at the end.
                 let _ = store.restore();
             }
             let running = |(job, watch): (&Job, &Stopwatch)| ActiveRun {

@@ -129,7 +129,8 @@ pub fn catalog() -> Catalog {
     }
 }
 
-/// The catalog of the standard protocols. The sample must be valid for users, so it uses this one.
+/// The catalog of the standard protocols. The sample scenario uses it, because the sample must work
+/// for users.
 pub fn standard() -> Catalog {
     seedbed_scenarios::Registry::from_iter(seedbed_protocols::standard()).catalog()
 }

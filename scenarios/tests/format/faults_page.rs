@@ -29,7 +29,7 @@ pub fn heading_of(definition: &str) -> String {
     match (settings, timing) {
         (Some((heading, ..)), _) => (*heading).to_owned(),
         (None, Some(section)) => section.title.to_owned(),
-        // Anchors must be unique, and the fault kind keeps the plain name.
+        // Anchors must be unique. If a fault kind has the same name, prefix this heading with "a".
         (None, None) => match definition_words(definition) {
             words if Fault::NAMES.contains(&words.as_str()) => format!("a {words}"),
             words => words,

@@ -118,7 +118,7 @@ fn assert_page_lists_bugs(name: &str, protocols: &[&str], unplantable: &str) {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let planted: Vec<&str> =
         protocols.iter().flat_map(|it| registry.bugs(it)).map(|bug| bug.name).collect();
-    // Bugs of a hosted protocol are on its own page, too.
+    // Skip the bugs of a hosted protocol. That protocol's own page lists them too.
     let own: Vec<String> =
         named(sections[0]).into_iter().filter(|name| !name.contains('/')).collect();
     assert_eq!(own, planted, "{again}");

@@ -232,8 +232,8 @@ fn a_typo_in_any_key_of_the_sample_is_reported() {
     assert!(keys.len() > 100, "only {} keys were tried", keys.len());
 }
 
-/// Misspells one letter in each occurrence of a key. Across the library, each letter of a key is
-/// tried at most twice.
+/// Misspells one letter in each occurrence of a key. The test changes a given letter of a key at
+/// most twice in the whole library.
 #[test]
 fn a_typo_in_a_library_scenario_is_reported() {
     let catalog = seedbed_protocols::standard()

@@ -66,7 +66,7 @@ pub const STEP_EXAMPLES: &[(&str, &str)] = &[
     ("bind", r#"{ "bind": { "L1": "leader", "other": "$L1+1" } }"#),
 ];
 
-/// Definitions that only steps use, and that the page explains at its end.
+/// Definitions that only steps use. The page explains them at the end.
 const VALUES: &[&str] = &["Comparison", "ExpectReply", "Indexes", "Times"];
 
 /// The page, in Markdown.

@@ -9,7 +9,8 @@ use crate::fits::fits;
 use crate::knowledge::REGIONS;
 use crate::writer::{alternatives, definition, required, type_of};
 
-/// Units of coverage. A form is a key (`Crash.lose`) or an alternative (`Latency: uniform`).
+/// A set of forms. A form is the unit of coverage: either a key (`Crash.lose`) or an alternative
+/// (`Latency: uniform`).
 pub type Forms = BTreeSet<String>;
 
 /// Returns all forms that the schema allows.

@@ -13,7 +13,8 @@ const COMMON: [&str; 8] = ["at", "when", "after", "every", "for", "name", "optio
 /// The script steps that contain other steps.
 const OUTER_STEPS: [&str; 6] = ["repeat", "chance", "if", "measure", "in_one_term", "beside"];
 
-/// Keys that are optional in the schema, but of which exactly one is required.
+/// Groups of keys. An object needs exactly one key of its group, although the schema makes them all
+/// optional.
 const ONE_OF: &[(&str, &[&str])] = &[
     ("NotCommitted", &["op", "ref", "index"]),
     ("Committed", &["op", "ref", "index"]),
@@ -303,7 +304,8 @@ impl<'s> Writer<'s> {
             (_, "params") => self.params(),
             ("ExpectDisk", "files") => json!(["log", "state"]),
             (_, "files") => json!(self.draw.one(&["log", "state"])),
-            // Few faults are `random`, so each needs several kinds to cover them all.
+            // `random` entries are rare. Give each several kinds, so that the scenarios cover all
+            // kinds.
             ("RandomFaults", "kinds") if schema["type"] == "array" => {
                 let count = self.draw.between(2, 5);
                 let kinds = (0..count).map(|_| self.value(&schema["items"], place)).collect();

@@ -17,7 +17,7 @@ pub struct Names {
     pub properties: Vec<String>,
     /// History checkers, which take no options.
     pub checkers: Vec<String>,
-    /// Bounds, which take a band.
+    /// The checks that take a range of allowed values.
     pub bounds: Vec<String>,
     pub measures: Vec<String>,
     /// The values that library scenarios use for each key of `params`.

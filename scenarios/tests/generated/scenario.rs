@@ -106,7 +106,8 @@ fn is_wanted(key: &str, writer: &mut Writer<'_>) -> bool {
 }
 
 impl<'s> Writer<'s> {
-    /// Generates one fault of `kind`, sometimes its example, and up to two random faults.
+    /// Generates one fault of `kind` and up to two faults of random kinds. Sometimes adds the
+    /// manual's example for `kind`.
     fn faults(&mut self, fields: &mut Map<String, Value>, kind: &'s Value) {
         let mut faults =
             vec![self.fault_of(kind, WalkPosition { owner: "Fault", ..place("faults") })];

@@ -57,7 +57,7 @@ pub struct Writer<'s> {
     pub heals: bool,
     /// When faults end, in milliseconds.
     pub faults_end_ms: u64,
-    /// Names that the script has bound to hosts so far, and to submissions.
+    /// The names that the script has bound to hosts so far.
     pub bound: Vec<String>,
     pub submissions: Vec<String>,
     /// Whether the walk is inside a `beside` step.

@@ -1,6 +1,6 @@
 //! Tests every option of every protocol, workload and fault at both ends of its valid range.
 //!
-//! Such a scenario is refused, or it ends with a verdict. It never panics or hangs.
+//! Each scenario must either be rejected or end with a verdict. It must not panic or hang.
 //! `BOUNDARY_EVENTS` sets the length of the runs.
 
 use std::collections::BTreeSet;

@@ -67,7 +67,7 @@ fn faults_outside_the_core_persist_after_the_heal() {
         outside(json!({ "crash": { "at": "1s", "select": "n2", "for": "500ms" } })),
         [all; 3]
     );
-    // A swizzle in progress keeps its current clogs.
+    // A host outside the core stays clogged if the heal interrupts a swizzle-clog.
     let swizzle = json!({ "swizzle_clog": { "at": "1900ms", "select": "n2", "for": "1s" } });
     assert_eq!(outside(swizzle), [0, 0, 0]);
 }
@@ -130,7 +130,7 @@ fn beyond_the_contract_only_promised_properties_are_checked() {
     let within = calm("within", json!({}));
     assert_eq!((within.verdict, violated(&within).as_str()), (Verdict::Fail, "calm"));
     assert_eq!(calm("beyond", json!({})).verdict, Verdict::Pass);
-    // Only crashes suspend `calm`, and this run has none.
+    // Only crashes disable the check of `calm`, and this run has none.
     let no_faults = calm("beyond", json!({ "faults": [] }));
     assert_eq!(no_faults.verdict, Verdict::Fail);
     // Here the protocol still promises `calm`.

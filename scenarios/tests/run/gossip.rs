@@ -34,7 +34,8 @@ fn direct_mail_reaches_all_hosts_in_one_hop() {
 fn hosts_act_once_a_cycle() {
     let [residue, copies, last_ms] = spread(2, rumors(json!({ "k": 1 })));
     assert_eq!((residue, last_ms), (0.0, 1001.0));
-    // The first host sends one useful and one redundant copy, the second one redundant copy.
+    // The first host sends one useful and one redundant copy. The second host sends one redundant
+    // copy.
     assert_eq!(copies, 1.5);
 }
 

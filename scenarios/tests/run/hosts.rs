@@ -312,6 +312,6 @@ fn buggify_is_off_by_default_and_recorded_when_it_fires() {
         assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);
         on += record.faults.len();
     }
-    // About a quarter of 120 (40 seeds with 3 buggify sites each).
+    // Expect about a quarter of the 120 buggify sites to be on (40 seeds with 3 sites each).
     assert!((16..=44).contains(&on), "{on}");
 }

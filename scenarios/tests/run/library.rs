@@ -154,13 +154,13 @@ fn seeds_that_once_failed_pass() {
         ("faults/write-errors.json", &[14]),
         // Without pre-vote, hosts outside the core deposed the core's leaders.
         ("faults/core-only.json", &[231, 20018]),
-        // Two hosts outside the core alternated as leader, and neither could reach one core host.
+        // Two hosts outside the core alternated as leader. One core host was unreachable from both.
         ("faults/deaf-host.json", &[88]),
         // One host could receive from the leader but not send to it. That host never answered a
         // read.
         ("faults/unheard-host.json", &[95]),
-        // The leader had compacted entries that a follower needed, and lost messages filled its
-        // window.
+        // The leader had compacted entries that a follower needed. Lost messages filled the
+        // leader's send window for that follower.
         ("snapshots.json", &[175, 170, 87, 56]),
         // A leave message reached no remaining member.
         ("../heartbeat/leaving.json", &[30, 147]),
@@ -214,7 +214,7 @@ fn operations_with_unknown_hosts_are_refused() {
     }
 }
 
-/// Host n3 boots on a disk that is 2,048 times slower. Its reads must end with the fault.
+/// Host n3 boots on a disk that is 2,048 times slower. Its reads must finish when the fault ends.
 #[test]
 fn a_slow_read_does_not_outlast_its_fault() {
     let registry = Registry::from_iter(seedbed_protocols::standard());

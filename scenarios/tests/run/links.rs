@@ -13,7 +13,7 @@ fn tick_bytes() -> u64 {
     messages.bytes / messages.sent
 }
 
-/// The bandwidth for half of a link's ticks: 50 per second.
+/// A bandwidth of 50 ticks per second, which is half of a link's traffic.
 fn half_rate() -> String {
     format!("{}bit", tick_bytes() * 8 * 50)
 }

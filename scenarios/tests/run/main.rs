@@ -80,7 +80,7 @@ fn lines(output: &RunOutput) -> &[TraceLine] {
     &output.recording.as_ref().expect("a trace").lines
 }
 
-/// Counts the ticks from `from` that `to` handled in the interval `ms`.
+/// Counts the ticks on one link that the receiver handled in the interval `ms`.
 fn ticks(output: &RunOutput, from: &str, to: &str, ms: std::ops::Range<u64>) -> usize {
     let handled = lines(output).iter().filter(|line| {
         line.what == "handled"

@@ -166,7 +166,7 @@ fn zones_have_a_latency_matrix() {
     all("n2", "n3", 9);
     all("n4", "n1", 1);
     all("n3", "n4", 1);
-    // A link inherits from its zones the settings that it does not override.
+    // A link inherits the settings of its zones unless it overrides them.
     assert!(all("n1", "n3", 52) > 700);
 }
 
@@ -199,7 +199,7 @@ fn a_wan_preset_matches_the_measured_latencies() {
         let times = latencies(&output, from, to);
         times.iter().sum::<u64>() / times.len() as u64
     };
-    // Half of the measured round trips: 82.6, 165 and 208 ms.
+    // Each latency is half of a measured round trip (82.6, 165 and 208 ms).
     for (from, to, expected) in [("n1", "n2", 41_400), ("n3", "n1", 83_000), ("n2", "n3", 104_000)]
     {
         let found = mean(from, to);

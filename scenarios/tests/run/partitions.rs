@@ -27,8 +27,8 @@ fn cut(nodes: usize, seed: u64, form: &Value) -> RunOutput {
     output
 }
 
-/// For each host, the hosts that reached it during the partition, including itself. Panics if a
-/// link delivered only some of its ticks.
+/// For each host, the hosts that it heard from during the partition, plus the host itself. Panics
+/// if a link delivered only some of its ticks.
 fn heard(output: &RunOutput, nodes: usize) -> Vec<BTreeSet<usize>> {
     let from = |to: usize, from: usize| match ticks(output, NAMES[from], NAMES[to], 550..950) {
         0 => false,
@@ -272,7 +272,7 @@ fn a_swizzle_clogs_hosts_one_by_one_and_unclogs_in_random_order() {
             (output.record.verdict, output.record.faults["swizzle_clog"]),
             (Verdict::Pass, 1)
         );
-        // The interval in which n4, which is never clogged, handled no tick from `host`.
+        // The interval in which n4 handled no tick from `host`. The fault never clogs n4 itself.
         let silence = |host: &str| {
             let silent =
                 (500..1500).step_by(10).filter(|at| ticks(&output, host, "n4", *at..*at + 10) == 0);

@@ -47,7 +47,7 @@ fn every_repeats_a_fault() {
     assert_eq!(begun, [100, 400, 700]);
     let record = run(json!({ "faults": [
         { "pause": { "every": "500ms", "select": "n1", "for": "50ms" } }] }));
-    // At 0.5, 1 and 1.5 s; at 2 s everything heals.
+    // The fault fires at 0.5, 1 and 1.5 s. The heal follows at 2 s.
     assert_eq!(record.faults["pause"], 3);
 }
 

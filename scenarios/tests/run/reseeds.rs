@@ -48,8 +48,8 @@ fn a_reseed_changes_only_later_random_choices() {
     assert_eq!(run_with_reseeds(json!([{ "at": "1s", "seed": 5 }])).record, other.record);
 }
 
-/// Considers the ticks sent during `ms`. For each link, returns the latency of the last one to
-/// arrive, in milliseconds.
+/// For each link, the latency of the last tick to arrive, in milliseconds. Only ticks sent during
+/// `ms` count.
 fn latencies(output: &RunOutput, ms: std::ops::Range<u64>) -> BTreeMap<(&str, &str), u64> {
     let sent: BTreeMap<u64, u64> =
         lines(output).iter().map(|line| (line.event, line.time_ns)).collect();
@@ -135,7 +135,7 @@ fn a_failure_with_reseeds_reproduces() {
     let output = runner.run(&unit, 3, &RunOptions::default());
     assert_eq!(output.record.verdict, Verdict::Fail);
     assert_ne!(output.record.digest, runner.run(&plain, 3, &RunOptions::default()).record.digest);
-    // A search passes the original scenario and the reseeded run.
+    // Like novelty search, build the report from the original scenario and the reseeded run.
     let build = Build::current("0", "test").expect("an executable file");
     let failure = FailureReport::of(&plain, 3, &output, &build).failure;
     assert_eq!(failure.scenario["reseeds"], scenario["reseeds"]);

@@ -46,7 +46,7 @@ fn submit_checks_acceptance_index_and_result() {
     assert!(message.contains("the operation returned 1, expected 3"), "{message}");
 }
 
-/// n2 redirects the request to n1. The operation enters the history, which `few` checks.
+/// n2 redirects the request to n1. The operation enters the history, so the checker `few` sees it.
 #[test]
 fn ask_retries_until_a_host_answers() {
     let asked = |step: Value| run(json!({ "script": [step], "end": null, "checks": ["few"] }));

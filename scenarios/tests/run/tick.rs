@@ -43,7 +43,7 @@ pub struct Params {
     unpromised: Vec<String>,
     /// Host n1 accepts requests but never replies.
     mute: bool,
-    /// Hosts with this number (from 1) or a higher one ignore additions.
+    /// A host ignores additions if its number is at least this value. Numbers start at 1.
     deaf: Option<u32>,
     /// The selector `leader` also matches the second running host.
     rival: bool,

@@ -112,7 +112,7 @@ static RAFT_RUNS: LazyLock<[RunOutput; 2]> = LazyLock::new(|| {
     })
 });
 
-/// The lines of one type in all Raft runs, each with the lines before it.
+/// The trace lines of one type in all Raft runs. Each comes with the lines that precede it.
 fn raft_lines(what: &str) -> Vec<(&'static TraceLine, &'static [TraceLine])> {
     let all =
         RAFT_RUNS.iter().map(lines).flat_map(|it| (0..it.len()).map(|at| (&it[at], &it[..at])));

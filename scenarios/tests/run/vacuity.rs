@@ -105,7 +105,7 @@ fn each_cause_of_vacuity_is_reported() {
 #[test]
 fn a_fault_that_took_effect_once_or_was_never_due_is_not_vacuous() {
     let cases = [
-        // At 200 ms and at 1.1 s: the second takes effect.
+        // The crash fires at 200 ms and at 1.1 s. Only the second firing takes effect.
         json!([idle(json!({ "every": { "period": "900ms", "from": "200ms", "times": 2 } }))]),
         // The trigger fires, but the run heals before the fault is due.
         json!([idle(json!({ "when": { "milestone": "heard" }, "after": "1995ms" }))]),
@@ -136,7 +136,7 @@ fn violations_and_limits_take_precedence_over_vacuity() {
     assert_eq!(with(json!({ "params": { "calm": 50 } })), Verdict::Fail);
 }
 
-/// Each case is a placement and the expected start times in milliseconds.
+/// Each case gives a fault's timing fields and its expected start times in milliseconds.
 #[test]
 fn every_placement_fires_on_time() {
     let sent = json!({ "sent": { "kind": "tick", "count": 60 } });

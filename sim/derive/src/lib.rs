@@ -23,7 +23,7 @@ pub fn message(input: TokenStream) -> TokenStream {
 
 /// Implements the trait `Message`, with one kind for each variant: `VoteReply` is `vote-reply`.
 ///
-/// This variant is for packages that depend on `seedbed` and not on `seedbed-sim`.
+/// Packages that depend on `seedbed` instead of `seedbed-sim` use this version of the macro.
 #[proc_macro_derive(MessageOfSeedbed, attributes(message))]
 pub fn message_of_seedbed(input: TokenStream) -> TokenStream {
     message::derive(input, parse_quote!(::seedbed::sim))

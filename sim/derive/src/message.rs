@@ -16,21 +16,21 @@ pub(crate) fn derive(input: proc_macro::TokenStream, sim: Path) -> proc_macro::T
 
 /// One variant of an enum, or a whole struct.
 struct Case {
-    /// The pattern that matches it, without fields: `Self::Vote`.
+    /// The match pattern without its fields, such as `Self::Vote`.
     pattern: TokenStream,
     kind: Kind,
 }
 
 enum Kind {
     Named(String),
-    /// The kinds of a field.
+    /// A field is itself a message and supplies the kinds.
     Inner(Box<Inner>),
 }
 
 struct Inner {
     field: Member,
     message: Type,
-    /// Set if the message belongs to a hosted protocol.
+    /// The directory of the hosted protocol, if the message belongs to one.
     directory: Option<Expr>,
 }
 

@@ -35,16 +35,17 @@ pub(super) struct FaultState {
     held: Vec<Held>,
     pub(super) rot: Rot,
     bad_sectors: Vec<BadSector>,
-    /// Files whose cached and durable contents differ because of a fault. The offset is where the
-    /// difference can start. A crash needs this list, because the journal omits these differences.
+    /// Files whose cached and durable contents differ because of a fault. Each entry has the first
+    /// offset that may differ. A crash needs this list, because the journal omits these
+    /// differences.
     pub(super) diverged: Vec<(FileId, u64)>,
-    /// Whether a write that a sync acknowledged was lost, torn or misdirected.
+    /// Whether the disk has lost, torn or misdirected an acknowledged write.
     pub(super) has_lost_writes: bool,
     /// Sync errors that have not yet been reported to the node.
     pub(super) sync_errors: Vec<(SyncId, DiskError)>,
 }
 
-/// The outcome of a write that a fault affects during a sync.
+/// The way in which a fault damages a write during a sync.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum BadWrite {
     Lost,
@@ -174,7 +175,7 @@ impl FaultState {
         found
     }
 
-    /// Records that the two trees may differ at or after `offset`.
+    /// Records that the cached and the durable file may differ at or after `offset`.
     pub(super) fn diverge(&mut self, file: FileId, offset: u64) {
         match self.diverged.iter_mut().find(|(known, _)| *known == file) {
             Some((_, lowest)) => *lowest = offset.min(*lowest),
@@ -218,7 +219,7 @@ impl FaultState {
         *self = FaultState { held: std::mem::take(&mut self.held), ..FaultState::default() };
     }
 
-    /// Drops unreported sync errors, and the damage to data that the crash removed.
+    /// Drops unreported sync errors. Also forgets any damage to data that no longer exists.
     pub(super) fn crash(&mut self, durable: &Tree) {
         let len = |file| durable.file(file).map(|file| file.len());
         self.rot.crash(len);

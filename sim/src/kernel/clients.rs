@@ -16,7 +16,7 @@ use crate::time::SimTime;
 use crate::trace::{TraceEvent, format_truncated};
 use crate::value::Value;
 
-/// The timeout of a final operation grows by `attempt_timeout` each time this many attempts fail.
+/// After every `EQUAL_TRIES` failures, a final operation's timeout grows by `attempt_timeout`.
 const EQUAL_TRIES: u32 = 4;
 
 /// One client: its program, and the operation that it is waiting for.
@@ -43,7 +43,7 @@ pub(crate) struct Client {
     network: Option<Box<Rng>>,
 }
 
-/// Counts the attempts of a client's operation. Repeating a final operation does not reset them.
+/// Counts the attempts of a client's operation, across all repetitions of a final operation.
 #[derive(Default)]
 struct Attempts {
     /// The first [`HOSTS_NAMED`] hosts that were asked.
@@ -58,13 +58,13 @@ struct Attempts {
 const HOSTS_NAMED: usize = 9;
 
 enum ClientState {
-    /// Runs its program.
+    /// The client runs its program.
     Working,
-    /// Its program has ended.
+    /// The program has ended.
     Done,
-    /// Runs the final operation with this index, and repeats it until it is `ok`.
+    /// The client repeats the final operation with this index until it ends `ok`.
     Finishing(usize),
-    /// Has completed all final operations.
+    /// The client has completed all final operations.
     Finished,
 }
 
@@ -236,8 +236,8 @@ impl Kernel {
             (*sent, *refused, *undecided) = (0, 0, 0);
         }
         let id = OpId { client: NodeId::client(number), number: client.begun };
-        // A final operation is repeated until it is ok, so its timeout starts short. The timeout
-        // must grow in case every reply takes longer than `attempt_timeout`.
+        // The client repeats a final operation until it succeeds, so the first timeout can be
+        // short. Later timeouts grow, because every reply might exceed `attempt_timeout`.
         let timeout_factor = 1 + client.given_up / EQUAL_TRIES;
         let config = &client.config;
         let deadline =
@@ -423,7 +423,7 @@ impl Kernel {
     fn member_after(&self, host: NodeId) -> NodeId {
         let members = self.asked();
         let position = members.binary_search(&host).ok();
-        // The binary search can miss after `heal_core`, whose hosts may be unsorted.
+        // `heal_core` may supply an unsorted list, so fall back to a linear search.
         let position = position.or_else(|| members.iter().position(|it| *it == host)).unwrap_or(0);
         members[(position + 1) % members.len()]
     }
@@ -512,8 +512,8 @@ impl Kernel {
     }
 
     /// Stops the workloads and starts the final operations. Each client completes its pending
-    /// operation, runs `first`, and then runs `finals` no earlier than `wait` from now. It repeats
-    /// each of these operations until it is `ok`.
+    /// operation and then runs the operations in `first`. Once the time `wait` has passed, it runs
+    /// those in `finals`. It repeats each operation of both lists until the outcome is `ok`.
     pub fn finish_clients(
         &mut self,
         first: Vec<(Value, Target)>,

@@ -112,8 +112,8 @@ impl Kernel {
             };
             kept.push(due);
             timer.at = host.machine.clocks.when_monotonic(now, due);
-            // Replace the queue entry only if it would fire too late. If it fires too early, the
-            // kernel requeues it then.
+            // Replace the queue entry only if it would fire too late. An early entry is harmless,
+            // because the kernel requeues it when it fires.
             if timer.ticket.is_some() && timer.queued_at > timer.at {
                 timer.ticket = None;
             }

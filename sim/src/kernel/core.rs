@@ -54,7 +54,7 @@ pub(crate) enum InternalEvent {
         host: NodeId,
         incarnation: u32,
     },
-    /// The host boots, unless it has already restarted since incarnation `after`.
+    /// The host boots, unless its incarnation is already greater than `after`.
     Boot {
         host: NodeId,
         after: u32,
@@ -121,7 +121,7 @@ pub(crate) enum InternalEvent {
     },
 }
 
-/// The kind of event in a queue slot, given by its top bit.
+/// The slot of a queued event. In the packed form, the top bit selects the variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Slot {
     Message(u32),
@@ -182,7 +182,8 @@ pub(crate) struct Core {
     /// The event count when simulated time last advanced.
     pub(crate) instant_since: u64,
     pub(crate) limits: Limits,
-    /// The event after which limits are checked next. Invariant: `next_check <= limits.events`.
+    /// The event count at which the kernel next checks limits. Invariant:
+    /// `next_check <= limits.events`.
     pub(crate) next_check: u64,
     pub(crate) shared: Shared,
     pub(crate) hosts: Vec<Host>,
@@ -237,7 +238,7 @@ pub(crate) struct Reached {
 pub(crate) struct HostTimes {
     pub(crate) name: &'static str,
     pub(crate) first: Vec<Option<SimTime>>,
-    /// Invariant: the number of `None` in `first`.
+    /// Invariant: equals the number of `None` entries in `first`.
     pub(crate) missing: usize,
 }
 
@@ -368,7 +369,7 @@ impl Core {
         });
     }
 
-    /// Marks a milestone as reached. It counts once before the heal and once after.
+    /// Marks a milestone as reached. Records the first time overall and the first after the heal.
     pub(crate) fn reach(&mut self, index: usize) {
         let is_healed = self.healed_at.is_some();
         let Reached { name, first, after_heal } = &mut self.milestones[index];
@@ -454,8 +455,8 @@ impl Core {
         }
     }
 
-    /// Fires the watches on message counts. Watches on milestones and operations fire where the
-    /// kernel records those events.
+    /// Fires the watches on message counts. Other watches fire when the kernel records a milestone
+    /// or the end of an operation.
     #[cold]
     pub(crate) fn check_watches(&mut self) {
         let Core { watches, counts, pending_stops, .. } = self;
@@ -481,7 +482,7 @@ impl Core {
         self.fire_watches(&|condition| *condition == held);
     }
 
-    /// Fires the watches on operation counts, now that `ok` operations have succeeded.
+    /// Fires the watches on operation counts. `ok` is the number of successful operations so far.
     pub(crate) fn operations_ended(&mut self, ok: u64) {
         if !self.watches.is_empty() {
             self.fire_watches(&|it| matches!(it, Condition::Operations(count) if *count <= ok));

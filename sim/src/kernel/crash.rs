@@ -43,8 +43,8 @@ impl Kernel {
         self.crash_at(id, model, None, false)
     }
 
-    /// Like [`Kernel::crash`]. With `operation`, the host crashes mid-step, before that disk
-    /// operation. With `blank`, it also loses its whole disk.
+    /// Like [`Kernel::crash`]. If `operation` is given, the host crashes mid-step, before that disk
+    /// operation. If `blank` is true, the host also loses its whole disk.
     pub(super) fn crash_at(
         &mut self,
         id: NodeId,

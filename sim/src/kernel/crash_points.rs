@@ -49,7 +49,7 @@ mod lane {
 pub(crate) struct PendingCrash {
     pub(crate) hold: HoldId,
     point: CrashPoint,
-    /// Whether the exact point in a write or a running step has been chosen.
+    /// Whether the kernel has already chosen the exact moment within a write or a step.
     pub(crate) is_scheduled: bool,
 }
 
@@ -88,7 +88,7 @@ impl Kernel {
         self.has_slow_hosts || self.holds.watching_steps > 0
     }
 
-    /// Enables the hooks on steps, disk operations and sends that the active faults need.
+    /// Tells the kernel whether active faults need to see steps, disk operations or sends.
     pub(super) fn watch_for_faults(&mut self) {
         let sends = self.holds.watching_sends > 0;
         self.core.shared.marks_disk = self.holds.watching_disks > 0;
@@ -143,7 +143,8 @@ impl Kernel {
                 expanded.push(effect);
                 continue;
             };
-            // Keep one extra reference and discard it below, because there may be no peers.
+            // Add one reference per peer, then drop the original one. This also works without
+            // peers.
             let peers = || self.core.shared.members.iter().filter(|host| **host != id);
             message.payload = self.nodes.share(message.payload, peers().count() as u32);
             expanded.extend(peers().map(|&to| RawEffect::Send { to, message }));
@@ -207,8 +208,8 @@ impl Kernel {
         self.core.push_internal(now.saturating_add_nanos(after), event);
     }
 
-    /// Applies a pending crash, before disk operation `operation` if given. Its hold becomes an
-    /// ordinary crash hold.
+    /// Applies a pending crash. If `operation` is given, the host crashes before that disk
+    /// operation. The fault then acts like an ordinary crash.
     pub(super) fn trigger_crash(&mut self, id: NodeId, hold: HoldId, operation: Option<u64>) {
         self.core.running = None;
         let Some(&Fault::CrashAt(_, point)) = self.holds.fault(hold) else {
@@ -222,7 +223,7 @@ impl Kernel {
         self.core.pending_stops.push(Stop::TookEffect(hold));
     }
 
-    /// If this fault cut the running step short, returns the first disk operation that it cut off.
+    /// If this fault truncated the running step, returns the first discarded disk operation.
     pub(super) fn pending_cut(&self, id: NodeId, hold: HoldId) -> Option<u64> {
         let step = self.core.hosts[id.index()].cold.as_ref()?.step.as_ref()?;
         step.iter().find_map(|effect| match effect {
@@ -244,8 +245,8 @@ fn marks(list: &[RawEffect]) -> impl Iterator<Item = u64> + '_ {
     })
 }
 
-/// Finds where to cut a step so that it keeps `kept` actions. An action is an output or a disk
-/// operation. Returns an index into `list` and the number of a disk operation.
+/// Finds where to truncate a step. `kept` is the number of outputs and disk operations to keep.
+/// Returns an index into `list` and the number of a disk operation.
 fn truncation_point(list: &[RawEffect], kept: u64) -> (usize, u64) {
     let mut left = kept;
     let mut operation = marks(list).next().unwrap_or(u64::MAX);

@@ -41,8 +41,8 @@ impl Kernel {
         self.core.hosts[id.index()].update_ready();
     }
 
-    /// Returns two durations for this step's reads. The first assumes a healthy disk and is in
-    /// nanoseconds. The second includes the active faults.
+    /// Returns how long this step's reads take: first on a healthy disk (in nanoseconds), then
+    /// under the active faults.
     fn reading_time(&mut self, id: NodeId) -> (u64, Duration) {
         let host = &mut self.core.hosts[id.index()];
         let reads = std::mem::take(&mut host.machine.reads);
@@ -128,8 +128,8 @@ impl Kernel {
         }
     }
 
-    /// Drops the outputs that wait for the earliest failed sync or any later sync. They could
-    /// acknowledge data that was not persisted.
+    /// Handles sync errors. Drops the outputs that wait for a failed sync or a later one, because
+    /// those outputs could acknowledge lost data.
     #[cold]
     fn sync_failed(
         &mut self,
@@ -164,8 +164,8 @@ impl Kernel {
         if applied {
             self.nodes.observe(Event::Durable { host: id }, &mut self.core);
         }
-        // The dropped outputs may have blocked other outputs in the outbox. Those needed only an
-        // earlier file or directory sync, so they may be ready to leave.
+        // An output may need only an earlier file or directory sync. If it was queued behind the
+        // dropped outputs, it can leave now.
         if !self.core.hosts[id.index()].is_paused() {
             self.open_gates(id);
             self.continue_stopping(id);

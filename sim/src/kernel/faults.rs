@@ -103,7 +103,7 @@ impl Fault {
         }
     }
 
-    /// Whether it keeps its host down.
+    /// Whether the fault keeps its host down.
     pub(super) fn keeps_down(&self) -> bool {
         matches!(self, Fault::Crash(..) | Fault::Wipe(_) | Fault::Stop(_))
     }
@@ -202,7 +202,7 @@ impl Kernel {
             Fault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
             Fault::CrashAt(host, point) => self.arm(host, hold, point),
             Fault::Stop(host) | Fault::Leave(host) => self.continue_stopping(host),
-            // These took effect when they were injected.
+            // These faults took effect when they were injected.
             Fault::Disk(..)
             | Fault::Crash(..)
             | Fault::Wipe(_)
@@ -248,7 +248,7 @@ impl Kernel {
         }
     }
 
-    /// Whether the message that a [`Fault::Message`] targets has been sent.
+    /// Whether a [`Fault::Message`] has matched its target message.
     pub fn rule_met(&self, hold: HoldId) -> bool {
         self.core.network.rule_met(hold.0)
     }
@@ -260,7 +260,7 @@ impl Kernel {
         !is_shaped && self.narrow(hold, chosen)
     }
 
-    /// Releases the `chosen` links from any hold on links.
+    /// Like [`Kernel::free_links_of`], but also accepts a [`Fault::Shape`].
     fn narrow(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
         let Some(before) = self.holds.fault(hold).cloned() else { return false };
         let mut after = before.clone();
@@ -289,9 +289,9 @@ impl Kernel {
         self.restart_milestones();
     }
 
-    /// Heals only the hosts in `core` and the links among them and the clients. Core hosts that are
-    /// down restart. Faults on all other hosts and links stay active until they are released.
-    /// Healthy hosts outside the core keep running.
+    /// Heals only the hosts in `core`, the links between them, and their links with clients. Core
+    /// hosts that are down restart. Faults on all other hosts and links stay active until they are
+    /// released. Healthy hosts outside the core keep running.
     ///
     /// From now on, clients choose among core hosts unless an operation or a hint names another
     /// host. Pending [`Fault::Message`] rules are removed.
@@ -324,8 +324,8 @@ impl Kernel {
         self.restart_milestones();
     }
 
-    /// Restarts a host that is down or has left, or resumes a paused host, and releases the
-    /// corresponding holds. Returns false if the host was running normally.
+    /// Restarts a host that is down or has left, or resumes a paused host. Also releases the holds
+    /// that kept the host from running. Returns false if the host was running normally.
     pub fn restart(&mut self, host: NodeId) -> bool {
         self.core.fold_fault(tag::RELEASE, u64::from(host.number()));
         let paused = self.is_paused(host);

@@ -11,7 +11,7 @@ use crate::kernel::faults::{Fault, FaultTarget};
 pub(crate) struct Holds {
     pub(super) made: u32,
     held: BTreeMap<HoldId, Fault>,
-    /// The holds in `held` that concern one host.
+    /// Indexes the host faults in `held` by their host.
     by_host: BTreeSet<(NodeId, HoldId)>,
     /// The number of faults in `held` that need to see each step.
     pub(super) watching_steps: i64,
@@ -19,7 +19,7 @@ pub(crate) struct Holds {
     pub(super) watching_sends: i64,
     /// The number of faults in `held` that need the order of disk operations in a step.
     pub(super) watching_disks: i64,
-    /// The hit counts of released disk faults.
+    /// How many operations each released disk fault has affected.
     pub(super) disk_hits: BTreeMap<HoldId, u32>,
 }
 
@@ -38,7 +38,7 @@ impl Holds {
         holds.map(|(_, hold)| (*hold, &self.held[hold]))
     }
 
-    /// The holds of the chosen faults of one host, oldest first.
+    /// Returns the host's holds whose fault satisfies `chosen`, oldest first.
     pub(super) fn find(&self, host: NodeId, chosen: fn(&Fault) -> bool) -> Vec<HoldId> {
         self.of_host(host).filter(|(_, fault)| chosen(fault)).map(|(hold, _)| hold).collect()
     }

@@ -15,10 +15,10 @@ use crate::machine::Machine;
 use crate::rng::{Purpose, Streams};
 use crate::time::SimTime;
 
-/// A host without its node.
+/// The kernel's state for one host. The protocol's node is stored separately.
 pub(crate) struct Host {
     pub(crate) is_up: bool,
-    /// Whether it boots only when a fault lets it join.
+    /// A spare boots only when a join fault starts it.
     pub(crate) is_spare: bool,
     /// The earliest time at which the host handles events. `SimTime::MAX` while it is down, paused
     /// or busy.
@@ -34,7 +34,7 @@ pub(crate) struct Host {
 pub(crate) struct Timer {
     pub(crate) armed: bool,
     pub(crate) at: SimTime,
-    /// Breaks ties between equal deadlines in the order in which timers were set.
+    /// Of two timers with equal deadlines, the one that was set first fires first.
     pub(crate) sequence: u64,
     /// The slot of this timer's queue entry, which is due at `queued_at`. Postponing the timer
     /// changes `at` but leaves the entry in place.
@@ -87,7 +87,7 @@ pub(crate) struct HostFaultState {
     pub(crate) pending_slowdowns: Vec<(HoldId, Cpu)>,
     /// Crashes that wait for their crash point.
     pub(crate) armed: Vec<PendingCrash>,
-    /// Set during a graceful stop. True if the host restarts immediately afterwards.
+    /// `Some` during a graceful stop. The value says whether the host restarts right afterwards.
     pub(crate) stopping: Option<bool>,
     /// The final sync of a graceful stop.
     pub(crate) last_sync: Option<SyncId>,
@@ -98,8 +98,8 @@ pub(crate) struct HostFaultState {
 }
 
 impl HostFaultState {
-    /// Reports the slowdowns that just took effect for the first time. `busy` means that the host
-    /// used processor time, and `in_step` that a step ended.
+    /// Reports the slowdowns that just took effect for the first time. Pass `busy` as true if the
+    /// host used processor time. Pass `in_step` as true if a step just ended.
     pub(crate) fn report_slowdowns(
         &mut self,
         pending_stops: &mut Vec<Stop>,
@@ -124,7 +124,7 @@ impl HostFaultState {
     }
 }
 
-/// The end of a step that takes time. It comes earlier if the disk recovers meanwhile.
+/// The scheduled end of a long step. The kernel moves it earlier if a slow disk recovers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlannedStep {
     /// Invariant: until `done`, this slot holds the step's [`InternalEvent::StepEnd`].
@@ -141,7 +141,7 @@ pub(crate) struct PlannedStep {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlannedSync {
     pub(crate) id: SyncId,
-    /// The time that a healthy device takes for it.
+    /// The duration of the sync on a healthy device.
     pub(crate) usual_ns: u64,
     /// The completion time at the device's current speed.
     pub(crate) done: SimTime,
@@ -211,8 +211,8 @@ impl Host {
         self.cold.as_ref().is_some_and(|cold| cold.pauses > 0)
     }
 
-    /// Recomputes `ready_at`. A busy host becomes ready through its `StepEnd` event, not at a fixed
-    /// time. So other events at that instant wait until the step's outputs have left.
+    /// Recomputes `ready_at`. A busy host becomes ready only when the kernel handles its `StepEnd`
+    /// event. Other events at the same instant therefore wait until the step's outputs have left.
     pub(crate) fn update_ready(&mut self) {
         let is_held = self.cold.as_ref().is_some_and(|cold| cold.is_held());
         self.ready_at = if self.is_up && !is_held { SimTime::ZERO } else { SimTime::MAX };

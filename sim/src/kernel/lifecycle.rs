@@ -12,7 +12,8 @@ use crate::nodes::Event;
 use crate::trace::TraceEvent;
 
 impl Kernel {
-    /// Whether `host` is an initial member or a joined spare, and has not left. It may be down.
+    /// Whether `host` is in the cluster now, even if it is down. Initial members and joined spares
+    /// count until they leave.
     pub fn takes_part(&self, host: NodeId) -> bool {
         let known =
             self.core.shared.members.binary_search(&host).is_ok() || self.joined.contains(&host);
@@ -48,7 +49,7 @@ impl Kernel {
         any
     }
 
-    /// The number of times each visited site of [`crate::Context::buggify`] returned true.
+    /// How often [`crate::Context::buggify`] returned true, for each call site that ran.
     pub fn buggified(&self) -> std::collections::BTreeMap<&'static str, u64> {
         let mut fired = std::collections::BTreeMap::new();
         for host in &self.core.hosts {

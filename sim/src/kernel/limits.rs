@@ -54,16 +54,17 @@ impl Limits {
 pub(super) struct MemoryCount {
     /// The event count at the last estimate, and the estimated bytes.
     last: Option<(u64, u64)>,
-    /// The number of history records in `operation_bytes`.
+    /// The number of history records that `operation_bytes` already counts.
     records: usize,
     /// The memory of history records and of the operator's submissions.
     operation_bytes: u64,
-    /// Set once a node could not be encoded (`#[serde(flatten)]`). Nodes then count as empty.
+    /// True once encoding a node has failed, for example because of `#[serde(flatten)]`. The
+    /// estimate then ignores nodes.
     skips_nodes: bool,
 }
 
 impl Kernel {
-    /// Checks the events and the memory, and plans the next check.
+    /// Checks the event limit and the memory limit, and schedules the next check.
     #[cold]
     #[inline(never)]
     pub(super) fn check_limits(&mut self) {

@@ -87,9 +87,9 @@ impl Core {
         }
     }
 
-    /// The id of a message in traces. The top bit marks client and operator messages. Traces do not
-    /// record the send of an operator request. Without the bit, the request would seem to be an
-    /// earlier protocol message that used the same slot.
+    /// The id of a message in traces. The top bit marks client and operator messages. An operator
+    /// request has no send entry in the trace. Without the bit, a reader would match it with an
+    /// earlier protocol message from the same slot.
     pub(super) fn message_id(&self, slot: u32) -> u32 {
         slot | (u32::from(self.messages.get(slot).is_of_client()) << (u32::BITS - 1))
     }
@@ -426,7 +426,8 @@ impl Kernel {
     }
 }
 
-/// The outcome for a duplicate that is due at `at`. It waits on the link if the original does.
+/// Returns the outcome for a duplicate due at `at`. If the original waits on the link, so does the
+/// duplicate.
 pub(super) fn copy_delivery(fate: Delivery, at: SimTime, now: SimTime) -> Delivery {
     match fate {
         Delivery::Clogged(_) => Delivery::Clogged((at - now).as_nanos() as u64),

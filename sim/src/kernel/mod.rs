@@ -78,7 +78,7 @@ pub struct Kernel {
     always_slow: bool,
     /// Whether a tracer, an observer or a fault needs to see each message that leaves.
     watches_sends: bool,
-    /// A crash that the kernel must still apply. The latest send triggered it.
+    /// A crash that the latest send triggered. The kernel has not applied it yet.
     triggered: Option<(NodeId, HoldId)>,
 }
 
@@ -262,7 +262,7 @@ impl Kernel {
             Ok(stop) => stop,
             Err(payload) => match (payload.downcast_ref(), self.core.running.take()) {
                 (Some(limit), _) => {
-                    // The event is incomplete, so nothing may follow it.
+                    // The event is incomplete, so the run must not continue.
                     self.core.queue.clear();
                     Stop::Limit(*limit)
                 }
@@ -442,7 +442,7 @@ impl Kernel {
         self.core.counts.delivered
     }
 
-    /// The counters so far, without `in_flight_at_end`, which would need a pass over all messages.
+    /// The counters so far. Omits `in_flight_at_end`, because computing it scans all messages.
     pub fn counts(&self) -> &MessageCounts {
         &self.core.counts
     }

@@ -1,8 +1,7 @@
 //! Operators pass operations directly to hosts, bypassing the network.
 //!
 //! [`Kernel::submit`] passes an operation to one host and does not record it in the history.
-//! [`Kernel::ask`] records the operation like a client's, and it can be retried until a host
-//! replies.
+//! [`Kernel::ask`] does record the operation, and the caller can retry until a host replies.
 //!
 //! Each `submit` uses a new operator id, because submissions may complete in any order. With `ask`,
 //! an operator has one pending operation at a time and can be reused afterwards.
@@ -44,9 +43,9 @@ impl Kernel {
         Some(number)
     }
 
-    /// Records an operator's invocation in the history. Call [`Kernel::hand_over`] until a host
-    /// replies, or end it with [`Kernel::give_up`]. To reuse an operator, pass its last answered
-    /// operation as `before`.
+    /// Records an operator's invocation in the history. Then call [`Kernel::hand_over`] until a
+    /// host replies, or end the operation with [`Kernel::give_up`]. To reuse an operator, pass the
+    /// number of its last answered operation as `before`.
     pub fn ask(&mut self, op: Value, before: Option<u64>) -> u64 {
         let event = HistoryEvent::Invoke { op: op.clone(), intended: self.core.now };
         let number = self.begin_submission(op, before, true);

@@ -78,7 +78,7 @@ impl Kernel {
     #[inline(never)]
     pub(super) fn trace_handled(&mut self, slot: u32) {
         let (InFlight { from, to, .. }, kind, text) = self.describe(slot);
-        // The entry belongs to the event that is about to be counted.
+        // The kernel has not counted this event yet, but the trace entry needs its number.
         self.core.events += 1;
         let (message_id, operation) = (self.core.message_id(slot), self.core.operation_of(slot));
         let what = TraceEvent::Handled { from, kind: &kind, message_id, operation };
@@ -268,8 +268,7 @@ impl Kernel {
         self.conclude_step(id, gate, end);
     }
 
-    /// Ends a step after its effects are applied. `gate` is the sync that its last outputs wait
-    /// for.
+    /// Ends a step after its effects are applied. The step's last outputs wait for the sync `gate`.
     #[inline(always)]
     pub(super) fn conclude_step(&mut self, id: NodeId, gate: Option<SyncId>, end: StepEnd) {
         if gate == Some(SyncId::NEVER) {
@@ -430,8 +429,8 @@ impl Kernel {
         self.handle(id, |nodes, core| nodes.timer(id, entry, core));
     }
 
-    /// Appends an event to the inbox of a host that is not ready. Drops it if the host is down or
-    /// the inbox is full.
+    /// Appends an event to the inbox of a host that is not ready. Drops the event if the host is
+    /// down or the inbox is full.
     #[cold]
     pub(super) fn postpone(&mut self, id: NodeId, slot: Slot) {
         if !self.core.hosts[id.index()].is_up {

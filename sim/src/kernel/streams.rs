@@ -20,7 +20,7 @@ enum Attempt {
     Left,
     /// The message must be retransmitted.
     Lost,
-    /// The queue of its link is full.
+    /// The link's queue is full.
     Full,
 }
 
@@ -76,7 +76,8 @@ impl Kernel {
         }
     }
 
-    /// Sends the close after all earlier messages. Returns false if the link is still transmitting.
+    /// Closes one direction of a stream, behind all earlier messages. Returns false if the link is
+    /// still transmitting.
     fn close_lane(&mut self, from: NodeId, to: NodeId) -> bool {
         let idle = self.core.network.transmitter(from, to).is_idle();
         let lane = self.core.network.stream_side(from, to).out;
@@ -94,7 +95,7 @@ impl Kernel {
     pub(super) fn on_stream_retry(&mut self, from: NodeId, to: NodeId, turn: u32) {
         let blocked = self.core.network.is_blocked(from, to);
         let lane = self.core.network.stream_side(from, to).out;
-        // A blocked link does not retransmit. Its release restarts transmission.
+        // Do not retransmit on a cut or clogged link. Transmission resumes when that fault ends.
         if lane.retry_turn != turn || lane.losses == 0 || blocked {
             return;
         }
@@ -233,8 +234,8 @@ impl Kernel {
         }
     }
 
-    /// Sends a reset from `gone` to `peer`. The reset arrives after the link's mean latency.
-    /// Returns true if the stream was open.
+    /// Sends a reset from the host `gone` to its peer. The reset arrives after the link's mean
+    /// latency. Returns true if the stream was open.
     fn reset(&mut self, gone: NodeId, peer: NodeId) -> bool {
         let now = self.core.now;
         let peer_is_up = self.is_up(peer);
@@ -280,7 +281,7 @@ impl Kernel {
         self.core.internals.insert(InternalEvent::Disconnect { host, peer, incarnation })
     }
 
-    /// Notifies `host` now, or when it is ready.
+    /// Notifies `host` of a broken stream, as soon as the host is ready.
     pub(super) fn on_disconnect(&mut self, slot: u32, host: NodeId) {
         let it = &self.core.hosts[host.index()];
         if it.ready_at > self.core.now || it.has_inbox() {
@@ -331,7 +332,7 @@ impl Core {
         }
     }
 
-    /// Whether retransmissions of the first queued message have failed for `dead_link`.
+    /// Whether the first queued message has been lost repeatedly for the whole `dead_link` timeout.
     fn has_lost_for_too_long(&mut self, from: NodeId, to: NodeId) -> bool {
         let dead_link = self.network.stream_config().dead_link;
         let lane = self.network.stream_side(from, to).out;

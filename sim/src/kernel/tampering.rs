@@ -45,7 +45,7 @@ impl Kernel {
     }
 
     /// Redirects the message to another host. Cuts and clogs apply on both the intended and the new
-    /// link. Returns the link on which the message may have to wait, and its outcome.
+    /// link. Returns a link and the message's outcome. A clogged message waits on that link.
     fn misdirect(&mut self, slot: u32, fate: Delivery, word: u64) -> ((NodeId, NodeId), Delivery) {
         let InFlight { from, to: meant, kind, .. } = *self.core.messages.get(slot);
         let Some(to) = other_host(&self.core.shared.members, from, meant, word) else {

@@ -1,4 +1,5 @@
-//! Finds the faults and settings that apply to a link, without visiting those of other hosts.
+//! Finds the faults and settings of a link. A lookup visits only the entries of the link's two
+//! ends.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use crate::vec_map::VecSet;
 /// Numbered sets of links, indexed by node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LinkIndex {
-    /// The rows of hosts, and those of clients.
+    /// One row per node. The first vector is for hosts, and the second is for clients.
     rows: [Vec<Row>; 2],
     /// The number of pairs and products in all sets.
     entries: usize,
@@ -29,7 +30,7 @@ impl LinkIndex {
         self.entries == 0
     }
 
-    /// Changes the set `number` from `old` to `new`.
+    /// Replaces the links `old` with `new` in the set with this number.
     pub(super) fn replace(&mut self, number: u32, old: &Links, new: &Links) {
         self.entries += new.pairs.len() + new.products.len();
         self.entries -= old.pairs.len() + old.products.len();
@@ -105,8 +106,8 @@ pub(super) struct HeldLinks<T> {
 }
 
 impl<T> HeldLinks<T> {
-    /// Changes the links of a hold. An existing hold ignores `effect`, so that its current effect
-    /// keeps its state.
+    /// Changes the links of a hold. Only a new hold uses `effect`. An existing hold keeps its
+    /// effect, because the effect may have state.
     pub(super) fn replace(&mut self, hold: u32, old: &Links, new: &Links, effect: T) {
         self.index.replace(hold, old, new);
         if new.is_empty() {

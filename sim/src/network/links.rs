@@ -20,7 +20,7 @@ pub struct NodeSet(Arc<NodeSetData>);
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct NodeSetData {
-    /// This field comes first, so that `==` usually detects different sets without reading them.
+    /// Comes first, so that `==` can usually tell sets apart without comparing their nodes.
     digest: u64,
     given: Vec<NodeId>,
     sorted: Vec<NodeId>,
@@ -39,7 +39,7 @@ impl NodeSet {
         self.0.sorted.binary_search(node).is_ok()
     }
 
-    /// The nodes that are in `other`, and those that are not.
+    /// Splits the set into the nodes that are in `other` and the remaining nodes.
     pub fn split(&self, other: &NodeSet) -> [NodeSet; 2] {
         let (inside, outside): (Vec<_>, Vec<_>) = self.iter().partition(|it| other.contains(it));
         [NodeSet::new(&inside), NodeSet::new(&outside)]
@@ -112,7 +112,7 @@ impl Links {
     /// Every link between `nodes` and `peers`, in both directions.
     pub fn around(nodes: &NodeSet, peers: &NodeSet) -> Links {
         let mut links = Links::between(nodes, peers);
-        // With a single node, no link is both outgoing and incoming. `peers` then needs no copy.
+        // With a single node, the two directions cannot overlap, so `peers` needs no splitting.
         if nodes.len() == 1 {
             links.add(peers, nodes);
         } else {
@@ -230,7 +230,8 @@ impl Serialize for Links {
     }
 }
 
-/// Chooses the links for [`Links::extract`]. Use one filter for all holds that a heal visits.
+/// Chooses the links for [`Links::extract`]. A filter has a cache, so reuse it for all holds of a
+/// heal.
 #[derive(Debug)]
 pub struct LinkFilter {
     products: Vec<Product>,
@@ -243,7 +244,7 @@ pub struct LinkFilter {
 const CACHED_NODES_MIN: usize = 256;
 
 impl LinkFilter {
-    /// Matches these links.
+    /// Creates a filter that matches these links.
     pub fn new(mut links: Links) -> LinkFilter {
         for (from, to) in std::mem::take(&mut links.pairs) {
             links.add(&NodeSet::new(&[from]), &NodeSet::new(&[to]));
@@ -255,7 +256,7 @@ impl LinkFilter {
         if set.len() < CACHED_NODES_MIN {
             return set.split(by);
         }
-        // Addresses decide only whether the cache hits, never the result.
+        // Comparing addresses is safe for determinism, because a cache miss gives the same result.
         let is_same = |one: &NodeSet, other: &NodeSet| Arc::ptr_eq(&one.0, &other.0);
         let known = self.splits.iter().find(|([a, b], _)| is_same(a, set) && is_same(b, by));
         known.map(|(_, parts)| parts.clone()).unwrap_or_else(|| {

@@ -35,7 +35,7 @@ impl Tampering {
         }
     }
 
-    /// A message is corrupted and misdirected at most once, however many faults apply.
+    /// Combines the decisions of two faults. Corruption and misdirection each happen at most once.
     pub(super) fn add(&mut self, other: Tampering) {
         self.corrupted |= other.corrupted;
         self.misdirected |= other.misdirected;
@@ -47,7 +47,7 @@ pub(crate) fn copy_word(word: u64) -> u64 {
     mix(word, lanes::COPY)
 }
 
-/// Flips one to eight bits; a single bit in half of the cases. Returns false if `bytes` is empty.
+/// Flips one to eight bits. Half of the calls flip just one. Returns false if `bytes` is empty.
 pub(crate) fn flip_bits(bytes: &mut [u8], word: u64) -> bool {
     let bits = bytes.len() as u64 * 8;
     let count = 1 + mix(word, lanes::BIT_COUNT).trailing_ones().min(BITS_MAX - 1);

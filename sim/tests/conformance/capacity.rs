@@ -251,7 +251,8 @@ fn the_tightest_limits_of_two_throttles_apply() {
     assert_eq!(us(8), 7_250);
 }
 
-/// A throttle that tightens no limit has no effect. Both `heal` and `heal_core` end a throttle.
+/// A throttle has an effect only if it tightens a limit. Both `heal` and `heal_core` end a
+/// throttle.
 #[test]
 fn a_throttle_must_tighten_and_ends_with_heal() {
     let mut world = World::new(2, |config| limit(config, megabit()));

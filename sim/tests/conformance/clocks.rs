@@ -16,7 +16,7 @@ type Heal = fn(&mut World);
 /// Pairs of wall clock and monotonic clock readings, in nanoseconds.
 type Readings = Rc<RefCell<Vec<(i64, u128)>>>;
 
-/// Op 0 reads the clocks. Any other op sets a timer for `op` milliseconds, which then reads them.
+/// Operation 0 reads the clocks now. Operation `n` sets a timer that reads them after `n` ms.
 fn readers() -> (World, Readings) {
     let readings = Readings::default();
     let out = readings.clone();

@@ -1,4 +1,4 @@
-//! Crashes combined with each disk fault, and with unsynced file names.
+//! Crashes under each disk fault, and crashes before a file's name is synced.
 
 use std::borrow::Cow;
 use std::cell::RefCell;

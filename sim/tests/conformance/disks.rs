@@ -241,7 +241,7 @@ fn writes_are_lost_at_the_configured_rate_on_the_target_host_only() {
     assert_eq!((view.disk_has_lost_writes(N1), view.disk_has_lost_writes(N2)), (true, false));
 }
 
-/// Bit rot is stored damage, so a heal does not repair it. Releasing its hold does.
+/// Bit rot is stored damage, so it survives a heal. Releasing the fault's hold repairs it.
 #[test]
 fn a_heal_ends_slowness_but_not_bit_rot() {
     let mut world = World::tuned(2, |_| {}, writer());
@@ -345,7 +345,7 @@ fn large_repetitive_files_take_little_memory() {
     assert_eq!(world.sim.view().durable(N1).len("data"), Some(LEN));
     let held = held.unwrap() as u64;
     let held_max = 100_000_000 * LEN / (1 << 30);
-    // The journal holds a copy of the unsynced write, which sets the lower bound.
+    // The lower bound holds because the journal keeps a copy of the unsynced write.
     assert!((1 << 20..held_max).contains(&held), "{held} bytes");
 }
 

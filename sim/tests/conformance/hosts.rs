@@ -220,7 +220,7 @@ fn a_stopping_host_can_be_released_or_crashed() {
     assert!(world.sim.is_up(N1) && world.log.take().is_empty());
 }
 
-/// A spare host is down and is not a peer until it joins. It then knows the members.
+/// Until a spare joins, it is down and is not a peer. After joining, it knows the members.
 #[test]
 fn a_spare_host_boots_when_it_joins() {
     let peers = Rc::new(RefCell::new(Vec::new()));
@@ -294,7 +294,7 @@ fn params_change_at_the_next_boot() {
     assert_ne!(new.3, run(true, "{ }").3);
 }
 
-/// A host that crashes itself while leaving stays down. A host that crashes itself while stopping
+/// A host may crash itself during a leave or a stop. After a leave, it stays down. After a stop, it
 /// stays down until the stop is released.
 #[test]
 fn the_supervisor_does_not_restart_a_host_that_crashes_while_stopping() {

@@ -59,7 +59,7 @@ fn misdirection_has_no_effect_with_two_hosts() {
     assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(N1, N2)].into(), shaping)), None);
 }
 
-/// A cut or clog blocks the message on the link to either the intended or the actual receiver.
+/// A cut or clog on either link blocks the message: the intended link or the actual one.
 #[test]
 fn cuts_and_clogs_block_misdirected_messages() {
     let play = |fault| {

@@ -10,17 +10,17 @@ use crate::puppet::{N1, N2, spread, word};
 use crate::wire::{Outcome, Report, Wire, assert_share};
 
 const MS: u64 = 1_000_000;
-/// Messages per batch. One batch is sent before cuts and clogs, one during them and one after.
+/// Messages per batch. The test sends one batch each before, during and after the cuts and clogs.
 const BATCH: u64 = 1000;
 const DELAY_NS: u64 = 300 * MS;
 const HELD_NS: u64 = 700 * MS;
-/// The delay that a rule adds. The three delays are chosen so that a message's total delay shows
-/// which of them applied.
+/// The delay that a rule adds. The three delay constants differ enough that a message's total delay
+/// reveals which faults affected it.
 const RULE_NS: u64 = 100 * MS;
 /// A rule affects one in this many messages.
 const RULE_EVERY: u64 = 4;
-/// The transmission time of one byte on a throttled link. A whole batch takes less time than any of
-/// the delays above, so the test can separate them.
+/// The transmission time of one byte on a throttled link. A whole batch takes less time than any
+/// delay above, so the test can tell throttling from those delays.
 const BYTE_NS: u64 = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -54,8 +54,8 @@ const KINDS: [Kind; 12] = [
     Kind::Rule,
 ];
 
-/// Pairs of faults whose effects look the same. If one fault drops a message when it runs alone,
-/// the pair drops that message too.
+/// Pairs of faults whose effects look the same. Together, they drop every message that either fault
+/// drops alone.
 const ALIKE: [[Kind; 2]; 2] = [[Kind::Loss, Kind::Bursts], [Kind::Cut, Kind::CutKinds]];
 
 /// The share of messages that each random fault affects.

@@ -30,8 +30,8 @@ fn run_to_crash(world: &mut World, hold: HoldId, until: u64) -> Option<u64> {
     }
 }
 
-/// The handler has six effects, in this order: a message, a write that creates its file (two
-/// operations), the two messages of a broadcast, and a write. It does not sync.
+/// The handler sends a message, creates and writes a file, broadcasts to two peers and writes
+/// again. That makes six effects. It does not sync.
 fn six_effects() -> World {
     World::obeying(3, |ctx, _, _| {
         ctx.send(N2, word(1));

@@ -24,7 +24,7 @@ fn messages_sent_before_a_stop_arrive() {
     }
 }
 
-/// The gated message leaves when the sync completes, just as the host goes down.
+/// The message waits for a sync. It leaves when the sync completes, just as the host goes down.
 #[test]
 fn messages_drained_by_a_stop_arrive() {
     let streams = Transport::Stream(StreamConfig::default());
@@ -55,7 +55,7 @@ fn lost_messages_are_retransmitted_after_a_stop() {
     world.assert_fates();
 }
 
-/// The disconnect follows both the queued messages and those that wait for queue space.
+/// The disconnect arrives after all messages, including those that still wait for queue space.
 #[test]
 fn buffered_messages_are_sent_after_a_stop() {
     let mut world = World::of_streams(2, |config| {
@@ -99,8 +99,8 @@ fn messages_after_a_restart_arrive_after_those_of_the_old_stream() {
     world.assert_fates();
 }
 
-/// The stream of a stopped host loses its pending messages if a cut lasts for `dead_link`, or if
-/// the host restarts and crashes.
+/// A stopped host's stream loses its pending messages if a cut reaches the `dead_link` timeout. It
+/// also loses them if the host restarts and then crashes.
 #[test]
 fn a_long_cut_or_a_crash_ends_a_lingering_stream() {
     let cut = || Fault::Cut(vec![(N1, N2)].into());

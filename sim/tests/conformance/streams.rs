@@ -180,8 +180,8 @@ fn reached(world: &World) -> Option<u64> {
     broken.unwrap().1.map(|time| time.nanos() / MILLISECOND)
 }
 
-/// A cut that lasts for `dead_link` breaks the stream. Pending messages are lost, each end receives
-/// one disconnect, and the next message opens a new stream.
+/// A cut breaks the stream after the `dead_link` timeout. Pending messages are lost, each end
+/// receives one disconnect, and the next message opens a new stream.
 #[test]
 fn a_long_cut_breaks_the_stream() {
     let mut world = World::of_streams(3, |_| {});
@@ -233,7 +233,7 @@ fn a_stream_opened_during_a_cut_gets_the_full_timeout() {
     assert_eq!(world.log_lines(5_000), ["1001ms n2 has 2"]);
 }
 
-/// The stream breaks when retransmissions have failed for `dead_link`.
+/// The stream breaks when retransmissions keep failing until the `dead_link` timeout.
 #[test]
 fn a_link_that_loses_everything_breaks_the_stream() {
     let mut world = World::of_streams(2, |_| {});

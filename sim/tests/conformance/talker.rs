@@ -78,8 +78,7 @@ pub enum Heard {
 /// Entries of (time in nanoseconds, receiver, event).
 pub type Log = Rc<RefCell<Vec<(u64, NodeId, Heard)>>>;
 
-/// The params of a [`Talker`]: its log, whether it echoes messages, and the value that it sends
-/// after a disconnect, if any.
+/// The params of a [`Talker`]. They can make it echo messages, or send a value after a disconnect.
 #[derive(Default)]
 pub struct TalkerParams {
     pub log: Log,

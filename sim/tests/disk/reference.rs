@@ -11,7 +11,7 @@ use seedbed_sim::disk::{
 /// File contents by path.
 type Files = BTreeMap<String, Vec<u8>>;
 
-/// The largest number of pending operations for which the model enumerates all subsets.
+/// The model enumerates all subsets of the pending operations only up to this many operations.
 const SUBSETS_OF_MAX: usize = 9;
 
 const PATHS: [&str; 5] = ["a", "b", "d/a", "d/b", "e/a"];
@@ -161,8 +161,8 @@ impl Reference {
                 let mut covered: BTreeSet<usize> = all()
                     .filter(|slot| self.entries[*slot].op.names().iter().any(inside))
                     .collect();
-                // If the sync covers a name change, it also covers earlier name changes with the
-                // same file or a common name. Repeat until the set stops growing.
+                // A covered name change pulls in earlier name changes that share its file or one of
+                // its names. Repeat until the set stops growing.
                 loop {
                     let rests_on = |early: &usize, late: &usize| {
                         let (early_op, late_op) =

@@ -213,7 +213,8 @@ fn open_loop_arrival_does_not_interrupt_a_wait() {
     assert_eq!(*times.borrow(), 10);
 }
 
-/// After a timeout, the client continues as a new generation. It counts and ignores a late reply.
+/// After a timeout, the client starts a new session. It counts a late reply but otherwise ignores
+/// it.
 #[test]
 fn timed_out_operation_ends_info() {
     let mut generations = Vec::new();
@@ -427,8 +428,8 @@ fn operations_condition_fires_after_enough_ok_operations() {
     assert_eq!(world.sim.run(at(90)), Stop::Condition(two));
 }
 
-/// The host receives the operation immediately. The kernel records its answer and the position at
-/// which the host accepted it.
+/// The host receives the operation immediately. The kernel records the host's answer and the
+/// accepted position.
 #[test]
 fn submitted_operation_bypasses_the_network() {
     let mut world = World::new(2, |_, ctx, event| {
@@ -469,8 +470,8 @@ fn reply_without_a_request_is_a_violation() {
     }
 }
 
-/// The timeout of a final operation grows until a slow reply arrives in time: four attempts wait 50
-/// ms, the next four 100 ms, and so on.
+/// The timeout of a final operation grows until a slow reply arrives in time. The first four
+/// attempts wait 50 ms, the next four wait 100 ms, and so on.
 #[test]
 fn final_operation_timeout_backs_off() {
     let config =

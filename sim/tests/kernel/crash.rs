@@ -110,7 +110,7 @@ fn crash_discards_timers_syncs_and_busy_time() {
             ctx.send(N2, word(2));
             ctx.busy(ms(1000));
         }
-        // This timer expires after the previous incarnation's timer with the same tag.
+        // The previous incarnation set a timer with the same tag. This timer expires later.
         _ => {
             ctx.send(N2, word(3));
             ctx.set_timer(1, ms(50));

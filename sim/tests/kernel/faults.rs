@@ -7,7 +7,8 @@ use seedbed_sim::{
 
 use crate::puppet::{N1, N2, N3, Word, World, obey, word};
 
-/// Three hosts that send each order as a message: n1 to n2, and the others to n1.
+/// Creates three hosts that forward each submitted number. n1 sends to n2, and the others send to
+/// n1.
 fn senders() -> World {
     World::obeying(3, |ctx, me, order| ctx.send(if me == N1 { N2 } else { N1 }, word(order)))
 }

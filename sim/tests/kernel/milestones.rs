@@ -4,7 +4,7 @@ use seedbed_sim::{Fault, HostValue, Milestone, SimTime, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, Puppet, World, at, ms};
 
-/// Creates hosts that store each order as their state, and milestones on that state.
+/// Creates hosts that store each submitted number as their state. The milestones test that state.
 fn states(count: u32) -> World {
     let mut world = World::new(count, |state, ctx, event| {
         if let Event::Asked { op, .. } = event {
@@ -67,8 +67,8 @@ fn everywhere_waits_until_all_hosts_have_booted() {
     assert_eq!(times(&world, "up").0, Some(SimTime::ZERO + last));
 }
 
-/// If a milestone holds at the heal, the run reaches it again immediately. Any other milestone gets
-/// its time after the heal only when it next holds.
+/// If a milestone holds at the heal, the run reaches it again immediately. Otherwise the run
+/// reaches it the next time it holds.
 #[test]
 fn milestones_are_evaluated_again_after_the_heal() {
     let mut world = states(3);
@@ -136,7 +136,8 @@ fn host_times_are_recorded_on_request() {
     assert_eq!(world.sim.digest(), plain.sim.digest());
 }
 
-/// A host that was down when the run reached the milestone still gets its own time later.
+/// A host may be down when the run reaches the milestone. The kernel records that host's time
+/// later.
 #[test]
 fn host_times_are_kept_across_the_heal() {
     let mut world = states(3);

@@ -439,8 +439,8 @@ fn lifted_violations_are_reported_in_declaration_order() {
     assert_eq!(broken, ["no-eight", "no-seven"]);
 }
 
-/// The effects of the outer and the hosted protocol form one sequence, and the crash can interrupt
-/// it in either part.
+/// The effects of the outer and the hosted protocol form one sequence. The crash can happen
+/// anywhere in that sequence.
 #[test]
 fn mid_step_crash_can_interrupt_a_hosted_protocol() {
     use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault};

@@ -76,8 +76,8 @@ pub struct PuppetParams<S: Numbers> {
     log: Log,
 }
 
-/// If its state has this bit set, a puppet returns the state from `Node::stamp`. Invariants then
-/// skip steps that leave the state unchanged.
+/// If this bit is set in a puppet's state, `Node::stamp` returns that state. Invariants then skip
+/// steps that leave the state unchanged.
 pub const STAMPED: u64 = 1 << 63;
 
 /// The node. Its state is a number that the closure may change.

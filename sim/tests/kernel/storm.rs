@@ -24,7 +24,8 @@ impl Workload<Again> for CountingWorkload {
     }
 }
 
-/// Randomly sends, writes, syncs, spends time or crashes. Then answers or ignores `asked`.
+/// Randomly sends, writes, syncs, spends time or crashes. Then answers or ignores the request, if
+/// any.
 fn act_randomly(ctx: &mut seedbed_sim::Context<'_, Puppet<Again>>, asked: Option<OpId>) {
     for _ in 0..ctx.rng().below(3) {
         match ctx.rng().below(12) {

@@ -59,8 +59,8 @@ fn on_timer(timer: u8) -> Option<Order> {
 
 const TAGS: u8 = 6;
 
-/// Modulo `UNIT`, orders arrive at 1, pauses start at 3 and pauses end at 7. Each busy step adds 8.
-/// These kinds of events therefore never coincide, but timers can coincide with other events.
+/// Keeps the test's inputs from coinciding. Modulo `UNIT`, orders arrive at time 1, pauses start at
+/// 3 and pauses end at 7. Each busy step adds 8. Only timers can coincide with other events.
 const UNIT: u64 = 1024;
 
 fn encode(order: Order) -> u64 {

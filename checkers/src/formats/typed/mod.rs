@@ -5,9 +5,10 @@
 //! each model accepts. All models treat completions alike:
 //!
 //! - `ok` carries a result. The arguments always come from the invocation.
-//! - `fail` means that the operation had no effect. Three failures count as results instead: a
-//!   compare-and-set with a comparison error or no error, a read with `:not-found`, and a dequeue
-//!   or pop with `:empty`.
+//! - `fail` means that the operation had no effect. Three failures count as results instead:
+//!   - a compare-and-set that fails with a comparison error or without an error;
+//!   - a read that fails with `:not-found`;
+//!   - a dequeue or pop that fails with `:empty`.
 //! - `info` or a missing completion means that the outcome is unknown.
 //!
 //! In a history of several objects, each operation names its object. It uses either `[key value]`,
@@ -104,10 +105,12 @@ where
 
 /// Whether the history covers several objects, identified by keys.
 ///
-/// For `json-lines`, the first record decides. In other formats, either all calls have a separate
-/// key, or all have the form `[key value]`. A pair could also be a plain value, so at least one
-/// call must be unambiguous: a read, `[key nil]`, or a compare-and-set with `[key [old new]]` or
-/// `[key old new]`.
+/// For `json-lines`, the first record decides. In other formats, all calls must have a separate
+/// key, or all must have the form `[key value]`. A pair could also be a plain value, so at least
+/// one call must be unambiguous. These calls are:
+/// - a read;
+/// - a call with `[key nil]`;
+/// - a compare-and-set with `[key [old new]]` or `[key old new]`.
 pub fn is_keyed(source: &Source) -> bool {
     match &source.content {
         Content::JsonLines(text) => {
@@ -198,8 +201,8 @@ fn outcome<R>(
     }
 }
 
-/// Like [`outcome`], but a `fail` with one of `errors` becomes the result `negative`. `None` in
-/// `errors` matches a `fail` without an error.
+/// Like [`outcome`], but treats some failures as results. If the error of a `fail` is listed in
+/// `errors`, the call's result is `negative`. List `None` to match a `fail` without an error.
 fn outcome_or<R>(
     call: &UntypedCall,
     errors: &[Option<&str>],

@@ -87,7 +87,7 @@ struct RawKeyedOp<'a> {
 }
 
 impl<'a> Operations<'a> {
-    /// Collects the operations of a source. If `has_keys` is set, each must name its object.
+    /// Collects the operations of a source. If `has_keys` is set, each operation must have a key.
     /// # Errors
     /// If invocations and completions do not match, or a key is missing.
     pub fn of(source: &'a Source, has_keys: bool) -> Result<Operations<'a>, HistoryError> {
@@ -246,8 +246,8 @@ impl Payload<'_> {
         match self {
             Payload::Call(call) => O::translate(call)
                 .or_else(|problem| {
-                    // The stripped "key" may have been part of the result. Retry with the whole
-                    // value.
+                    // The element that was stripped as a key may belong to the result. Retry with
+                    // the original value.
                     let whole = call.end.as_ref().and_then(|end| end.whole_value.clone());
                     let (TranslateError::Completion(_), Some(whole)) = (&problem, whole) else {
                         return Err(problem);

@@ -12,16 +12,16 @@
 //!   forward zone contains a backward zone (Gibbons & Korach 1997, section 4; Golab, Li & Shah
 //!   2011).
 //! - **Sets** ([`growing_set`], [`element_once`]). The reads of a grow-only set are ordered by
-//!   inclusion and form one cluster. So do the calls that see an element that is added and removed
-//!   once.
+//!   inclusion and form one cluster. If an element is added once and removed once, the calls that
+//!   see it also form a cluster.
 //! - **Queues** ([`unique_queue`]): four forbidden patterns (Bouajjani, Emmi, Enea & Hamza, ICALP
 //!   2015), each found by sorting.
 //! - **Locks** ([`owned_lock`]): an owner holds the lock at least from the end of its acquire to
 //!   the invocation of its release; such intervals must not overlap.
 //!
-//! All take O(n log n) time. A pending operation is ignored unless its effect was observed. In that
-//! case it counts, with an unbounded interval. Each function returns `None` if its preconditions do
-//! not hold, and the search then decides.
+//! All take O(n log n) time. A pending operation counts only if its effect was observed, and its
+//! interval then has no end. Each function returns `None` if its preconditions do not hold, and the
+//! search then decides.
 
 use crate::models::Call;
 

@@ -90,7 +90,7 @@ fn out_of_order(stays: &[QueueItem], intervals: &[CallInterval]) -> Option<Decis
     let mut by_begin = stays.to_vec();
     sort_by_words(&mut by_begin, |stay| (intervals[stay.enqueue].invoked_ns, 0));
     let mut ended = by_end.into_iter().peekable();
-    // Among the values enqueued earlier, the last to leave.
+    // Of the values enqueued earlier, this one leaves the queue last.
     let mut longest: Option<QueueItem> = None;
     for stay in by_begin {
         let begin_ns = intervals[stay.enqueue].invoked_ns;
@@ -119,8 +119,8 @@ fn never_empty(
 ) -> Option<Decision> {
     stays.retain(|stay| stay.in_by_ns(intervals) < stay.out_from_ns(intervals));
     sort_by_words(&mut stays, |stay| (stay.in_by_ns(intervals), 0));
-    // Maximal intervals in which the queue is definitely non-empty, each with the range of `stays`
-    // that proves it.
+    // The maximal intervals in which the queue is definitely non-empty. Each has an index range
+    // into `stays`, which gives the values that were in the queue.
     let mut filled: Vec<(u64, u64, std::ops::Range<usize>)> = Vec::new();
     for (index, stay) in stays.iter().enumerate() {
         let (from_ns, to_ns) = (stay.in_by_ns(intervals), stay.out_from_ns(intervals));
@@ -138,7 +138,7 @@ fn never_empty(
         let Some((_, to_ns, proof)) = after.checked_sub(1).map(|before| &filled[before]) else {
             continue;
         };
-        // A value that is never dequeued also covers the instant `u64::MAX`.
+        // A value that is never dequeued is still in the queue at time `u64::MAX`.
         let stays_on = stays[proof.clone()].iter().any(|stay| stay.dequeue.is_none());
         if until_ns < *to_ns || (stays_on && *to_ns == u64::MAX) {
             let within = |stay: &&QueueItem| {

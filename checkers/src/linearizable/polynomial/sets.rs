@@ -9,8 +9,8 @@ use crate::linearizable::table::Interner;
 use crate::models::{Call, SetOp, SetRet};
 use crate::sorting::sort_by_words;
 
-/// Checks a set with only unique adds and full reads. The reads are ordered by inclusion. Each add
-/// lies between the reads that lack its value and the reads that contain it.
+/// Checks a set with only unique adds and full reads. Each read must contain all values of every
+/// smaller read. An add takes effect after the reads that lack its value, and before the others.
 pub fn growing_set<V: Eq + Hash + fmt::Debug>(
     calls: &[Call<'_, SetOp<V>, SetRet<V>>],
 ) -> Option<Decision> {
@@ -34,8 +34,8 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
     }
     sort_by_words(&mut reads, |(_, members)| (members.len() as u64, 0));
     let mut cluster = Cluster::default();
-    // For each value, the stage of its add and the last read that contains the value. The add comes
-    // just before the smallest read that contains the value.
+    // Each value has a pair: the stage (position in the order) of its add, and the last read that
+    // returned it. The add comes just before the smallest read with that value.
     let mut stages = vec![(0_u32, usize::MAX); adds.len()];
     let mut stage = 0;
     let mut before: Option<(usize, &[V])> = None;

@@ -70,7 +70,7 @@ pub(super) struct RegisterMachine<'a> {
     /// For each write of a known key, how many reads return it.
     readers: Vec<u32>,
     known: Vec<Cell>,
-    /// The interned value of each key that is not known; [`NONE`] for the initial value.
+    /// The interned value of each key with `is_known == false`; [`NONE`] for the initial value.
     values: Vec<u32>,
     value_key: u128,
 }
@@ -162,8 +162,8 @@ impl Machine for RegisterMachine<'_> {
         !self.accesses.item(number).is_write
     }
 
-    /// Omits the known keys. Each has at most one written value with remaining readers, so the
-    /// session positions determine its state.
+    /// Omits the known keys, because the session positions already determine their state. Such a
+    /// key has at most one written value with remaining readers.
     fn fingerprint(&self) -> u128 {
         self.value_key
     }

@@ -9,8 +9,7 @@
 //! three stages:
 //!
 //! 1. Check linearizability key by key. It implies sequential consistency.
-//! 2. For registers, derive ordering constraints (`saturation.rs`). If a read returned write `v`,
-//!    other writes before the read precede `v`, and writes after `v` follow the read. Most
+//! 2. For registers, derive ordering constraints from the results of reads (`saturation.rs`). Most
 //!    violations appear as cycles here, in polynomial time.
 //! 3. Search the interleavings of the sessions depth first (`search.rs`). This works for any model.
 //!    For registers, the derived constraints prune most branches, and a write waits for the readers

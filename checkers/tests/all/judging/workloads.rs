@@ -8,8 +8,9 @@ use seedbed_checkers::{Budget, Value, Verdict};
 
 use super::{judged, one_source};
 
-/// Expands sequential operations, `PROCESS F ARGUMENT[ = ANSWER]; ...`, to a `history.txt`.
-/// The answer `?` stands for `info`, and may precede a value. `!` stands for `fail`.
+/// Builds a `history.txt` from sequential operations, written as
+/// `PROCESS F ARGUMENT[ = ANSWER]; ...`. The answer `?` stands for `info`, and may precede a value.
+/// `!` stands for `fail`.
 fn history(operations: &str) -> String {
     let expand = |operation: &str| {
         let (asked, answer) = operation.split_once(" = ").unwrap_or((operation, ""));

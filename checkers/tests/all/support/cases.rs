@@ -6,14 +6,14 @@ fn times() -> u64 {
     times.map_or(1, |times| times.parse().expect("CHECKERS_TIMES is a number"))
 }
 
-/// The number of cases to run: `long` in `.ci/long`, and a twentieth of that by default.
+/// The number of cases to run. `.ci/long` runs the given number, and a default run a twentieth of
+/// it.
 pub fn cases(long: u64) -> u64 {
     (long * times()).div_ceil(20)
 }
 
-/// The minimum count that a test should require of an outcome. `long` is the outcome's count in
-/// `.ci/long`. The minimum is half the count expected in this run, so it can be 0 for rare
-/// outcomes.
+/// How often a test should require an outcome to occur. Pass the outcome's count in `.ci/long`. The
+/// result is half the count expected in this run, so it can be 0 for rare outcomes.
 pub fn at_least(long: u64) -> u64 {
     long * times() / 40
 }

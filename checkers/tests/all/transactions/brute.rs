@@ -1,6 +1,7 @@
 //! Brute-force reference implementations of the isolation levels, independent of the checker.
 //!
-//! Both try every subset of the indeterminate transactions as committed. A level holds if:
+//! There are two definitions. Each tries every choice of which `info` transactions committed. A
+//! level holds if:
 //! - Adya: some version order gives a serialization graph with no forbidden cycle.
 //! - Biswas and Enea: some commit order satisfies the level's axiom.
 
@@ -219,7 +220,7 @@ impl<'t> World<'t> {
         }
     }
 
-    /// Whether a read saw an indeterminate transaction that this world treats as aborted.
+    /// Whether a read observed an `info` transaction that this `World` treats as aborted.
     fn leaves_out_something_seen(&self) -> bool {
         self.reads.iter().any(|read| {
             read.state.iter().any(|value| {

@@ -143,8 +143,8 @@ fn run(
     ops
 }
 
-/// Replaces all read results. Shuffles the values of each key; a list read then returns a prefix of
-/// them, and a register read returns one of them.
+/// Replaces all read results with random ones. Shuffles the values of each key first. A list read
+/// then returns a prefix of the shuffled values, and a register read returns one value.
 fn scramble(rng: &mut Rng, shape: Shape, txns: &mut [Txn]) {
     for key in KEYS.iter().take(shape.keys) {
         let mut order = shuffled_writes(rng, key, txns);

@@ -1,5 +1,5 @@
-//! Tests recorded version orders. A history must pass without a recorded order if and only if it
-//! passes with some recorded order.
+//! Tests recorded version orders. Without a recorded order, the checker searches for one. That
+//! search must succeed if and only if some recorded order would pass.
 
 use std::collections::BTreeMap;
 

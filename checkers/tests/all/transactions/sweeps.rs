@@ -1,4 +1,4 @@
-//! The cross-check over families of histories.
+//! Runs `cross_check` on several families of random histories.
 
 use seedbed_checkers::Verdict;
 use seedbed_checkers::transactions::{IsolationLevel, Options, SearchBudget, check};

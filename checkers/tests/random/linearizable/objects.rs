@@ -1,5 +1,5 @@
-//! Long histories of correct objects pass. With one result changed, they often fail, and the
-//! verdict matches that of the search without pruning.
+//! Long histories of correct objects must pass. The tests then change one result, which often
+//! causes a violation. The search must give the same verdict with and without pruning.
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::models::{

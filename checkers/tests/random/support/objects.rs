@@ -135,7 +135,8 @@ pub fn set_elements(load: Load, values: u64) -> History<SetOp<u64>, SetRet<u64>>
     simulate(&Set::new(), load, op, set_answer)
 }
 
-/// One operation in `reads_one_in` reads the whole set; the others add different values.
+/// An operation reads the whole set with probability `1 / reads_one_in`. Otherwise it adds a unique
+/// value.
 pub fn growing_set(load: Load, reads_one_in: u64) -> History<SetOp<u64>, SetRet<u64>> {
     let op = move |random: &mut Random, client: u32, index: usize| match random.below(reads_one_in)
     {

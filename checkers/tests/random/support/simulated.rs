@@ -20,8 +20,8 @@ pub struct Load {
 
 /// Runs clients against a correct object. If every operation has a key, each key has its own state.
 ///
-/// `op` generates a client's next operation, given the number it has issued. `answer` computes the
-/// result of an operation in a state.
+/// `op` generates a client's next operation from the number of operations that the client has
+/// issued. `answer` computes the result of an operation in a state.
 pub fn simulate<M: Model>(
     model: &M,
     load: Load,

@@ -149,7 +149,7 @@ fn set(accesses: &[Access], is_in: impl Fn(&Access) -> bool) -> u32 {
     places.fold(0, |set, place| set | 1 << place)
 }
 
-/// Requires each pair of accesses that satisfies `is_pair` to keep its order in the list.
+/// Builds ordering constraints. If `is_pair` accepts two accesses, they must stay in list order.
 fn pairs(accesses: &[Access], is_pair: impl Fn(&Access, &Access) -> bool) -> Before {
     let mut before = [0; 16];
     for second in 0..accesses.len() {
@@ -162,8 +162,8 @@ fn pairs(accesses: &[Access], is_pair: impl Fn(&Access, &Access) -> bool) -> Bef
     before
 }
 
-/// Whether `members` has a valid order that respects `before`. In a valid order, every read returns
-/// the latest write to its key, and `fits(read, write)` holds.
+/// Whether the accesses in `members` have a valid order under the constraints in `before`. In a
+/// valid order, every read returns the latest write to its key, and `fits(read, write)` holds.
 fn has_order(
     accesses: &[Access],
     members: u32,
@@ -249,8 +249,8 @@ fn causality(accesses: &[Access], sources: &[Option<usize>]) -> Option<Before> {
     (0..accesses.len()).all(|place| before[place] >> place & 1 == 0).then_some(before)
 }
 
-/// Looks for a total order of the writes that respects causality. Each read must return the last
-/// write to its key among the writes in the read's causal past.
+/// Looks for a total order of the writes that respects causality. Each read sees only its causal
+/// past, and must return the last write to its key there.
 fn converges(accesses: &[Access], sources: &[Option<usize>], before: &Before, writes: u32) -> bool {
     fn arrange(
         order: &mut Vec<usize>,

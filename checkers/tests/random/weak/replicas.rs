@@ -13,7 +13,7 @@ fn judge(level: ConsistencyLevel, history: &Registers) -> Verdict {
     consistent(level, &model, history, Budget::default())
 }
 
-/// The history should pass all levels that `level` implies. Returns those that it does not pass.
+/// Checks every level that `level` implies, and returns the levels that did not pass.
 fn broken(level: ConsistencyLevel, history: &Registers) -> Vec<ConsistencyLevel> {
     let implied = ConsistencyLevel::ALL.into_iter().filter(|&other| level.implies(other));
     implied.filter(|&other| !judge(other, history).is_pass()).collect()

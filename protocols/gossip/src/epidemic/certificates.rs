@@ -39,8 +39,9 @@ impl Certificates {
         self.0.insert(value, Certificate { since: now, is_dormant: false, is_own: true });
     }
 
-    /// Records a peer's certificate, dated `since` on the local clock. Returns true if it is new or
-    /// reactivated. Messages carry the age, because otherwise certificates would never expire.
+    /// Records a peer's certificate, and returns true if the certificate is new or reactivated.
+    /// `since` is the certificate's start time on the local clock. Using the arrival time instead
+    /// would keep certificates from ever expiring.
     pub fn receive(&mut self, value: u64, since: Duration) -> bool {
         match self.0.get_mut(&value) {
             Some(known) if known.is_dormant && since > known.since => {
@@ -117,7 +118,8 @@ impl Certificates {
     }
 }
 
-/// Whether `me` is a keeper for `value`. Rendezvous hashing gives all hosts the same answer.
+/// Whether this host keeps a dormant certificate for the value. All hosts compute the same keepers,
+/// by rendezvous hashing.
 fn is_keeper(value: u64, me: NodeId, members: &[NodeId], keepers: usize) -> bool {
     let rank = |host: NodeId| codec::digest_of(&(value, host));
     members.iter().filter(|other| rank(**other) < rank(me)).take(keepers).count() < keepers

@@ -133,7 +133,7 @@ impl Protocol for Epidemic {
         compare.every.duration() * (4 + 3 * logarithm::rounds(hosts) as u32 + steps)
     }
 
-    /// Hosts reply immediately, but a client queries all of them in sequence.
+    /// Hosts reply immediately, but a client needs time to query one host after another.
     fn liveness_bound(params: &Params, hosts: usize) -> Duration {
         params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32
     }

@@ -21,7 +21,7 @@ pub struct Epidemic {
     known: Vec<(u64, u64)>,
     /// The rumors that this host is still spreading.
     hot: Vec<Rumor>,
-    /// The last cycle in which peers contacted this host, and how many contacts it had.
+    /// The last cycle in which peers contacted this host, and the number of contacts in that cycle.
     contacts: (u64, u32),
     /// How many more refused contacts this host may retry in this cycle.
     hunts: u32,
@@ -60,9 +60,10 @@ impl Update {
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Rumor {
     value: u64,
-    /// The number of consecutive contacts that count toward `k`.
+    /// The number of consecutive contacts that count toward the limit `k`, which stops the rumor.
     costly: u32,
-    /// Whether the rumor was sent in this cycle. `needed` is set if it was new to any peer.
+    /// Whether this host sent the rumor in this cycle. The next field records whether the rumor was
+    /// new to any peer.
     told: bool,
     needed: bool,
 }
@@ -86,7 +87,7 @@ pub enum EpidemicMessage {
     Everything(Vec<Update>, bool),
     /// Direct mail: an update that the sender got from a client.
     Mail(Update),
-    /// The sender's recent updates and checksum. The flag requests the same in return.
+    /// The sender's recent updates and checksum. The flag asks the receiver to reply with its own.
     Recent(Vec<Update>, u64, bool),
 }
 
@@ -350,7 +351,7 @@ impl Epidemic {
     fn partner(&self, ctx: &mut Context<'_, Self>) -> Option<NodeId> {
         if let Some(power) = self.params.nearness {
             let hosts = ctx.members().len();
-            // A host that joined later uses the position of the next member.
+            // A host that joined later is not on the ring, so it uses the next member's position.
             let place = ctx.members().binary_search(&ctx.me()).unwrap_or_else(|place| place);
             let step = partners::step(hosts, power, ctx.rng())?;
             return Some(ctx.members()[(place + step) % hosts]);
@@ -388,8 +389,8 @@ impl Epidemic {
         let mut facts = Vec::new();
         for place in 0..self.hot.len() {
             let fact = self.fact(ctx, self.hot[place].value);
-            // A value counts as new again after its death certificate expires, so this check also
-            // skips such rumors.
+            // This check also skips a withdrawn value whose death certificate has expired, because
+            // such a value counts as new again.
             if !self.is_new(ctx, fact) {
                 facts.push(fact);
                 self.hot[place].told |= is_blind;
@@ -476,7 +477,7 @@ impl Epidemic {
         EpidemicMessage::Recent(self.facts(ctx, since), self.digest, wants)
     }
 
-    /// The values learned from cycle `since` on, and all active death certificates.
+    /// Returns all active death certificates, and the values learned in the given cycle or later.
     fn facts(&self, ctx: &Context<'_, Self>, since: u64) -> Vec<Update> {
         let known = self.known.iter().filter(|(_, learned)| *learned >= since);
         let known = known.map(|(value, _)| Update::known(*value));

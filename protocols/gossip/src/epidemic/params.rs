@@ -43,7 +43,8 @@ options! {
         /// How long every host keeps a certificate. Should exceed the time to reach all hosts.
         #[range("0s..1000h", usual = "1s..24h")]
         pub keep_for: Nanos = Nanos::from_secs(30),
-        /// How much longer the keepers retain it. Should exceed the longest outage of a host.
+        /// How much longer a few hosts (the keepers) retain a certificate. Should exceed the
+        /// longest outage of a host.
         #[range("0s..1000h", usual = "0s..720h")]
         pub dormant_for: Nanos = Nanos::from_secs(600),
         /// The number of hosts that keep a dormant certificate.
@@ -62,8 +63,8 @@ options! {
         pub feedback: bool = true,
         /// The rule that decides when a host stops spreading a rumor: `counter` or `coin`.
         pub lost_by: StopRule = StopRule::Counter,
-        /// A host stops after `k` contacts (`counter`), or with probability 1/k after each
-        /// (`coin`).
+        /// With `counter`, a host stops spreading a rumor after `k` contacts. With `coin`, it stops
+        /// with probability 1/k after each contact.
         #[range("1..1000", usual = "1..10")]
         pub k: NonZeroU32 = NonZeroU32::new(2).expect("2 is not 0"),
         /// The maximum number of contacts that a host accepts per cycle. Unlimited by default.

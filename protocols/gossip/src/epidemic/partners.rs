@@ -4,15 +4,15 @@ use std::num::NonZeroU32;
 
 use seedbed_sim::Rng;
 
-/// At this exponent, only adjacent hosts are chosen, so larger ones make no difference.
+/// This exponent already selects only adjacent hosts, so a larger exponent changes nothing.
 const POWER_MAX: u32 = 64;
 /// The weight of distance 1. Small enough that the sum of all buckets fits in a `u64`.
 const NEXT: u64 = 1 << 56;
 
 /// Picks a random offset on a ring of hosts. Distance d has weight `1/d^power` (section 3).
 ///
-/// First picks a bucket between two powers of two, then a uniform distance in that bucket.
-/// Rejection sampling corrects the weights within the bucket.
+/// Distances are grouped into buckets: 1, 2-3, 4-7, and so on. This function picks a bucket, then a
+/// distance in that bucket. Rejection sampling corrects the weights within the bucket.
 pub fn step(hosts: usize, power: NonZeroU32, rng: &mut Rng) -> Option<usize> {
     let farthest = hosts as u64 / 2;
     let parts = farthest.checked_ilog2()? + 1;

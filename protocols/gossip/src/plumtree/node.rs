@@ -19,8 +19,8 @@ pub struct Plumtree {
     #[serde(skip)]
     params: Params,
     known: VecSet<u64>,
-    /// Values learned through repair. When the tree first delivers one of them, the host must not
-    /// prune the link as it would for a duplicate.
+    /// Values that this host learned through repair. The tree may still deliver such a value once.
+    /// That delivery does not count as a duplicate, so it must not prune the link.
     repaired: VecSet<u64>,
     /// An order-independent digest of the known values.
     pub(super) digest: u64,
@@ -49,7 +49,7 @@ pub enum PlumtreeTimer {
     Shuffle,
     /// Send keep-alives to the neighbours.
     KeepAlive,
-    /// Make a random configured host a neighbour.
+    /// Ask a random configured host to become a neighbour.
     Reconnect,
 }
 

@@ -75,8 +75,8 @@ options! {
         /// (ARWL).
         #[range("0..1000", usual = "2..10")]
         pub active_walk: u32 = 6,
-        /// The number of remaining hops at which a host adds the newcomer to its passive view
-        /// (PRWL).
+        /// A host adds a newcomer to its passive view if the join message has this number of hops
+        /// left (PRWL in the paper).
         #[range("0..1000", usual = "1..10")]
         pub passive_walk: u32 = 3,
         /// How often a host exchanges a sample of its views with another host.
@@ -96,8 +96,8 @@ options! {
         /// By default, all join within the first `shuffle` interval.
         #[range("0s..1h", usual = "0s..10s")]
         pub join_every: Option<Nanos> = None,
-        /// How often a host makes a configured host its neighbour, even if it must drop another.
-        /// Without it, the sides of a partition never merge. With it, the tree keeps changing.
+        /// How often a host adds a random host as a neighbour, even if its active view is full.
+        /// This merges the overlay after a partition, but also keeps changing the tree.
         #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(10)),
     }

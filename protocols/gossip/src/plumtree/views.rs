@@ -270,8 +270,8 @@ impl Views {
         }
         let is_urgent = self.active.is_empty();
         let names = self.passive.iter().filter(|name| Some(**name) != but);
-        // An isolated host asks the peer that just dropped it. Otherwise this host would stay cut
-        // off, and so would any host that joins through it.
+        // As a last resort, an isolated host asks the peer that just dropped it. Otherwise the host
+        // would stay isolated, along with any newcomers that join through it.
         if let Some(name) = random(ctx, names).or(but.filter(|_| is_urgent)) {
             self.asked = Some(name);
             send(ctx, name, ViewMessage::Neighbour { is_urgent });

@@ -20,7 +20,7 @@ const DEVIATIONS: [u64; 16] = [
 pub struct ArrivalWindow {
     /// The arrival time of the last heartbeat, on the monotonic clock.
     last: Duration,
-    /// In microseconds.
+    /// The intervals in microseconds.
     gaps: VecDeque<u64>,
     sum: u64,
     sum_of_squares: u128,
@@ -95,7 +95,7 @@ mod tests {
                 unsteady.on_heartbeat(now);
             }
         }
-        // The mean is 1 s, and the deviation counts as a tenth of it: 1 + 0.1 x 5.612.
+        // The mean is 1 s and the minimum deviation is 0.1 s, so the timeout is 1 + 0.1 x 5.612 s.
         assert!(!steady.has_timed_out(now + second * 156 / 100, phi));
         assert!(steady.has_timed_out(now + second * 157 / 100, phi));
         assert!(!unsteady.has_timed_out(now + second, phi));

@@ -20,9 +20,10 @@
 //! - A restarted member starts at 0, learns its previous count from a peer, and continues from it.
 //! - A member periodically contacts a configured host that is not a live member. This is how
 //!   members join and how a group merges after a partition.
-//! - A member that left announces this again to each sender that lists it as alive or dead.
-//! - Instead of phi, the code computes the timeout at which phi reaches the threshold, in whole
-//!   microseconds.
+//! - A member that has left repeats its leave announcement if a peer still lists it as alive or
+//!   dead.
+//! - The code does not compute phi itself. It computes the timeout (in whole microseconds) at which
+//!   phi would reach the threshold.
 
 mod arrivals;
 mod bugs;

@@ -188,11 +188,11 @@ impl Heartbeat {
     }
 
     /// The counters of live members and of members that left recently. Also includes the receiver's
-    /// own counter, in case `to` has restarted and lost it.
+    /// own counter, which the receiver may have lost in a restart.
     fn beats(&self, ctx: &Context<'_, Self>, to: NodeId) -> Vec<Beat> {
         let own = Beat { member: ctx.me(), count: self.count, has_left: self.is_gone };
-        // Stop gossiping a leave well before forgetting it. Otherwise members would keep learning
-        // it again from each other.
+        // Stop gossiping about a member that left long before its tombstone expires. Otherwise
+        // peers would keep restoring each other's expired tombstones.
         let (now, told_for) = (ctx.elapsed(), self.params.forget_after.duration() / 2);
         let is_told = |member: NodeId, other: &Peer| match other.standing {
             _ if member == to => true,

@@ -50,7 +50,8 @@ fn updates<'a>(
 ///
 /// Observes outgoing messages.
 fn own_word() -> Box<dyn Invariant<Swim>> {
-    // For each member: the highest incarnation that it has announced as alive, and as left.
+    // These maps hold the highest incarnation in which each member announced that it is alive or
+    // that it has left.
     let mut alive: HostMap<u32> = HostMap::default();
     let mut left: HostMap<u32> = HostMap::default();
     let about = "only a member itself raises its incarnation or announces its leave";
@@ -97,7 +98,7 @@ fn evidence_kept() -> Box<dyn Invariant<Swim>> {
             Observation::Booted { host, .. } => {
                 evidence.heard.remove(host);
             }
-            // A host that has left remembers nothing when it comes back.
+            // A host that leaves and rejoins starts with empty state.
             Observation::Delivered { host, item }
                 if item.member == host && item.standing == MemberStatus::Left =>
             {
@@ -218,8 +219,8 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
     })
 }
 
-/// Checks that a suspicion of the same incarnation precedes each declared death (section 4.2;
-/// daos-stack/daos#18635). The suspicion must last for `least`, the shortest suspicion timeout.
+/// Checks that a member is suspected before it is declared dead in the same incarnation (section
+/// 4.2; daos-stack/daos#18635). `least` is the minimum duration of the suspicion.
 ///
 /// Observes the membership changes that hosts deliver.
 fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
@@ -262,9 +263,10 @@ fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
 fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     // The target of each host's latest indirect probe.
     let mut asked: VecMap<NodeId, NodeId> = VecMap::new();
-    // Hosts that, at some point in their latest probe, had no peer to ask for help.
+    // Hosts that had no helper available at some point during their latest probe.
     let mut alone: VecSet<NodeId> = VecSet::new();
-    // (accuser, member, incarnation). A restarted host may receive its own earlier suspicion.
+    // The suspicions already checked, as (accuser, member, incarnation). A restarted host may learn
+    // its own earlier suspicion from a peer, which needs no new probe.
     let mut accused: VecSet<(NodeId, NodeId, u64)> = VecSet::new();
     let watches = Watch::DELIVERED.and(Watch::LEFT).and(Watch::HANDLED);
     let about = "a member is suspected only after others have tried to reach it";
@@ -319,7 +321,7 @@ fn suspicion_ends(
             Observation::Booted { host, .. } => {
                 hosts.remove(host);
             }
-            // A host that has left suspects no member when it comes back.
+            // A host that leaves and rejoins starts without suspicions.
             Observation::Delivered { host, item }
                 if item.member == host && item.standing == MemberStatus::Left =>
             {
@@ -362,6 +364,6 @@ struct Deadlines {
     last: Duration,
     /// The host's running time, without pauses.
     awake: Duration,
-    /// The deadline of each suspicion, in running time.
+    /// The deadline of each suspicion, on the same clock as the field `awake`.
     ends: VecSet<(Duration, NodeId)>,
 }

@@ -5,7 +5,8 @@ use seedbed_sim::{NodeId, Observation, VecMap, View, Watch};
 use super::node::Swim;
 use seedbed_services::measure::{Measure, Totals};
 
-/// Counts failed probes of healthy members: the false positives of section 3.1, before refutation.
+/// Counts failed probes of healthy members (the false positives of section 3.1). A probe counts
+/// even if the member later refutes the suspicion.
 #[derive(Debug, Default)]
 pub(super) struct FailedProbes {
     seen: VecMap<NodeId, u64>,

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use seedbed_services::host_map::HostMap;
 use seedbed_services::{MemberStatus, member_digest};
 
-/// A member's reported state. The higher incarnation wins, then the worse state (section 4.2). This
-/// total order makes reordered and duplicated claims harmless.
+/// A member's reported state. Of two claims, the one with the higher incarnation wins. In a tie,
+/// the worse state wins (section 4.2). Reordered and duplicated claims are therefore harmless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Claim {
     /// The member's incarnation. Only the member itself raises it, to refute a claim or to rejoin.
@@ -66,7 +66,7 @@ impl MemberTable {
         self.digest_of_present ^ self.digest_of_left
     }
 
-    /// See [`MemberTable::digest_of`].
+    /// The digest of the live members only. See [`MemberTable::digest_of`].
     pub fn digest_of_present(&self) -> u64 {
         self.digest_of_present
     }
@@ -155,7 +155,7 @@ impl ProbeOrder {
         None
     }
 
-    /// Picks a random live member that is not in `but`.
+    /// Picks a random live member. `but` lists the members to exclude.
     pub fn random(&self, table: &MemberTable, but: &[NodeId], rng: &mut Rng) -> Option<NodeId> {
         let will_do = |member: &NodeId| table.has(*member) && !but.contains(member);
         for _ in 0..DRAWS {
@@ -198,8 +198,8 @@ mod tests {
 
     use super::*;
 
-    /// Section 4.2: `Suspect` overrides `Alive` of the same incarnation, `Alive` only an earlier
-    /// one, and `Confirm` both.
+    /// Section 4.2: within one incarnation, `Confirm` overrides `Suspect`, which overrides `Alive`.
+    /// `Alive` overrides only claims about earlier incarnations.
     #[test]
     fn claims_are_ordered_by_incarnation_then_status() {
         let claim = |standing, incarnation| Claim { incarnation, standing };

@@ -46,7 +46,8 @@ pub enum Body {
         /// Copied from the ping.
         relay: Option<NodeId>,
     },
-    /// Reports that an indirect probe timed out, which shows that the helper is alive (Lifeguard).
+    /// A helper reports that the target did not reply in time. The requester then knows that the
+    /// helper is reachable (Lifeguard).
     Nack {
         /// The probe's sequence number.
         sequence: u32,
@@ -110,7 +111,7 @@ impl fmt::Debug for Body {
 impl fmt::Debug for Update {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is {}", self.member, self.claim)?;
-        // The origin matters only for a suspicion, where it counts as a confirmation.
+        // Print the origin only for a suspicion, because each new accuser confirms the suspicion.
         match self.claim.standing == MemberStatus::Suspect {
             true => write!(f, " by {}", self.by),
             false => Ok(()),

@@ -37,15 +37,16 @@
 //!
 //! # How this differs from the papers
 //!
-//! - A message to a member that is listed as dead says so, which lets that member refute the claim.
-//!   Members also periodically contact a configured host that is not a live member. Together, these
-//!   rules merge a group after a partition.
+//! - If a sender lists the receiver as dead, its message says so, and the receiver can refute the
+//!   claim. Members also periodically contact a configured host that is not a live member.
+//!   Together, these rules merge a group after a partition.
 //! - As in memberlist, pairs of members periodically compare their lists to recover lost updates.
 //!   They send the full lists only if the digests differ. A death in the peer's list only starts a
 //!   suspicion.
-//! - Members that died or left keep a tombstone for a while, so stale updates cannot revive them.
+//! - A member keeps a tombstone for a while after a peer dies or leaves. Stale updates therefore
+//!   cannot revive that peer.
 //! - Each message carries its sender's incarnation.
-//! - A leaving member announces its leave directly, as many times as it would send any update.
+//! - A leaving member notifies peers directly. It sends as many copies as for any other update.
 //!
 //! # Not implemented
 //!
@@ -82,7 +83,7 @@ use seedbed_services::{FINAL_READ_TIME, MemberStatus};
 use seedbed_services::{FaultClass, Tolerance};
 
 impl Swim {
-    /// The latest member known to have suspected `member`.
+    /// The most recent accuser of the given member, as far as this node knows.
     fn witness(&self, member: NodeId) -> Option<NodeId> {
         self.suspicions.witness(member)
     }
@@ -92,7 +93,7 @@ impl Swim {
     }
 }
 
-/// Whether `digest` matches exactly the members that are running and have not left.
+/// Whether this is the digest of exactly those members that are running and have not left.
 fn matches_live_members(world: &View<'_, Swim>, digest: u64) -> bool {
     let present = world.all_nodes().filter(|(_, member)| !member.is_gone);
     digest == MemberTable::digest_of(present.map(|(host, _)| host))

@@ -347,7 +347,7 @@ impl Swim {
             self.health_multiplier = self.health_multiplier.saturating_sub(1);
             return;
         }
-        // A missing nack suggests that the problem is local (Lifeguard, section IV-A).
+        // If a helper is silent too, this member may be at fault (Lifeguard, section IV-A).
         self.degrade_health(1 + u32::from(probe.silent_helpers > 0));
         self.failed = (self.failed.0 + 1, Some(probe.target));
         ctx.note(|| format!("ends its probe of {} without an ack", probe.target));
@@ -535,8 +535,8 @@ impl Swim {
         if self.params.bug == Some(Bug::NoRefutation) {
             return;
         }
-        // This member may have left in the claimed incarnation, and a restart would have erased
-        // that fact. Only the next incarnation is certain to be unused.
+        // Before a restart, this member may have left the group in the claimed incarnation. Only
+        // the next incarnation is certain to be unused.
         let claim = Claim::alive(claim.incarnation.saturating_add(1));
         self.table.set(me, Some(claim));
         self.degrade_health(1);
@@ -607,8 +607,8 @@ impl Swim {
 /// Full state exchange.
 impl Swim {
     fn send_members(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, wants: bool) {
-        // Omit old tombstones. Otherwise members would keep learning them again from each other,
-        // and they would never expire.
+        // Omit old tombstones. Otherwise peers would keep restoring each other's expired
+        // tombstones.
         let then = ctx.elapsed().checked_sub(self.params.forget_after.duration() / 2);
         let me = ctx.me();
         let told = self.table.claims().map(|(member, _)| member);
@@ -617,7 +617,8 @@ impl Swim {
         self.send(ctx, to, Body::Compare { table, wants });
     }
 
-    /// Merges a peer's list. If it marks a live member as dead, that member only becomes a suspect.
+    /// Merges a peer's list. If that list reports a live member as dead, this node only suspects
+    /// the member.
     fn on_compare(
         &mut self,
         ctx: &mut Context<'_, Self>,

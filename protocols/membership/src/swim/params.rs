@@ -33,9 +33,9 @@ options! {
         /// Whether periods start at boot, as the paper's analysis assumes. Otherwise they start at
         /// a random offset.
         pub synchronous: bool = false,
-        /// How long a suspect has to refute the suspicion (section 4.2), in periods: a multiple of
-        /// the logarithm (`ln` or `log10`) of the group size. With `null`, one failed probe
-        /// declares a member dead.
+        /// How many periods a suspect has to refute the suspicion (section 4.2). The value is
+        /// multiplied by the logarithm (`ln` or `log10`) of the group size. With `null`, one failed
+        /// probe declares a member dead.
         #[range("1..100", usual = "1..10", in = "ln")]
         #[range("1..100", usual = "1..10", in = "log10")]
         pub suspicion: Option<SuspicionTimeout> = Some(SuspicionTimeout::Ln(THREE)),
@@ -58,8 +58,8 @@ options! {
         /// merge (uber/ringpop-go#135). The scenario `swim/no-reconnect` shows this.
         #[range("1ns..1000h", usual = "1s..10min")]
         pub reconnect: Option<Nanos> = Some(Nanos::from_secs(5)),
-        /// How long tombstones are kept. Should be much longer than any outage after which a member
-        /// can return with stale state.
+        /// How long a member remembers peers that died or left. Should be much longer than any
+        /// outage, because a peer may return with stale state.
         #[range("1ns..1000h", usual = "5s..24h")]
         pub forget_after: Nanos = Nanos::from_secs(300),
         /// Whether the initial hosts start with the full member list instead of joining. Hosts that
@@ -79,7 +79,7 @@ options! {
 pub enum SuspicionTimeout {
     /// A multiple of ln(n + 1), rounded up: the paper's experiments use 3.
     Ln(NonZeroU32),
-    /// A multiple of the decimal logarithm of n (at least 1): alpha in Lifeguard, which uses 5.
+    /// A multiple of max(1, log10 n). Lifeguard calls the factor alpha and uses 5.
     Log10(NonZeroU32),
 }
 
@@ -105,7 +105,7 @@ options! {
         /// How often a member sends its pending updates.
         #[range("1ns..1000h", usual = "10ms..1min")]
         pub every: Nanos = Nanos::from_millis(200),
-        /// The number of peers that receive them each time.
+        /// The number of peers that receive the updates in each round.
         #[range("1..1000", usual = "1..10")]
         pub fanout: NonZeroU32 = THREE,
     }

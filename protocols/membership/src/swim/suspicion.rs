@@ -56,7 +56,7 @@ impl Suspicions {
         self.of.count()
     }
 
-    /// Records that `witness` suspects `member`. Returns false if this was already known, or if the
+    /// Records an accuser of a member. Returns false if the accuser is already recorded, or if the
     /// suspicion has enough confirmations.
     pub fn confirm(
         &mut self,

@@ -26,12 +26,13 @@ impl Tombstones {
         }
     }
 
-    /// Whether `member` has a tombstone from `then` or earlier.
+    /// Whether the member's tombstone was created at or before the given time.
     pub fn is_older(&self, member: NodeId, then: Option<Duration>) -> bool {
         self.since.get(&member).is_some_and(|since| Some(*since) <= then)
     }
 
-    /// Removes the oldest tombstone if it is from `then` or earlier, and returns its member.
+    /// Removes the oldest tombstone if it was created at or before the given time. Returns the
+    /// tombstone's member.
     pub fn take_older(&mut self, then: Option<Duration>) -> Option<NodeId> {
         let &(_, member) = self.in_order.first().filter(|(since, _)| Some(*since) <= then)?;
         self.remove(member);

@@ -55,7 +55,8 @@ impl UpdateQueue {
         self.queue.is_empty()
     }
 
-    /// Picks up to `most` updates for a message. An update is dropped after `times` transmissions.
+    /// Picks the updates for one message. `most` limits the updates per message, and `times` limits
+    /// the transmissions per update.
     pub fn take(&mut self, most: u32, times: u64) -> Vec<NodeId> {
         if self.queue.is_empty() {
             return Vec::new();

@@ -33,7 +33,7 @@ struct Reference {
     session_timeout_ns: u64,
     /// The digest of the state after each entry, from index 0 on.
     states: Vec<u64>,
-    /// The request of each entry, from index 1 on, to describe a violation.
+    /// The request of each entry, from index 1 on. Used only to describe violations.
     requests: Vec<Option<super::Request>>,
     /// The digest of the answer to each operation.
     answers: BTreeMap<OpId, u64>,
@@ -149,10 +149,10 @@ fn state_from_log(log: SharedReference) -> Box<dyn Invariant<Kv>> {
     })
 }
 
-/// The reply to a write is the result of applying its entry for the first time. Reads need no
-/// entry, so the history checker verifies them.
+/// The reply to a write must equal the result of the write's first execution. The history checker
+/// verifies reads, because they need no log entry.
 ///
-/// Also observes every step, to read each entry before a snapshot replaces it.
+/// The invariant also observes every step, so that it sees each entry before compaction.
 fn answer_truth(log: SharedReference) -> Box<dyn Invariant<Kv>> {
     let about = "a client gets the correct result of a request, and only after it is committed";
     invariant::<Kv>(
@@ -180,7 +180,7 @@ fn answer_truth(log: SharedReference) -> Box<dyn Invariant<Kv>> {
                         .hosts(&[host])
                         .item(id.to_string()),
                 ),
-                // This may be the reply to a read.
+                // A read can also return `NoKey`, and reads need no log entry.
                 None if *answer == KvRet::NoKey => Ok(()),
                 None => broken(
                     Broken::new(format!("{host} replied to {id} before it was committed"))

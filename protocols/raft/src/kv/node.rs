@@ -1,4 +1,4 @@
-//! A server of the store: a Raft node, and the state machine that it feeds.
+//! A server of the store. It applies the committed entries of a Raft node to a state machine.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub struct Kv {
     pub(super) params: Params,
     pub(super) raft: Hosted<Raft>,
     pub(super) machine: Machine,
-    /// Reads that wait for Raft's barrier.
+    /// Reads that wait until Raft confirms that this server is up to date.
     reads: VecMap<OpId, KvOp>,
 }
 
@@ -91,8 +91,8 @@ impl Node for Kv {
         self.run_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Append(command)));
     }
 
-    /// Covers the state that invariants read: Raft's state and the state machine. The state machine
-    /// changes only when the applied index does.
+    /// Hashes the state that invariants read. The applied index stands in for the state machine,
+    /// which changes only when that index changes.
     fn stamp(&self) -> Option<u64> {
         let mut stamp = Digest::from_value(self.raft.stamp()?);
         stamp.fold(self.machine.applied());
@@ -173,7 +173,7 @@ impl Kv {
             (Answer::Done(_) | Answer::Once(_), Some(read)) => {
                 Answer::Done(self.machine.read(&read))
             }
-            // A retried read completed a second barrier. The first one already produced the reply.
+            // The client retried a read, and the server has already answered the first attempt.
             (Answer::Done(LogRet::Done) | Answer::Once(LogRet::Done), None) => return,
             // The entry is applied. Its reply is missing only if the client has since sent a later
             // request.

@@ -34,7 +34,7 @@ pub struct Raft {
     pub(super) term: Term,
     /// The vote cast in this term. Persistent.
     pub(super) voted_for: Option<NodeId>,
-    /// Persistent.
+    /// The log entries. Persistent.
     pub(super) log: Log,
     /// The configurations in the log.
     pub(super) configs: ConfigHistory,
@@ -90,7 +90,7 @@ pub struct Follower {
     pub(super) incoming: Option<IncomingSnapshot>,
     /// Reads that wait for their read index, or for the commit index to reach it.
     pub(super) reads: Vec<FollowerRead>,
-    /// Clients left over from a term as leader. Only a planted bug fills this.
+    /// Clients that were still waiting when this node stepped down. Only a planted bug fills this.
     pub(super) waiting: VecMap<Index, OpId>,
 }
 
@@ -193,7 +193,7 @@ impl Node for Raft {
         }
     }
 
-    /// Covers the state that invariants read. Most heartbeats leave it unchanged.
+    /// Hashes the state that invariants read. Most heartbeats leave the hash unchanged.
     fn stamp(&self) -> Option<u64> {
         let mut stamp = Digest::from_value(self.term);
         stamp.fold2(self.log.version(), self.log.last_index());

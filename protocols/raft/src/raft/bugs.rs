@@ -295,7 +295,7 @@ bugs! {
 
 // Elections.
 
-/// Counts replies instead of voters, so a duplicate is another vote.
+/// Counts replies instead of voters, so a duplicate reply counts as another vote.
 pub(super) fn wins_by_reply_count(node: &Raft) -> bool {
     let Role::Candidate(candidate) = &node.role else { return false };
     candidate.replies > node.members().voters.len() / 2
@@ -313,18 +313,19 @@ pub(super) fn count_stale_vote(
     }
 }
 
-/// Frees the vote as if the term were new.
+/// Clears the vote, so that the node can vote again in the same term.
 pub(super) fn clear_vote(node: &mut Raft, ctx: &mut Ctx<'_>) {
     node.voted_for = None;
     node.save_state(ctx);
 }
 
-/// Ignores the terms of the last entries.
+/// Compares two logs by length only, and ignores the terms of their last entries.
 pub(super) fn compare_lengths(candidate: (Term, Index), own: (Term, Index)) -> bool {
     candidate.1 >= own.1
 }
 
-/// This is only a partial order, so two hosts can reject each other.
+/// Requires both the candidate's last term and its last index to be at least the voter's. Two hosts
+/// can then deny each other their votes.
 pub(super) fn compare_both(candidate: (Term, Index), own: (Term, Index)) -> bool {
     candidate.0 >= own.0 && candidate.1 >= own.1
 }
@@ -333,7 +334,7 @@ pub(super) fn is_append_reply(message: &Message) -> bool {
     matches!(message, Message::AppendReply { .. })
 }
 
-/// Handles a message with a higher term, but does not adopt the term of a pre-vote.
+/// Handles a message with a higher term. Adopts that term unless the message is a pre-vote.
 pub(super) fn hide_term(node: &mut Raft, ctx: &mut Ctx<'_>, from: NodeId, message: Message) {
     if !matches!(message, Message::PreVote { .. }) {
         node.adopt_term(ctx, message.term());
@@ -357,7 +358,8 @@ pub(super) fn next_entry_is_old(node: &Raft) -> bool {
 
 // Replication.
 
-/// Treats only compacted entries as already present, so the follower truncates all later ones.
+/// Counts the received entries that the follower can skip. The bug skips only compacted entries, so
+/// the follower truncates even entries that match.
 pub(super) fn skip(base: Index, prev_index: Index, entries: &[Entry]) -> usize {
     base.saturating_sub(prev_index).min(entries.len() as u64) as usize
 }

@@ -6,8 +6,8 @@
 //! the read arrives or with a *lease*. After a confirmed round, the followers vote for no other
 //! host for some time. That time is the lease.
 //!
-//! A follower requests the leader's commit index (`read-index`), and replies once its own commit
-//! index reaches it.
+//! To serve a read, a follower requests the leader's commit index (`read-index`). The follower
+//! replies once it has committed up to that index.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ pub(super) struct Read {
     reader: Reader,
     /// The commit index when the read arrived.
     commit: Index,
-    /// The first round that can confirm the read.
+    /// The first heartbeat round that can confirm the leadership for this read.
     round: u64,
 }
 
@@ -114,8 +114,8 @@ impl Raft {
         }
     }
 
-    /// A retry of a pending request starts no new round. Rounds trigger retries at all followers,
-    /// so the traffic would otherwise keep growing on a slow network.
+    /// Handles a follower's ReadIndex request, but ignores a retry of a pending one. Otherwise each
+    /// retry would start a heartbeat round, and each round would trigger more retries.
     pub(super) fn on_read_index(&mut self, ctx: &mut Ctx<'_>, from: NodeId, serial: u64) {
         let reader = Reader::Follower(from, serial);
         if self.leader_mut().reads.iter().any(|read| read.reader == reader) {
@@ -147,9 +147,9 @@ impl Raft {
         true
     }
 
-    /// The end of the leader's lease on its monotonic clock, if it has a lease. Sending TimeoutNow
-    /// forfeits the lease for the rest of the term, because the receiver may be elected at any
-    /// later time.
+    /// The end of the lease, if any, on the leader's monotonic clock. After sending TimeoutNow, a
+    /// leader has no lease for the rest of its term, because the receiver may be elected at any
+    /// time.
     pub fn lease_until(&self) -> Option<Duration> {
         let Leader { ref rounds, has_called, .. } = *self.as_leader()?;
         planted!(self, LeaseKeptInHandover => let has_called = false);
@@ -176,7 +176,7 @@ impl Raft {
             return;
         }
         let confirmed = leader.rounds.confirmed();
-        // Later reads wait for later rounds.
+        // The reads are sorted by round.
         let count = leader.reads.iter().take_while(|read| read.round <= confirmed).count();
         for Read { reader, commit, .. } in leader.reads.drain(..count).collect::<Vec<_>>() {
             self.answer_read(ctx, reader, commit);
@@ -296,7 +296,7 @@ impl Raft {
 }
 
 impl Follower {
-    /// Refuses the pending reads after losing the leader.
+    /// Refuses the pending reads when the follower loses its leader.
     pub(super) fn refuse_reads(self, ctx: &mut Ctx<'_>) {
         for read in self.reads {
             ctx.refuse(read.id, None);

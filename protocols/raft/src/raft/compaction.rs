@@ -1,9 +1,9 @@
 //! Log compaction with snapshots (section 7; thesis, chapter 5).
 //!
 //! A read of the `log` service returns all applied entries, so a snapshot must contain them all, as
-//! in course labs. Such a snapshot saves only the per-record overhead. A protocol that embeds Raft
-//! supplies its own state instead, when [`Raft::is_snapshot_due`]. A host discards no entries until
-//! the snapshot is durable.
+//! in course labs. Such a snapshot frees only the space of the record headers. A protocol that
+//! embeds Raft supplies its own state instead, when [`Raft::is_snapshot_due`] returns true. A host
+//! discards no entries until the snapshot is durable.
 //!
 //! If a follower needs compacted entries, the leader sends its snapshot one chunk at a time. The
 //! follower keeps its own log until that snapshot is durable.
@@ -73,11 +73,11 @@ impl Snapshot {
 #[derive(Clone, Debug)]
 pub(super) struct PendingSnapshot {
     snapshot: Snapshot,
-    /// The leader that sent it, if it is not this host's own.
+    /// The leader that sent the snapshot, or `None` if this host took the snapshot.
     from: Option<NodeId>,
 }
 
-/// The prefix of a snapshot that a follower has received.
+/// A snapshot that a follower has partly received.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct IncomingSnapshot {
     last: (Index, Term),
@@ -234,8 +234,8 @@ impl Raft {
         let Some(slot) = self.leader_mut().slot_of(from) else { return };
         let progress = &mut self.leader_mut().progress[slot];
         let Flow::Install(install) = &mut progress.flow else { return };
-        // Ignore late replies and replies for another snapshot. 0 means that the follower must
-        // start over.
+        // Ignore late replies and replies for another snapshot. If the follower reports 0 bytes,
+        // restart the transfer.
         let fits = received <= install.bytes.len() as u64;
         if install.last.0 == index && fits && (received > install.received || received == 0) {
             install.received = received;

@@ -21,7 +21,7 @@ impl Raft {
         }
         let (low, high) = self.params.election_timeout();
         let mut after: Duration = ctx.rng().duration(low, high);
-        // This is a legal timeout. It provokes split votes when several hosts choose it.
+        // The shortest timeout provokes a split vote when several hosts choose it.
         if ctx.buggify("shortest-election-timeout") {
             after = low;
         }
@@ -57,8 +57,8 @@ impl Raft {
 
 /// Campaigning.
 impl Raft {
-    /// Asks the voters whether they would elect this host. The term increases only if a majority
-    /// would, so a host that cannot win does not disrupt the cluster.
+    /// Asks the voters whether they would elect this host. The host increments its term only if a
+    /// majority agrees. A host that cannot win therefore does not disrupt the cluster.
     fn start_pre_vote(&mut self, ctx: &mut Ctx<'_>) {
         let told = match &mut self.role {
             Role::Follower(follower) => std::mem::take(&mut follower.told),

@@ -6,9 +6,10 @@
 //! still trigger an election.
 //!
 //! In a partial network failure, a leader may keep its quorum but lose contact with one voter. That
-//! voter then receives no entries or cannot serve reads. If a follower can reach both, the leader
-//! transfers leadership to that follower. The failures are from Jensen, Howard and Mortier,
-//! "Examining Raft's behaviour during partial network failures", HAOC 2021; the remedy is ours.
+//! voter then receives no entries or cannot serve reads. If another follower can reach both hosts,
+//! the leader transfers leadership to that follower. Jensen, Howard and Mortier describe such
+//! failures in "Examining Raft's behaviour during partial network failures", HAOC 2021. The
+//! transfer is our own addition.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -71,8 +72,9 @@ impl Raft {
         }
     }
 
-    /// Whether the leader's sync has stalled and the responding followers form a majority by
-    /// themselves. Without that majority, an election would also have to wait for the stalled disk.
+    /// Whether the leader should step down because its sync has stalled. The responding followers
+    /// must form a majority by themselves. Otherwise an election would also wait for the stalled
+    /// disk.
     fn needs_replacement(&self) -> bool {
         planted!(self, StalledLeaderStays => return false);
         let Some(leader @ Leader { sync_age: Some(age), .. }) = self.as_leader() else {
@@ -98,8 +100,8 @@ impl Raft {
     }
 }
 
-/// The maximum number of unconfirmed rounds tracked. Dropping the oldest is safe, because
-/// confirmation is cumulative.
+/// The maximum number of unconfirmed rounds that a leader tracks. Dropping the oldest is safe,
+/// because confirming a round also confirms all earlier ones.
 const OPEN_MAX: usize = 64;
 
 /// The heartbeat rounds of one term. Times are on the leader's monotonic clock.
@@ -118,7 +120,8 @@ pub(super) struct Rounds {
 }
 
 impl Rounds {
-    /// The election at `now` counts as contact with a quorum.
+    /// Starts tracking rounds for a leader elected at time `now`. The election itself counts as
+    /// contact with a quorum.
     pub(super) fn new(now: Duration) -> Self {
         Rounds { current: 0, open: VecDeque::new(), confirmed: 0, confirmed_at: now }
     }
@@ -154,7 +157,7 @@ impl Rounds {
         self.confirmed
     }
 
-    /// No newer leader was elected before this time.
+    /// The start time of the latest confirmed round. No newer leader existed at that time.
     pub(super) fn confirmed_at(&self) -> Duration {
         self.confirmed_at
     }
@@ -232,7 +235,7 @@ impl Raft {
         }
     }
 
-    /// Handles a report that `host` can communicate with `from` but not with this leader.
+    /// Handles a follower's report that the voter `host` cannot communicate with this leader.
     pub(super) fn on_unheard(&mut self, ctx: &mut Ctx<'_>, from: NodeId, host: NodeId) {
         let timeout = self.params.election_timeout().1;
         let heartbeat = self.params.heartbeat();
@@ -264,8 +267,8 @@ impl Raft {
         self.abort_handover(ctx, |it| now.saturating_sub(it.since) > timeout);
     }
 
-    /// Aborts the transfer if `is_over`. The outcome is unknown, because TimeoutNow may still
-    /// arrive.
+    /// Aborts the transfer if `is_over` returns true. The operator gets an unknown outcome, because
+    /// TimeoutNow may still reach the target.
     pub(super) fn abort_handover(
         &mut self,
         ctx: &mut Ctx<'_>,

@@ -65,8 +65,8 @@ pub struct Log {
     /// The host's incarnation. A restart invalidates all cursors.
     incarnation: u32,
     version: u64,
-    /// Invariant: versions and indices both increase. A truncation supersedes earlier ones at the
-    /// same or a higher index.
+    /// Past truncations. Invariant: their versions and indices both increase. A new truncation
+    /// replaces all earlier ones at the same or a higher index.
     cuts: Vec<Truncation>,
 }
 
@@ -131,7 +131,7 @@ impl Log {
         self.entries.get(usize::try_from(index.checked_sub(self.base + 1)?).ok()?)
     }
 
-    /// The term at an index, from the base to the last index. Index 0 has term 0.
+    /// The term of the entry at `index`, or `None` outside `base..=last_index`. Index 0 has term 0.
     pub fn term_at(&self, index: Index) -> Option<Term> {
         if index == self.base { Some(self.base_term) } else { self.get(index).map(|it| it.term) }
     }
@@ -156,7 +156,7 @@ impl Log {
         self.base + self.entries.partition_point(|entry| entry.term < term) as u64 + 1
     }
 
-    /// The last index with `term`, if any. The base counts as well.
+    /// The index of the last entry of `term`, if any. The result may be the base index.
     pub fn last_of_term(&self, term: Term) -> Option<Index> {
         let end = self.base + self.entries.partition_point(|entry| entry.term <= term) as u64;
         (self.term_at(end) == Some(term) && end > 0).then_some(end)

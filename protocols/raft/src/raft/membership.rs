@@ -107,7 +107,7 @@ fn is_majority(voters: &[NodeId], has: impl Fn(NodeId) -> bool) -> bool {
     voters.iter().filter(|voter| has(**voter)).count() > voters.len() / 2
 }
 
-/// The largest number of voters whose values are sorted without allocating.
+/// Up to this number of voters, `majority_value` sorts on the stack instead of allocating.
 const STACK_VOTERS_MAX: usize = 9;
 
 /// The highest value that more than half of `voters` have reached; 0 if there are none.
@@ -295,7 +295,7 @@ impl Raft {
         }
     }
 
-    /// Tracks the progress of exactly the current members. New members start at index `next`.
+    /// Drops the progress of removed members, and starts to probe new members at index `next`.
     pub(super) fn track_members(&mut self, ctx: &mut Ctx<'_>, next: Index) {
         let me = ctx.me();
         let hosts = self.configs.latest().hosts();
@@ -411,8 +411,8 @@ mod tests {
         assert_eq!((configs.latest(), configs.latest_index()), (&second, 4));
     }
 
-    /// Thesis, section 4.1: any majority of the old cluster overlaps with any majority of the new
-    /// one if one server is added or removed.
+    /// Thesis, section 4.1: if a change adds or removes a single server, every old majority
+    /// overlaps every new majority.
     #[test]
     fn single_steps_change_one_voter_at_a_time() {
         let members = |numbers: &[u32]| {

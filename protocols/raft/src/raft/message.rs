@@ -89,16 +89,16 @@ pub enum Message {
         /// The leader's term.
         term: Term,
     },
-    /// From a leader to itself: its log is durable up to `index`. The leader writes in parallel
-    /// with its followers (thesis, section 10.2.1), and counts toward the quorum only after this
-    /// message.
+    /// A leader sends this to itself when its log is durable up to `index`. The leader writes in
+    /// parallel with its followers (thesis, section 10.2.1). It counts itself toward the quorum
+    /// only after this message.
     Persisted {
         /// The term in which the entries were written.
         term: Term,
         /// The last entry that is durable.
         index: Index,
     },
-    /// From a host to itself: a snapshot is durable, so the log can be compacted.
+    /// A host sends this to itself when a snapshot is durable. The host can then compact its log.
     SnapshotSaved {
         /// The sender's term when the write started. The handler ignores it.
         term: Term,
@@ -139,7 +139,7 @@ pub struct Append {
     /// The current heartbeat round, which the reply echoes. The leader uses it to confirm its
     /// leadership for reads and leases.
     pub round: u64,
-    /// The new entries, from `prev_index + 1` on. None in a heartbeat.
+    /// The new entries, from `prev_index + 1` on. Empty in a heartbeat.
     pub entries: Vec<Entry>,
 }
 
@@ -170,8 +170,8 @@ pub enum AppendOutcome {
         /// `prev_index` of the request plus the number of its entries.
         index: Index,
     },
-    /// The follower's entry at `prev_index` is missing or has a different term. The hint lets the
-    /// leader skip all entries of that term at once (end of section 5.3).
+    /// The follower's entry at `prev_index` is missing or has a different term. The fields let the
+    /// leader skip all entries of the conflicting term at once (end of section 5.3).
     Conflict {
         /// `prev_index` of the request, so that the leader can detect a late reply.
         rejected: Index,
@@ -206,7 +206,7 @@ impl Message {
 }
 
 impl Message {
-    /// Whether this is a pre-vote or vote request outside a leadership transfer.
+    /// Whether this is a pre-vote or vote request. Requests in a leadership transfer do not count.
     pub fn is_candidacy(&self) -> bool {
         matches!(self, Message::PreVote { .. } | Message::Vote { handover: false, .. })
     }

@@ -85,7 +85,7 @@ fn logs_agree(world: &View<'_, Raft>, _: NodeId, node: &Raft) -> bool {
     last > 0 && node.commit() == last && members.all(|(_, other)| end(other) == end(node))
 }
 
-/// Evaluated only on candidates.
+/// Whether the candidate's election ended in a split vote. False if the node is not a candidate.
 fn is_split(world: &View<'_, Raft>, _: NodeId, candidate: &Raft) -> bool {
     if !matches!(candidate.role(), Role::Candidate(_)) {
         return false;
@@ -135,13 +135,13 @@ pub(super) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
     ]
 }
 
-/// Tracks the current leader and its crash. Partitioned leaders are not counted, because their
-/// outage has no clear start.
+/// Tracks the current leader and records when it crashes. Ignores partitions, because the outage of
+/// a partitioned leader has no clear start.
 #[derive(Clone, Debug, Default)]
 struct Leadership {
     /// The leader with the highest term.
     leader: Option<(Term, NodeId)>,
-    /// The term and crash time of the leader, until the cluster recovers.
+    /// The crashed leader's term and the time of the crash. Cleared when the cluster recovers.
     missed: Option<(Term, SimTime)>,
 }
 
@@ -239,14 +239,14 @@ impl Measure<Raft> for LongestOutage {
         }
     }
 
-    /// An outage that outlasts the run counts up to the end of the run.
+    /// If an outage has not ended, it is measured up to the end of the run.
     fn value(&self, run: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         self.longest(run.end).map(|time| time as f64)
     }
 }
 
-/// Counts the first election after each leader crash, and how many of those ended in a split vote.
-/// Elections still open at the end of the run are ignored.
+/// Measures how often the first election after a leader crash ends in a split vote. Ignores
+/// elections that are still open at the end of the run.
 #[derive(Clone, Debug, Default)]
 struct FirstElections {
     leadership: Leadership,
@@ -322,7 +322,7 @@ impl Measure<Raft> for EntriesCommitted {
     }
 }
 
-/// Includes the messages for elections, heartbeats and reads.
+/// The number of messages per committed entry, including those for elections, heartbeats and reads.
 #[derive(Clone, Copy, Debug)]
 struct MessagesPerEntry(EntriesCommitted);
 

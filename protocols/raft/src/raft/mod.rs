@@ -54,8 +54,8 @@
 //!   9.6).
 //! - Hosts with an active leader ignore candidates, and a leader that loses its quorum steps down
 //!   (`check_quorum`; end of section 6; thesis, section 6.2).
-//! - A leader can transfer leadership to a follower, which the others do not ignore (thesis,
-//!   section 3.10).
+//! - A leader can transfer leadership to a follower. The other hosts do not ignore that candidate
+//!   (thesis, section 3.10).
 //!
 //! # Replication
 //!
@@ -65,8 +65,8 @@
 //! reports where its conflicting term starts, and the leader retries from there. Followers truncate
 //! their logs only on a conflict. (Section 5.3.)
 //!
-//! Once the leader knows where a follower's log matches, it pipelines messages up to a window
-//! (thesis, section 10.2.2). The reply to the next message or heartbeat reveals any loss.
+//! Once the leader knows where a follower's log matches, it sends several messages without waiting
+//! for replies (thesis, section 10.2.2). If one is lost, the follower rejects the next message.
 //!
 //! # Commitment
 //!
@@ -115,7 +115,8 @@
 //! # Clients
 //!
 //! Followers refuse appends and name the leader. The leader answers when the entry is committed. A
-//! leader that is deposed answers *unknown*, never *failed*: its successor may have the entry.
+//! deposed leader answers *unknown* instead of *failed*, because its successor may commit the
+//! entry.
 //!
 //! # How this differs from the paper
 //!
@@ -125,8 +126,8 @@
 //! - Heartbeats carry no entries. Each starts a numbered *round* that the replies echo. Rounds
 //!   confirm the leadership for reads, leases and `check_quorum`.
 //! - Followers also serve reads. A follower requests the leader's commit index (`read-index`) and
-//!   replies once its own commit index reaches it. If it cannot get the index, it refuses the read
-//!   and the client retries.
+//!   replies once it has committed up to that index. If the request fails, the follower refuses the
+//!   read and the client retries.
 //! - Datagrams are sufficient, because lost messages are detected and resent. Ordered streams also
 //!   work. `on_disconnect` is ignored, since heartbeats and elections detect failures.
 //! - The no-op at the start of a term and most extensions from the thesis are optional: see
@@ -236,9 +237,9 @@ impl Protocol for Raft {
         Some(storage::checked_ranges(&world.durable(host)))
     }
 
-    /// A random majority. With `pre_vote` and `check_quorum`, the other hosts cannot block its
-    /// progress. Without them, a host that can send but not receive deposes every leader (scenario
-    /// `raft/faults/deaf-host`).
+    /// Picks a random majority. With `pre_vote` and `check_quorum`, the other hosts cannot block
+    /// this majority. Without these options, a host that can send but not receive deposes every
+    /// leader (scenario `raft/faults/deaf-host`).
     fn core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
         let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
         rng.shuffle(&mut core);
@@ -267,10 +268,10 @@ impl Protocol for Raft {
         left.contains(&property)
     }
 
-    /// Ten times the longest election timeout. An election takes one or two timeouts. Split votes
-    /// and terms raised during a partition take a few more. The rest lets followers catch up, at
-    /// one round trip per `batch_max` entries. A longer backlog needs a longer timeout or larger
-    /// batches.
+    /// Ten times the longest election timeout. An election takes one or two timeouts. It takes a
+    /// few more after a split vote, or if partitioned hosts raised their terms. Followers use the
+    /// remaining time to catch up, at one round trip per `batch_max` entries. A longer backlog
+    /// needs a longer timeout or larger batches.
     fn liveness_bound(params: &Params, _: usize) -> Duration {
         params.election_timeout().1 * ELECTION_TIMEOUTS_UNTIL_LIVE
     }

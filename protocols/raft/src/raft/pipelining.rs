@@ -36,8 +36,8 @@ pub enum Flow {
         /// Whether a probe has been sent since the last reply or heartbeat.
         waits: bool,
     },
-    /// The leader pipelines messages without waiting for replies. The follower reveals a lost
-    /// message by rejecting the next one.
+    /// The leader pipelines messages without waiting for replies. If a message is lost, the
+    /// follower rejects the next one.
     Stream {
         /// The last index of each unacknowledged message.
         in_flight: VecDeque<Index>,
@@ -132,7 +132,7 @@ impl Progress {
         self.silent = self.silent.saturating_add(1);
         match &mut self.flow {
             Flow::Probe { waits } | Flow::Install(Install { waits, .. }) => *waits = false,
-            // The heartbeat itself probes the last index sent.
+            // If entries were lost, the follower rejects the heartbeat.
             Flow::Stream { .. } => {}
         }
     }

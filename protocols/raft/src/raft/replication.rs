@@ -24,7 +24,7 @@ impl Raft {
         }
     }
 
-    /// Sends a follower its missing entries, up to the window.
+    /// Sends a follower its missing entries until the pipelining window is full.
     fn replicate(&mut self, ctx: &mut Ctx<'_>, slot: usize) {
         let (base, window) = (self.log.base(), self.params.window);
         let parallel = self.params.parallel_write;
@@ -54,7 +54,7 @@ impl Raft {
         let (host, prev_index) = (progress.host, progress.next - 1);
         let waits_for_snapshot = matches!(progress.flow, Flow::Install(_));
         let prev_term = self.log.term_at(prev_index).filter(|_| !waits_for_snapshot);
-        // Index 0 matches every log.
+        // Fall back to index 0, at which all logs match.
         let (prev_index, prev_term) = prev_term.map_or((0, 0), |term| (prev_index, term));
         let entries =
             if count == 0 { Vec::new() } else { self.log.from(prev_index + 1, count).to_vec() };
@@ -215,8 +215,9 @@ impl Raft {
         self.leader_mut().progress[slot].record_match(index)
     }
 
-    /// End of section 5.3: resumes after the leader's last entry of the conflicting term. If the
-    /// leader has none, it skips that whole term.
+    /// Lowers the follower's next index after a conflict (end of section 5.3). If the leader has
+    /// entries of the conflicting term, it resumes after the last of them. Otherwise it resumes at
+    /// `index`, which the follower suggested.
     fn back_up(&mut self, slot: usize, rejected: Index, term: Option<Term>, index: Index) {
         let own = term.and_then(|term| self.log.last_of_term(term)).map(|last| last + 1);
         let hint = own.unwrap_or(index);
@@ -224,8 +225,8 @@ impl Raft {
         self.leader_mut().progress[slot].record_conflict(rejected, hint);
     }
 
-    /// Section 5.4.2: an entry of the current term commits, with all earlier entries, when a quorum
-    /// has it. Entries of earlier terms are never committed by counting replicas.
+    /// Commits an entry of the current term once a quorum has it (section 5.4.2). This also commits
+    /// all earlier entries. The leader never commits entries of earlier terms by counting replicas.
     pub(super) fn maybe_commit(&mut self, ctx: &mut Ctx<'_>) {
         let index = self.quorum_index(ctx.me());
         if index <= self.commit {

@@ -55,7 +55,7 @@ fn plan_for(bug: Bug) -> Plan {
             plan.params.batch_max = 1;
         }
         Bug::ProgressSurvivesLeadership => plan = plan.hectic().plain(),
-        // Only a record that crosses sectors can be torn, and only while it is being written.
+        // A crash can tear a record only during the write, and only if the record spans sectors.
         Bug::TornTailNotCut => {
             plan.clients = 6;
             plan.payload = Some(Size(2000));

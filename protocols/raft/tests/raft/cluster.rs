@@ -22,7 +22,7 @@ pub(super) struct Cluster {
     told: Transcript,
     asked: Requests,
     hosts: Vec<NodeId>,
-    /// The holds that `mend` releases.
+    /// The active faults that the command `mend` ends.
     faults: Vec<HoldId>,
 }
 
@@ -44,7 +44,7 @@ fn time(text: &str) -> Duration {
     Duration::from_millis(u64::from(number(millis)))
 }
 
-/// `7`, or `a*900`.
+/// Parses a number such as `7`, or a repeated letter such as `a*900`.
 fn value(text: &str) -> Command {
     match text.split_once('*') {
         Some((letter, times)) => Command::Text(letter.repeat(number(times) as usize).into()),

@@ -11,7 +11,7 @@ pub(super) const OTHERS: [NodeId; 4] =
 
 pub(super) type Effects = Vec<EffectOf<Raft>>;
 
-/// One of five hosts.
+/// Boots one host of a five-host cluster.
 pub(super) fn host(params: Params) -> NodeHarness<Raft> {
     let mut desk = NodeHarness::new(ME, 5, params, 1);
     desk.boot();
@@ -22,7 +22,7 @@ pub(super) fn entry(term: Term, number: u64) -> Entry {
     Entry::command(term, Command::Number(number))
 }
 
-/// Entries with these terms; each entry's number is its index.
+/// Creates entries with the given terms. Each entry's command is its own index.
 pub(super) fn entries(from: Index, terms: &[Term]) -> Vec<Entry> {
     (from..).zip(terms).map(|(index, term)| entry(*term, index)).collect()
 }
@@ -45,7 +45,7 @@ pub(super) fn follower(params: Params, term: Term, terms: &[Term]) -> NodeHarnes
     desk
 }
 
-/// A candidate that has passed any pre-vote and holds only its own vote.
+/// A candidate that holds only its own vote. It has passed the pre-vote, if that is enabled.
 pub(super) fn candidate(params: Params, term_before: Term, terms: &[Term]) -> NodeHarness<Raft> {
     let mut desk = follower(params, term_before, terms);
     desk.timer(Timer::Election);

@@ -22,7 +22,7 @@ pub struct Plan {
     pub reads: Chance,
     /// Whether an operator changes the members and transfers leadership.
     pub operator: bool,
-    /// The size of commands, where it matters.
+    /// The minimum size of a command. With `None`, commands are plain numbers.
     pub payload: Option<Size>,
     /// The duration of the faults and the load.
     pub chaos: Duration,
@@ -68,7 +68,7 @@ impl Plan {
         self
     }
 
-    /// Takes frequent snapshots with small chunks, so that most lagging hosts need one.
+    /// Takes frequent snapshots, so that most lagging hosts need a snapshot. Uses small chunks.
     pub fn compacting(mut self) -> Self {
         self.params.snapshot_entries = NonZeroU32::new(10);
         self.params.snapshot_chunk = Size(200);

@@ -1,4 +1,4 @@
-//! Raft inside another protocol: its invariants, milestones, selectors and bugs work there, too.
+//! Tests that Raft's invariants, milestones, selectors and bugs also work inside another protocol.
 
 use std::time::Duration;
 
@@ -122,7 +122,7 @@ fn a_hosted_raft_elects_commits_and_recovers() {
     assert_eq!(sim.violations(), []);
 }
 
-/// The lifted invariants see the hosted protocol's messages, disk and deliveries.
+/// Inside another protocol, Raft's invariants still see Raft's messages, disk and deliveries.
 #[test]
 fn bugs_of_a_hosted_raft_are_caught() {
     for (bug, property) in

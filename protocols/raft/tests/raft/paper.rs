@@ -16,7 +16,7 @@ const ELECTION: u64 = 150;
 /// The first ReadIndex id of a host's first incarnation.
 const FIRST: u64 = (1 << 32) + 1;
 
-/// Only the paper's rules. Without a no-op, log indices match the test's entries.
+/// Options that enable only the paper's rules. The no-op is off, so that it does not shift indices.
 fn plain() -> Params {
     Params { noop: false, pre_vote: false, check_quorum: false, ..Params::default() }
 }
@@ -135,8 +135,8 @@ fn a_majority_of_voters_elects() {
     assert!(desk.node().is_leader());
 }
 
-/// §5.2: a server votes only for the first candidate in a term, which may ask again. Figure 2: the
-/// vote is persisted before it is sent, so it survives a crash.
+/// §5.2: a server votes only for the first candidate in a term. That candidate may repeat its
+/// request. Figure 2: the server persists the vote before sending it, so the vote survives a crash.
 #[test]
 fn one_vote_a_term_even_across_a_crash() {
     let mut desk = follower(1, &[]);
@@ -200,8 +200,8 @@ fn a_leader_appends_and_replicates() {
     assert_eq!(answers(&effects), []);
 }
 
-/// §5.3: an entry and its predecessors commit once its leader has replicated it to a majority. The
-/// leader then applies it and replies. The leader counts itself only after its own sync.
+/// §5.3: once a majority has a new entry, the leader commits that entry and all earlier ones. The
+/// leader then applies the entry and replies. The leader counts itself only after its own sync.
 #[test]
 fn a_majority_commits_with_all_that_precedes() {
     let mut desk = leader(1, &[1, 1]);
@@ -278,7 +278,7 @@ fn a_leader_mends_every_log_of_figure_7() {
         }
         let same = leader.node().log().entries();
         assert_eq!(other.node().log().entries(), same, "from {log:?}");
-        // With the hint, a round trip for each term that conflicts is enough.
+        // With the conflict hint, the leader needs only one round trip per conflicting term.
         assert!(rounds <= 6, "{log:?} took {rounds} rounds");
     }
 }
@@ -364,7 +364,7 @@ fn a_late_answer_changes_nothing() {
     assert_eq!((progress.next, progress.matched), (4, 3));
 }
 
-/// §8: clients talk to the leader, and a follower names it.
+/// §8: a follower redirects clients to the leader.
 #[test]
 fn a_follower_names_the_leader() {
     let mut desk = follower(2, &[]);

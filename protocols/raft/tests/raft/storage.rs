@@ -31,7 +31,8 @@ impl AllowedStates {
         self.states.push((node.term(), node.voted_for()));
     }
 
-    /// A new term is written before the vote in that term.
+    /// Whether recovery may return this term and vote. A new term may lack its vote, because the
+    /// node writes the term first.
     fn allows(&self, (term, voted_for): (Term, Option<NodeId>)) -> bool {
         let new_term = voted_for.is_none()
             && term > self.states[0].0
@@ -39,7 +40,7 @@ impl AllowedStates {
         new_term || self.states.contains(&(term, voted_for))
     }
 
-    /// The common prefix of all logs, which was synced and never truncated.
+    /// The common prefix of all allowed logs. These entries were synced and never truncated.
     fn kept(&self) -> &[Entry] {
         let mut kept = self.logs[0].as_slice();
         for log in &self.logs[1..] {

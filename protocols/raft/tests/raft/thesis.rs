@@ -17,10 +17,10 @@ use super::desk::{
     grants, leader, matched, matched_in_round, persisted, refusal, sent, submit, terms, vote,
 };
 
-/// The host that [`four`] does not have.
+/// The host that [`four`] removes from the cluster.
 const NEW: NodeId = OTHERS[3];
 
-/// Without a no-op, log indices match the test's entries.
+/// Options without the no-op, which would shift the indices of the test's entries.
 fn params() -> Params {
     Params { noop: false, ..Params::default() }
 }
@@ -58,7 +58,7 @@ fn settled(params: Params) -> NodeHarness<Raft> {
     desk
 }
 
-/// Like [`settled`], after removing the last host.
+/// Like [`settled`], but the leader has removed the last of the five hosts.
 fn four() -> NodeHarness<Raft> {
     let mut desk = settled(Params { membership: Membership::Single, ..params() });
     change(&mut desk, &[0, 1, 2, 3], &[]);
@@ -136,8 +136,8 @@ fn the_latest_configuration_counts_while_it_is_in_the_log() {
     assert_eq!(desk.node().members(), &first);
 }
 
-/// §6: while the cluster is in a joint configuration, agreement takes a majority of the old one and
-/// a majority of the new one.
+/// §6: in a joint configuration, agreement needs a majority of the old voters and a majority of the
+/// new voters.
 #[test]
 fn a_joint_configuration_needs_both_majorities() {
     let mut desk = settled(params());
@@ -296,8 +296,8 @@ fn a_follower_that_lags_far_behind_gets_a_snapshot() {
     assert_eq!((next.prev_index, next.prev_term, next.entries.len()), (8, 2, 1));
 }
 
-/// §7: a follower that gets a snapshot with new information discards its whole log; if the snapshot
-/// is a prefix of its log, it keeps the entries that follow.
+/// §7: if a snapshot covers only a prefix of the follower's log, the follower keeps the later
+/// entries. Otherwise it discards its whole log.
 #[test]
 fn a_received_snapshot_replaces_the_log_but_for_what_follows() {
     let install = |log: &[u64]| {

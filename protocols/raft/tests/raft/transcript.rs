@@ -116,7 +116,7 @@ impl Tracer for EventRecorder {
     fn event_over(&mut self, _: u64, _: u64) {}
 }
 
-/// `7`, `no-op`, or `a*900` for a text of 900 letters.
+/// Formats a command as `7`, `no-op`, or `a*900` for a text of 900 letters.
 fn text_of(command: Option<&Command>) -> String {
     match command {
         None => "no-op".to_owned(),

@@ -38,7 +38,8 @@ struct ValueProgress {
 }
 
 impl ReachMeasure {
-    /// The sorted times from first to last delivery, for the values that reached all hosts.
+    /// For each value that reached all hosts, the time from its first to its last delivery. The
+    /// result is sorted.
     fn times_ns(&self) -> Vec<u64> {
         let whole =
             self.values.values().filter(|value| value.reached.count() >= value.hosts.count());

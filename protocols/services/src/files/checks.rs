@@ -46,7 +46,7 @@ fn final_reads<'h>(
     })
 }
 
-/// Whether operation `id` succeeded before `later` was invoked.
+/// Whether the first operation succeeded before the second one was invoked.
 fn is_before(history: &FileHistory, id: OperationId, later: OperationId) -> bool {
     let (it, later) = (history.operation(id), history.operation(later));
     let is_ok = matches!(it.outcome, Outcome::Ok(_));
@@ -57,7 +57,7 @@ fn nothing_to_judge(check: &str, what: &str) -> Verdict {
     Verdict::unknown(format!("{check}: needs {what} followed by a read"))
 }
 
-/// Every record that was acknowledged is at the offset that was returned.
+/// Checks that each acknowledged record is at the offset that its append returned.
 pub(super) fn appends_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "appends-kept";
     let history = file_history(records);
@@ -157,7 +157,7 @@ pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
             continue;
         }
         let listed: BTreeSet<&str> = files.iter().map(|file| &*file.name).collect();
-        // For each name: whether the file must exist (if known), and the operation responsible.
+        // For each name: whether the file must exist (if known), and which operation decided that.
         let mut names: BTreeMap<&str, (Option<bool>, OperationId)> = BTreeMap::new();
         for (id, it) in history.iter() {
             if matches!(it.outcome, Outcome::Fail | Outcome::Ok(FileRet::NoFile)) {

@@ -45,8 +45,8 @@ pub trait FileSystem: Protocol<Service = Files> {
     /// The protocol name and one-line description of MapReduce on this file system.
     const MAPREDUCE: (&'static str, &'static str);
 
-    /// Adapts the options for use inside another protocol. `first` names a role of that protocol,
-    /// such as the coordinator. Exactly one host has this role.
+    /// Adapts the options for use inside another protocol. `first` names a role that exactly one
+    /// host has in that protocol, such as the coordinator. GFS runs its master on that host.
     fn hosted(params: &Self::Params, first: &'static str) -> Self::Params {
         let _ = first;
         params.clone()
@@ -185,7 +185,7 @@ impl Service for Files {
     const NAME: &'static str = "files";
     type Op = FileOp;
     type Ret = FileRet;
-    /// No deliveries: an enclosing protocol only receives replies.
+    /// The service delivers no items. An enclosing protocol receives only replies.
     type Item = ();
 
     fn describe_op(op: &FileOp) -> String {

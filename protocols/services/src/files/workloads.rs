@@ -166,7 +166,7 @@ fn streams(options: Streams) -> Result<WorkloadPlan<Files>, OptionsError> {
     Ok(WorkloadPlan::new(clients, config, program))
 }
 
-/// A line that only one operation writes: `c3.17;......`. `size` must be at least 24.
+/// Builds a unique line for an operation, such as `c3.17;......`. `size` must be at least 24.
 pub(super) fn line(client: u32, number: u64, size: u64) -> Content {
     let mut line = format!("c{}.{number};", client + 1).into_bytes();
     line.resize(size as usize - 1, b'.');

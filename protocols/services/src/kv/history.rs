@@ -13,8 +13,8 @@ use super::{Kv, KvOp, KvRet, Text};
 use crate::history::{checkable, process_of};
 use crate::service::{CheckKind, HistoryRecord};
 
-/// A `ReadAll` becomes one get per key, each by a synthetic process. These processes are numbered
-/// from this value.
+/// The first number for synthetic processes. The conversion splits a `ReadAll` into one get per
+/// key, and assigns each get to such a process.
 const READERS_FROM: u32 = 1 << 24;
 
 pub(super) fn linearizable() -> CheckKind<Kv> {

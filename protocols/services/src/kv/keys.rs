@@ -15,7 +15,7 @@ pub struct Keys(BTreeMap<Text, VersionedValue>);
 pub struct VersionedValue {
     /// The value.
     pub value: Text,
-    /// The number of writes since the key was last missing.
+    /// The number of writes to the key. Deleting the key resets the count.
     pub version: u64,
 }
 

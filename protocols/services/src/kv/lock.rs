@@ -1,5 +1,4 @@
-//! The workload `lock` and its check: a lock that clients build from compare-and-set, or from
-//! versions.
+//! The workload `lock` and its check. Clients build a lock from compare-and-set or versioned puts.
 //!
 //! The lock is a key. A client acquires it by replacing the empty string with a token, and releases
 //! it by clearing that token. After a timeout or a rejection, the client reads the key to learn
@@ -118,7 +117,7 @@ impl Locker {
         self.ask(op, LockStep::AfterRead)
     }
 
-    /// Records the version read. Returns the holder's token, which is empty if the lock is free.
+    /// Records the lock's version. Returns the holder's token, which is empty if the lock is free.
     fn record_read(&mut self, found: &KvRet) -> Text {
         match found {
             KvRet::Value(holder) => holder.clone(),

@@ -17,8 +17,8 @@ struct Tombstone {
 /// A host marks a dead member alive again only after it sees a newer version from that member, or
 /// after the member reboots (Das et al. 2002, section 4.2; andydunstall/piko#314).
 ///
-/// The invariant holds within the contract, provided that tombstones outlast every outage of a
-/// host. A host that has forgotten a running member may rediscover it.
+/// Within the contract, the invariant holds if hosts remember dead members for longer than any
+/// outage lasts. A host that has forgotten a running member may rediscover that member.
 pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>> {
     // Keyed by observer, then by member.
     let mut tombstones: HostMap<HostMap<Tombstone>> = HostMap::default();

@@ -68,7 +68,7 @@ pub struct MemberList {
 }
 
 impl MemberList {
-    /// Builds the list of host `of` from the status of each member.
+    /// Builds a host's member list from the status of each member. `of` is the list's owner.
     pub fn new(
         of: NodeId,
         members: impl IntoIterator<Item = (NodeId, MemberStatus)>,
@@ -139,7 +139,7 @@ impl MemberStatus {
 }
 
 /// One member's contribution to the digest of a member list. The digest is the XOR of all
-/// contributions. It covers the members that are active or have left.
+/// contributions. Only members that are active or have left contribute.
 pub fn member_digest(member: NodeId, standing: MemberStatus) -> u64 {
     let sort: u8 = match standing {
         MemberStatus::Alive | MemberStatus::Suspect => 1,
@@ -261,8 +261,8 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
             hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
         };
         let missing: Vec<&NodeId> = there.difference(&roll.alive).collect();
-        // A listed host without a final read may have joined during the run. Report it as extra
-        // only if it has left.
+        // Report a listed host as extra only if it has left. Other hosts without a final read may
+        // have joined during the run.
         let extra: Vec<&NodeId> = roll.alive.intersection(&gone).collect();
         let marked_dead: Vec<&NodeId> = roll.dead.intersection(&gone).collect();
         if missing.is_empty() && extra.is_empty() && marked_dead.is_empty() {

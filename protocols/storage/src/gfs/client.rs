@@ -44,8 +44,8 @@ struct Operation {
     op: FileOp,
     /// The current step, for matching replies to requests.
     step: u32,
-    /// The step in which the client first requested the current part of a read. Replies to this
-    /// step and to later ones are valid.
+    /// The step that began the current part of a read. The client accepts replies to this step and
+    /// to its retries.
     part_since: u32,
     /// How many times the operation has started over.
     tries: u32,
@@ -70,15 +70,15 @@ enum OperationStage {
     Asks,
     /// Waiting for a read. `fresh` means that the location did not come from the cache.
     Reads { place: ChunkLocation, fresh: bool, from: NodeId },
-    /// Waiting for the `missing` replicas to acknowledge the pushed data.
+    /// Waiting for the remaining replicas to acknowledge the pushed data.
     Pushes { place: ChunkLocation, missing: VecSet<NodeId> },
     /// Waiting for the primary to apply the mutation.
     Changes { place: ChunkLocation },
 }
 
 impl Client {
-    /// `masters` lists the master, then its shadows. The incarnation keeps operation numbers unique
-    /// across restarts.
+    /// Creates a client. `masters` lists the master, then its shadows. The incarnation keeps
+    /// operation numbers unique across restarts.
     pub(super) fn new(params: &Params, masters: Vec<NodeId>, incarnation: u32) -> Client {
         let made = u64::from(incarnation) << 32;
         let (params, operations, places) = (params.clone(), VecMap::new(), VecMap::new());

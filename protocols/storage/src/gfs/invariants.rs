@@ -28,9 +28,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
     ]
 }
 
-/// Whether a replica durably holds a record, or `None` if there is no replica. Also true if the
-/// disk lost acknowledged writes. A corrupt replica counts as true too, because readers detect the
-/// corruption.
+/// Whether a host's replica durably holds a record, or `None` if the host has no replica. Also
+/// returns true in two cases that are not protocol bugs: the disk lost acknowledged writes, or the
+/// replica is detectably corrupt.
 fn has(
     world: &View<'_, Gfs>,
     host: NodeId,
@@ -49,7 +49,7 @@ fn has(
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AppendCheck {
-    /// Every replica has a record when it is acknowledged (section 3.1, step 7).
+    /// When the primary acknowledges a record, every replica has that record (section 3.1, step 7).
     Everywhere,
     /// Every replica that the master lists has the last acknowledged record (section 4.5).
     Named,

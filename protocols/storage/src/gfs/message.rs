@@ -69,7 +69,7 @@ pub enum GfsMessage {
     Push(CallId, Piece, Vec<NodeId>),
     /// Tells the client that all pushed data has arrived.
     Pushed(CallId),
-    /// Asks the primary to write the pushed data at this offset, or to append it.
+    /// Asks the primary to write the pushed data at the given offset. `None` means append.
     Change(CallId, ChunkId, u64, Option<u64>),
     /// The reply to `Change`.
     Changed(CallId, Outcome),
@@ -77,13 +77,13 @@ pub enum GfsMessage {
     Apply(Box<Mutation>),
     /// The reply to `Apply`: whether it succeeded.
     Applied(CallId, bool),
-    /// From the primary to itself: its local write is durable.
+    /// The primary sends this to itself to learn when its local write is durable.
     Durable(CallId),
-    /// Sets a replica's version. With an origin, creates the replica if it is missing.
+    /// Sets a replica's version. If an `Origin` is given, also creates a missing replica.
     Prepare(ChunkId, u64, Option<Origin>),
     /// The reply to `Prepare`: whether it succeeded, and the chunkserver's clock.
     Prepared(ChunkId, u64, bool, Duration),
-    /// Grants a lease that starts at this time on the receiver's clock, and lists the secondaries.
+    /// Grants a lease. Carries the secondaries, and the lease's start time on the receiver's clock.
     Grant(ChunkId, u64, Duration, Vec<NodeId>),
     /// Accepts a lease.
     Granted(ChunkId, u64),
@@ -93,13 +93,13 @@ pub enum GfsMessage {
     Revoked(ChunkId, u64),
     /// A chunkserver's heartbeat.
     Beat(Box<ServerHeartbeat>),
-    /// Renews these leases from this time on the receiver's clock.
+    /// Renews the listed leases. Carries their new start time on the receiver's clock.
     Extended(Vec<(ChunkId, u64)>, Duration),
     /// Requests a full report of the chunkserver's replicas.
     TellAll,
     /// Deletes these replicas, unless they have a newer version.
     Discard(Vec<(ChunkId, u64)>),
-    /// Tells a chunkserver to clone a chunk from this host.
+    /// Tells a chunkserver to clone a chunk from the given host.
     Clone(ChunkId, u64, NodeId),
     /// Requests the piece at this offset for a clone.
     Copy(ChunkId, u64, u64),
@@ -224,7 +224,7 @@ pub enum Reply {
 pub struct ChunkLocation {
     pub(super) chunk: ChunkId,
     pub(super) version: u64,
-    /// The chunk's index among the file's `count` chunks.
+    /// The chunk's index in the file. The next field is the file's number of chunks.
     pub(super) index: u32,
     pub(super) count: u32,
     /// The chunkservers with a replica. The primary, if any, comes first.
@@ -272,7 +272,7 @@ pub struct ServerHeartbeat {
     pub(super) at: Duration,
     /// Each reported chunk, its version, and whether it may be truncated.
     pub(super) holds: Vec<(ChunkId, u64, bool)>,
-    /// Whether `holds` is a full report.
+    /// Whether this heartbeat lists all of the sender's replicas.
     pub(super) all: bool,
     /// The sender's total number of replicas.
     pub(super) count: u64,

@@ -179,14 +179,15 @@ impl Protocol for Gfs {
         files::outputs(world)
     }
 
-    /// All hosts may crash if their disks survive. Corruption must spare two replicas, because one
-    /// of them may be missing during re-replication.
+    /// All hosts may crash if their disks survive. All but two replicas of a chunk may be corrupt.
+    /// One intact replica is not enough, because a chunk can be a replica short until it is
+    /// re-replicated.
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         let damaged_copies = params.replicas.saturating_sub(2) as usize;
         Tolerance { crashes: hosts, damaged_copies, ..Tolerance::default() }
     }
 
-    /// Only chunks can be repaired from other replicas.
+    /// Allows bit rot only in chunks, because GFS cannot repair other files from replicas.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let disk = world.disk(host);
         let range = |path: &str| Some((path.to_owned(), 0..disk.len(path)?));

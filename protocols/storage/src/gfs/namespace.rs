@@ -36,7 +36,7 @@ pub enum Change {
     Create(String),
     /// Renames a file, replacing any file with the new name.
     Rename(String, String),
-    /// Moves a file to the trash, keyed by the number of this change.
+    /// Moves a file to the trash. The number of this change identifies the trash entry.
     Remove(String),
     /// Permanently deletes this entry from the trash.
     Empty(u64),
@@ -44,7 +44,7 @@ pub enum Change {
     Extend(String, ChunkId),
     /// Sets a chunk's version.
     Version(ChunkId, u64),
-    /// Creates a file that shares the first file's chunks.
+    /// Creates a snapshot: (source file, new file). Both files share the same chunks.
     Snapshot(String, String),
     /// Replaces the shared chunk at this index with a private one (copy on write).
     Part(String, u32, ChunkId),
@@ -137,7 +137,7 @@ impl Namespace {
         }
     }
 
-    /// Drops one reference to a chunk, and removes the chunk if it was the last.
+    /// Drops one reference to a chunk, and removes the chunk if no references remain.
     fn release(&mut self, id: ChunkId) {
         if let Some(chunk) = self.chunks.get_mut(&id) {
             chunk.files -= 1;

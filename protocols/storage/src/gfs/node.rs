@@ -141,7 +141,7 @@ impl Node for Gfs {
 }
 
 impl Gfs {
-    /// Returns `None` on a shadow, because its namespace may be stale.
+    /// The master's state. Returns `None` on a shadow too, whose namespace may be stale.
     pub(super) fn master(&self) -> Option<&Master> {
         match &self.role {
             Role::Master(it) if !it.is_shadow => Some(it),

@@ -22,7 +22,8 @@ impl Split {
         self.start.saturating_sub(1)
     }
 
-    /// Whether `text`, read from [`Split::read_from`], includes the end of the split's last line.
+    /// Whether the text read so far reaches the end of the split's last line. The text must start
+    /// at [`Split::read_from`].
     pub(super) fn is_whole(&self, text: &Content) -> bool {
         let last = self.end.saturating_sub(1).saturating_sub(self.read_from());
         text.bytes().is_none_or(|bytes| {
@@ -177,8 +178,8 @@ pub(super) fn reduce(
     (text.into_bytes().into(), effects)
 }
 
-/// Computes each reduce task's expected output sequentially. Ignores the functions' crashes and
-/// pauses, so bad lines are skipped.
+/// Computes each reduce task's expected output sequentially. Skips lines that crash the map
+/// function, and ignores pauses.
 pub(super) fn sequentially(work: Computation<'_>, inputs: &[(String, Content)]) -> Vec<Content> {
     let mut pairs = Vec::new();
     let mut effects = SideEffects::default();

@@ -124,7 +124,7 @@ fn expected_of<J: JobSet>(spec: &JobSpec, inputs: &[(String, Content)]) -> VecMa
 }
 
 impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
-    /// The jobs that the coordinator knows, while it is up.
+    /// The jobs that the coordinator knows. Empty while the coordinator is down.
     fn known_jobs(world: &View<'_, Self>) -> Vec<(OpId, JobSpec)> {
         let coordinator = world.nodes().find_map(|(_, node)| node.coordinator());
         coordinator.map(|it| it.known_jobs()).unwrap_or_default()

@@ -21,7 +21,7 @@ pub enum JobMessage<M> {
     Beat(Box<WorkerHeartbeat>),
     /// Reports a completed attempt.
     Ended(Box<Ended>),
-    /// The "last gasp" that a worker sends when a task crashes it (section 4.6).
+    /// A worker sends this "last gasp" just before a task crashes the worker (section 4.6).
     Gasp(CrashReport),
     /// Reports that this map task's output cannot be fetched from this worker.
     Lost(Task, NodeId),
@@ -41,7 +41,7 @@ pub enum JobMessage<M> {
     Fetch(Fetch),
     /// The reply to `Fetch`.
     Fetched(Box<Fetched>),
-    /// From a worker to itself: this attempt's output is on disk.
+    /// A worker sends this to itself to learn when the attempt's output is on disk.
     Kept(AttemptId),
 }
 
@@ -105,11 +105,12 @@ pub(super) enum TaskInput {
     Reduce(u32),
 }
 
-/// The locations of map outputs from index `first` on, in order of completion.
+/// A part of the list of map output locations, which is in order of completion. `first` is the
+/// index at which this part starts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OutputLocations {
     pub(super) job: u32,
-    /// The coordinator's incarnation. Indices start over in each one.
+    /// The coordinator's incarnation. A restarted coordinator starts a new list at index 0.
     pub(super) boot: u32,
     pub(super) first: u32,
     pub(super) entries: Vec<(u32, NodeId)>,

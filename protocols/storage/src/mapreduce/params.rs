@@ -34,8 +34,8 @@ options! {
         /// The maximum number of concurrent fetches per reduce task.
         #[range("1..1000000", usual = "1..100")]
         pub fetches: u32 = 5,
-        /// How many new map outputs a worker must have before a reduce task fetches from it.
-        /// Ignored once all map tasks have finished.
+        /// A reduce task waits until a worker has this number of new map outputs, then fetches them
+        /// together. Ignored once all map tasks have finished.
         #[range("1..1000000", usual = "1..1000")]
         pub fetch_batch: u32 = 1,
         /// How long a reduce task waits before it retries a fetch.

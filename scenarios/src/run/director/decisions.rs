@@ -77,7 +77,7 @@ pub(super) fn bodies_of(kind: RandomKind, target: &FaultTarget, members: &[NodeI
                 vec![select(*host)]
             }
             RandomKind::DiskSlow => vec![with(*host, "factor", json!(10))],
-            // The exact error rate is not kept: offer a low and a high one.
+            // The exact error rate is not recorded, so propose a low rate and a high rate.
             _ => ["10%", "50%"].map(|often| with(*host, "chance", json!(often))).to_vec(),
         },
         _ => Vec::new(),
@@ -109,7 +109,8 @@ fn shaped(links: &Links, shaping: &Shaping, members: &[NodeId]) -> Vec<Value> {
         }
         _ => json!({ "chance": format!("{}%", effect_of(shaping).1.percent()) }),
     };
-    // An explicit fault covers only one direction of a host's links, so offer each.
+    // An explicit fault covers only one direction of a host's links. Propose one fault per
+    // direction.
     let Some(host) = host_of(links, members) else { return vec![body] };
     let end = |end: &str| {
         let mut body = body.clone();

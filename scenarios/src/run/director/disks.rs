@@ -29,7 +29,7 @@ enum Damage {
     Corrupted,
 }
 
-/// The members with one kind of damage, and the number that the contract allows.
+/// The members that have one kind of damage, and how many such members the contract allows.
 struct DamageBudget {
     damaged: BTreeSet<NodeId>,
     max: usize,

@@ -42,7 +42,7 @@ impl FaultState {
             return Some("waited for a condition that was never met");
         }
         match self.fault {
-            // Each of its steps is checked separately.
+            // The steps of a sequence are checked separately.
             Fault::Sequence(_) => None,
             Fault::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
             _ if self.reached > 0 && self.took == 0 => Some("never took effect"),

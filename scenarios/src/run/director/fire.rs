@@ -31,7 +31,7 @@ impl Director {
         let (activated, spans) = (self.activated, self.spans.len());
         let fired = self.fire_fault(&mut own, &firing, world);
         self.faults[fault_id].rng = own.rng;
-        // Swarm testing may have disabled the fault that this one repairs.
+        // Make the repair optional, because swarm testing may have disabled the fault to repair.
         if own.fault.repairs() && !self.swarm_off.is_empty() {
             self.faults[fault_id].optional = true;
         }
@@ -111,7 +111,7 @@ impl Director {
             | Fault::Misdirect(_) => resolver.target_shaping(fault)?,
             Fault::Bandwidth(f) => resolver.target_bandwidth(f)?,
             Fault::Message(f) => resolver.target_rule(f)?,
-            // Their parts are fired one by one.
+            // The faults inside these two kinds fire individually.
             Fault::Sequence(_) | Fault::Random(_) => return Some(FireResult::Idle),
         };
         Some(self.take(firing, target, world))

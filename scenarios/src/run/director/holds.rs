@@ -20,7 +20,7 @@ const LISTED_MAX: usize = 32;
 /// A trace examines at most this many links to find the hosts of a fault.
 const EXAMINED_LINKS_MAX: usize = 1 << 18;
 
-/// A heal of this fault kind restarts hosts that are down, even if another kind stopped them.
+/// Healing this fault kind restarts hosts that are down, even if they did not crash.
 const CRASH: &str = "crash";
 
 /// A fault's hold on a host or on a set of links.
@@ -28,8 +28,8 @@ const CRASH: &str = "crash";
 pub(super) struct Hold {
     /// The injected fault. Healed links are removed from it.
     pub(super) fault: Fault,
-    /// Healing this host ends the hold. `None` for a hold on links. A link recovers when either
-    /// endpoint is healed.
+    /// The affected host. Healing it ends the hold. `None` for a hold on links, where healing
+    /// either endpoint restores a link.
     pub(super) host: Option<NodeId>,
     /// The hosts on each side of a partition, if it has sides.
     pub(super) groups: Vec<Vec<NodeId>>,
@@ -52,8 +52,8 @@ impl Hold {
         Hold { fault, host: None, groups: Vec::new() }
     }
 
-    /// The affected hosts, or those outside the largest side of a partition. Empty if the hold
-    /// affects the whole network.
+    /// The affected hosts. For a partition, these are the hosts outside its largest side. Empty if
+    /// the hold affects the whole network.
     fn hosts(&self, members: &[NodeId]) -> Vec<NodeId> {
         if let Some(host) = self.host {
             return vec![host];
@@ -103,7 +103,8 @@ impl Hold {
         for group in &mut self.groups {
             group.retain(|host| !hosts.contains(host));
         }
-        // The network cannot release single links of a shaping fault, so inject the rest again.
+        // The network can only release a shaping fault as a whole. Inject it again for the
+        // remaining links.
         if let Fault::Shape(..) = self.fault {
             world.release(*id);
             match world.inject(self.fault.clone()) {
@@ -147,8 +148,8 @@ pub(super) struct ActiveFault {
     pub(super) since: SimTime,
     /// The index of its entry in [`Director::spans`].
     span: usize,
-    /// Maps the original id of each hold to its current id and the hold. The id changes when the
-    /// hold is injected again.
+    /// Each hold with its current id, keyed by its original id. A hold gets a new id when it is
+    /// injected again.
     pub(super) holds: BTreeMap<HoldId, (HoldId, Box<Hold>)>,
     /// Set if the fault changes while it is active.
     pub(super) phases: Option<Phases>,
@@ -176,7 +177,7 @@ pub(crate) struct Span {
     from: SimTime,
     until: Option<SimTime>,
     kind: &'static str,
-    /// The index of its first line among the `fault` lines of the trace.
+    /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
     source: Option<FaultSource>,
 }
@@ -282,7 +283,7 @@ impl Director {
         self.spans.push(Span::new(kind, Some(world.now()), world));
     }
 
-    /// Records which fault of the scenario started the spans from index `first` on.
+    /// Records the scenario's fault `fault_id` as the source of `spans[first..]`.
     pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
         for span in &mut self.spans[first..] {
             span.source = self.faults[fault_id].entry().map(|entry| FaultSource { entry, draw });
@@ -435,7 +436,8 @@ impl Director {
         any
     }
 
-    /// The hosts that a partition isolates: named by `isolate`, or alone in their group.
+    /// The hosts that a partition isolates. Such a host is named by `isolate` or is alone in its
+    /// group.
     pub(crate) fn isolated(&self) -> NodeSet {
         let mut alone = Vec::new();
         let holding = self.active.values().filter(|active| !active.is_suspended());

@@ -50,7 +50,7 @@ enum FireResult {
     Effective,
     /// It had no effect, like a crash of a host that is already down.
     Idle,
-    /// The kernel reports when it takes effect.
+    /// It takes effect later, and the kernel will report that.
     Pending,
     /// Its effect is only known at the heal or at the end of the run.
     Open,
@@ -128,12 +128,12 @@ pub(crate) struct Director {
     link_priorities: Option<u64>,
     /// The active intervals of all faults, ordered by start.
     pub(crate) spans: Vec<Span>,
-    /// Injected faults whose effect is not counted yet. Disk faults have a host, message faults
-    /// have none.
+    /// Injected faults whose effect is not counted yet. The host is set for disk faults and `None`
+    /// for message faults.
     open: Vec<(HoldId, Option<NodeId>, Firing)>,
     /// Faults that take effect later, by hold.
     waiting: BTreeMap<HoldId, PendingFault>,
-    /// The most recently counted entry of `waiting`, as `(fault id, firing number)`.
+    /// The pending fault that was counted last, as `(fault id, firing number)`.
     counted: Option<(usize, u64)>,
     /// How often each kind took effect.
     pub(crate) effects: VecMap<&'static str, u64>,
@@ -342,7 +342,8 @@ impl Director {
         }
     }
 
-    /// The final heal: releases all holds, or those on the core, and cancels pending triggers.
+    /// Performs the final heal. Releases all holds and cancels pending triggers. If there is a
+    /// core, releases only the core's holds.
     fn heal_everything(&mut self, world: &mut World) {
         self.count_open(world);
         for (watch, _) in std::mem::take(&mut self.watched) {

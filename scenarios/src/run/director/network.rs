@@ -27,7 +27,8 @@ impl Resolver<'_> {
         Some(hosts)
     }
 
-    /// The links from `from` to `to`, with a description. A missing end defaults to `endpoints`.
+    /// Resolves and describes the links between the given senders and receivers. Both default to
+    /// `endpoints`.
     fn links(
         &mut self,
         (from, to): (Option<&Targets>, Option<&Targets>),
@@ -50,7 +51,8 @@ impl Resolver<'_> {
         Some((Links::between(&NodeSet::new(&senders), &NodeSet::new(&receivers)), text))
     }
 
-    /// The links of a clog: all links of `select`, or else those from `from` to `to`.
+    /// Resolves the links of a clog. Uses all links of the hosts in `select` if that is set.
+    /// Otherwise uses `from` and `to`.
     pub(super) fn clogged_links(
         &mut self,
         (select, from, to): (&Option<Targets>, &Option<Targets>, &Option<Targets>),
@@ -164,8 +166,8 @@ pub(super) fn describe_delay(delay: &Distribution) -> String {
     }
 }
 
-/// A random bandwidth from 8 kbit/s to 1 Mbit/s, with a queue of 2 to 32 KiB. For a small, quiet
-/// cluster this ranges from full queues to almost no effect.
+/// A random bandwidth from 8 kbit/s to 1 Mbit/s, with a queue of 2 to 32 KiB. In a small, quiet
+/// cluster the lowest bandwidth fills the queues, and the highest has almost no effect.
 pub(super) fn draw_capacity(rng: &mut Rng) -> Capacity {
     Capacity {
         bandwidth: Some(8_000 << rng.below(8)),

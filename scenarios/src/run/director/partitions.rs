@@ -151,8 +151,8 @@ pub(super) fn target_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rn
 
 /// How many neighbours a host must reach on each side of the ring to form a majority.
 ///
-/// If a window of `2 * reach + 1` hosts is smaller than the ring, each host has a different
-/// majority. With two or three hosts, every window is the whole ring.
+/// Each host reaches a window of `2 * reach + 1` hosts. These majorities all differ, unless the
+/// window covers the whole ring. That happens with two or three hosts.
 fn ring_reach(hosts: usize) -> usize {
     (hosts / 2).div_ceil(2)
 }
@@ -209,7 +209,8 @@ mod tests {
             assert_eq!(views.len(), members.len(), "{count} hosts: no two see the same");
             for view in &views {
                 assert!(view.len() > members.len() / 2, "{count} hosts: {view:?}");
-                // Windows are symmetric, so an even majority needs one more host.
+                // A window always has an odd size, so it may exceed the smallest majority by one
+                // host.
                 assert!(view.len() <= members.len() / 2 + 2, "{count} hosts: {view:?}");
             }
         }

@@ -17,7 +17,8 @@ use crate::run::world::World;
 pub(super) enum Phases {
     /// Switches off and on repeatedly.
     Flap { flap: Flap, rng: Rng, is_on: bool },
-    /// Clogs and unclogs hosts, each with its hold. Invariant: steps that clog come first.
+    /// Clogs and unclogs hosts. Each clogged host has its own hold. Invariant: all clog steps
+    /// precede all unclog steps.
     Swizzle { steps: VecDeque<SwizzleStep>, clogged: BTreeMap<NodeId, HoldId> },
 }
 
@@ -39,7 +40,8 @@ impl Phases {
 
     /// Cancels the remaining steps for healed hosts. Returns whether there were any.
     pub(super) fn spare(&mut self, hosts: &NodeSet) -> bool {
-        // A flapping partition only cuts the links that remain in its holds.
+        // A flapping partition has no steps to cancel. It cuts only the links that remain in its
+        // holds.
         let Phases::Swizzle { steps, .. } = self else { return false };
         let before = steps.len();
         steps.retain(|step| !hosts.contains(&step.host));

@@ -14,8 +14,8 @@ use crate::run::world::World;
 
 /// The fault kind in records and traces.
 const KIND: &str = "priorities";
-/// The number of priorities. The highest adds no delay. After the second highest, each priority
-/// doubles the delay.
+/// The number of priorities. The highest adds no delay. Among the others, each has twice the delay
+/// of the one above it.
 const CLASSES: usize = 8;
 /// The minimum delay of the lowest priority. The maximum is 2^7 times as long, which exceeds the
 /// reply timeouts of all standard protocols.

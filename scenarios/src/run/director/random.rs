@@ -1,5 +1,6 @@
-//! Random faults. Their number, times and durations are chosen at the start of the run. The target
-//! of each is chosen when it fires, among the hosts that it can affect.
+//! Random faults. The director chooses their number, times and durations at the start of the run.
+//! It chooses a fault's target when the fault fires, and considers only hosts that the fault can
+//! affect.
 
 use std::time::Duration;
 
@@ -41,7 +42,8 @@ pub(super) struct Draw {
 }
 
 impl Director {
-    /// Generates the faults of a `random`: at least one, unless the scenario allows none.
+    /// Generates the faults of a `random` entry. There is at least one, unless the scenario permits
+    /// a count of 0.
     pub(super) fn draw_random(
         &mut self,
         fault_id: usize,
@@ -241,8 +243,8 @@ impl Resolver<'_> {
             RandomKind::Slow => {
                 let up: Vec<_> = pool.iter().copied().filter(|host| world.is_up(*host)).collect();
                 let host = *rng.pick(&up)?;
-                // From 1 ms per step, which barely affects a quiet protocol, to 32 ms, which
-                // overloads most protocols.
+                // A step takes 1 to 32 ms. The minimum barely affects a quiet protocol, and the
+                // maximum overloads most protocols.
                 let cpu = Cpu { step: Duration::from_millis(1 << rng.below(6)), ..Cpu::PLAIN };
                 let mut target =
                     FaultTarget::of_hosts("slow", &[host], |host| Fault::Slow(host, cpu));
@@ -364,7 +366,7 @@ pub(super) fn draw_between(rng: &mut Rng, low: Nanos, high: Nanos) -> Nanos {
 fn draw_clock(kind: RandomKind, rng: &mut Rng) -> ClockFault {
     match kind {
         RandomKind::ClockDrift => {
-            // From 100 ppm, which is common, to 40 %, which is far beyond any real clock.
+            // The drift ranges from a realistic 100 ppm to an extreme 40 %.
             let ppb = 100_000_i64 << (2 * rng.below(7));
             ClockFault::Drift(if rng.below(2) == 0 { ppb } else { -ppb })
         }
@@ -386,8 +388,8 @@ pub(super) fn others(members: &[NodeId], group: &[NodeId]) -> Vec<NodeId> {
     members.iter().copied().filter(|host| !group.contains(host)).collect()
 }
 
-/// Chooses a bridge, a ring of majorities or a one-way partition, with equal probability. A bridge
-/// replaces the ring if `pool` or the cluster size does not allow one.
+/// Chooses a bridge, a ring of majorities or a one-way partition, with equal probability. If `pool`
+/// or the cluster size rules out a ring, uses a bridge instead.
 fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<FaultTarget> {
     if (members.len() as u64) < BRIDGE_HOSTS_MIN {
         return None;
@@ -444,7 +446,7 @@ fn draw_shaping(kind: RandomKind, rng: &mut Rng) -> (Shaping, String) {
     (shaping, text)
 }
 
-/// Chooses all links between hosts or the links of one host, with equal probability.
+/// Chooses either the links between all hosts or only one host's links. Both are equally likely.
 fn draw_links(rng: &mut Rng, pool: &[NodeId], members: &NodeSet) -> Option<(Links, String)> {
     let victim = *rng.pick(pool)?;
     let (links, place) = if rng.below(2) == 0 {

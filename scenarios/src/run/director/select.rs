@@ -95,7 +95,8 @@ impl Resolver<'_> {
         if offset == 0 {
             return vec![first];
         }
-        // The offset wraps around. For a non-member, it counts from the first member.
+        // The offset wraps around. If the selected host is not a member, counting starts at the
+        // first member.
         let members: Vec<NodeId> = self.members().collect();
         let position = members.iter().position(|member| *member == first).unwrap_or(0);
         let found = members.get((position + offset as usize) % members.len().max(1));

@@ -14,7 +14,7 @@ use crate::format::{
 use crate::run::build::duration;
 use crate::run::director::list;
 
-/// The selector of the protocol that names leaders.
+/// The name of the protocol's selector for leaders.
 pub(super) const LEADER: &str = "leader";
 /// The polling interval of `expect_leader`. It is random, to avoid lockstep with protocol timers.
 const ROUND: (Duration, Duration) = (Duration::from_millis(450), Duration::from_millis(549));

@@ -34,7 +34,7 @@ impl Program<'_, '_, '_> {
         };
         let operations = after.operations - before.operations;
         let nanos = (after.time - before.time).as_nanos();
-        // The bounds are scaled by a fraction, to stay in integer arithmetic.
+        // Scale the bounds by `many / one`. The fraction avoids floating-point arithmetic.
         let (of, (many, one)) = match step.per {
             None => (String::new(), (1, 1)),
             Some(Per::Operation) => {

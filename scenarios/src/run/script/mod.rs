@@ -41,7 +41,7 @@ pub(super) struct SharedState<'d, 'w> {
     at: String,
     /// The number of steps that all programs have begun.
     steps: u64,
-    /// The time of the latest step, and the number of steps before that time.
+    /// The virtual time of the latest step, and how many steps began at earlier times.
     instant: (SimTime, u64),
     /// The number of running `beside` programs.
     programs: u32,
@@ -59,11 +59,11 @@ struct Spawn {
 /// Hosts, by bound name.
 type Bound = VecMap<String, Vec<NodeId>>;
 
-/// The wake-up condition of a program. Programs resume in the order of this type.
+/// The wake-up condition of a program. Its `Ord` decides which program resumes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum WakeUp {
     Until(SimTime),
-    /// Until every other program has ended.
+    /// Wakes when every other program has ended.
     Alone,
 }
 
@@ -106,7 +106,8 @@ impl<'d, 'w> Script<'d, 'w> {
         let (references, bound) = (References::new(), Bound::new());
         let script = Spawn { steps, path: "script".to_owned(), references, bound };
         let (mut programs, mut turns) = (0, 0);
-        // Sleeping programs, by wake-up condition and turn. The turn breaks ties in FIFO order.
+        // Sleeping programs, keyed by wake-up condition and a sequence number that breaks ties in
+        // FIFO order.
         let mut sleeping = BTreeMap::new();
         let now = || WakeUp::Until(self.shared.borrow().driver.world.now());
         sleeping.insert((now(), turns), self.task(script, programs));
@@ -143,7 +144,7 @@ impl<'d, 'w> Script<'d, 'w> {
         Task { future: Box::pin(program.run(begun.steps, begun.path)), bound: begun.bound }
     }
 
-    /// Polls a program, with its own bindings installed in the director.
+    /// Passes a program's bound names to the director, and polls the program.
     fn poll_task(&self, task: &mut Task<'_>) -> Poll<StepResult> {
         let swap = |bound: &mut Bound| {
             std::mem::swap(bound, &mut self.shared.borrow_mut().driver.director.bound);

@@ -71,7 +71,7 @@ pub(super) struct Program<'s, 'd, 'w> {
     pub(super) cursor: usize,
     /// The submission number and the replying host of the last `ask`.
     pub(super) answered_last: Option<(u64, NodeId)>,
-    /// 0 for the script itself.
+    /// The program's number. The main program has number 0.
     number: u64,
     /// The streams from which `rng` was opened.
     streams: Streams,

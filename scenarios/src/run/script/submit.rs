@@ -11,7 +11,7 @@ use crate::run::build::duration;
 use crate::run::director::POLL;
 use crate::run::world::Reply;
 
-/// The timeout for a host to accept or refuse an operation. Only a busy host needs any time.
+/// The timeout for a host to accept or refuse an operation. An idle host decides immediately.
 const ACCEPT_TIMEOUT: Duration = Duration::from_millis(10);
 /// The timeout for an expected return value.
 const RETURN_MAX: Duration = Duration::from_secs(2);
@@ -33,7 +33,8 @@ impl Program<'_, '_, '_> {
                 if let Some(number) = self.hand_over(*host, &op, path) {
                     submitted.push((time, *host, number, self.canonical(&op, path)));
                 } else {
-                    // The kernel does not count this operation, but generating it took real time.
+                    // Charge the operation to the event limit. Generating it took real time, but
+                    // the kernel does not count it.
                     self.shared().count_steps(1 + op.to_string().len() as u64 / 64)?;
                 }
             }
@@ -60,7 +61,8 @@ impl Program<'_, '_, '_> {
             }
         }
         if let (Some(time), true) = (step.wait, is_taken) {
-            // Wait until any host has applied any entry at the index of the last operation.
+            // Wait until some host has applied the last operation's index, whichever entry is
+            // there.
             let is_applied =
                 |it: &mut Self| it.shared().ledger.borrow().at(it.last_index).next().map(|_| ());
             self.poll(self.now() + duration(time), POLL, is_applied).await;

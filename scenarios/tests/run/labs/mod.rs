@@ -1,4 +1,4 @@
-//! MIT's labs. These tests generate the pages that map each assertion to a check, and prove that
+//! MIT's labs. These tests generate pages that map each assertion to a check. They also prove that
 //! the scenarios can fail.
 
 mod kv;
@@ -107,9 +107,9 @@ fn scenario_of(folder: &str, file: &str) -> PathBuf {
 /// One of MIT's assertions and the step that checks it.
 struct Assertion {
     claim: String,
-    /// `script[2].agree`
+    /// The step's path, such as `script[2].agree`.
     step: String,
-    /// `on 3, within 10s`
+    /// The step's bounds, such as `on 3, within 10s`.
     bounds: String,
 }
 
@@ -123,7 +123,7 @@ fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
         let claim = comment.strip_prefix(ASSERTS);
         let asserts = ASSERTING_STEPS.contains(&verb.as_str())
             || ["expect", "ret", "not_before"].iter().any(|key| options.get(*key).is_some());
-        // A request may be made for its reply or only for its effect.
+        // An `ask` may be there only for its side effect, so its `Asserts:` comment is optional.
         let is_free = verb == "ask" && !asserts;
         assert!(claim.is_some() == asserts || is_free, "{place}: missing or unexpected `Asserts:`");
         if let Some(claim) = claim {
@@ -241,7 +241,7 @@ fn page(lab: &Lab) -> String {
     page
 }
 
-/// The property that the first failing seed violates. Tries 20 seeds.
+/// Tries up to 20 seeds, and returns the violated property of the first failure.
 fn violated(path: &Path, settings: &[String]) -> Option<String> {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
     let loaded = load(path, settings, &registry.catalog()).expect("a valid scenario");

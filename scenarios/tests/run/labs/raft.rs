@@ -129,8 +129,9 @@ const TESTER: &[(&str, &str)] = &[
     ),
 ];
 
-/// Proves that each part can fail. Each case is a scenario, a setting that breaks it, whether
-/// invariants are checked in addition to MIT's assertions, and the violated property.
+/// Proves that each part can fail. Each case is
+/// `(scenario, breaking setting, invariants, violated property)`. If `invariants` is false, only
+/// MIT's assertions are checked.
 const BROKEN: &[(&str, &str, bool, &str)] = &[
     ("initial-election", "params.heartbeat=700ms", true, "expect-one-term"),
     ("re-election", "params.election_timeout=[\"6s\",\"7s\"]", true, "expect-leader"),

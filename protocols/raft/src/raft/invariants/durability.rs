@@ -1,4 +1,4 @@
-//! Invariants of acknowledged state: it is durable and never regresses.
+//! Invariants that check that acknowledged state is durable and never regresses.
 
 use std::mem::replace;
 
@@ -148,7 +148,7 @@ impl AckChecker {
 /// form a quorum.
 pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut copies = DurableCopies::default();
-    // The index of each host's configuration at the end of its last step.
+    // For each host, the log index of its latest configuration after its previous step.
     let mut used: Vec<Index> = Vec::new();
     let watches = Watch::HANDLED.and(Watch::DURABLE).and(Watch::CRASHED);
     let about = "a committed entry is on the disks of a majority";
@@ -180,7 +180,7 @@ pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
 /// Tracks which disks hold all committed entries.
 #[derive(Default)]
 struct DurableCopies {
-    /// By host: whether it had all committed entries at the last count.
+    /// For each host, whether its disk had all committed entries at the last check.
     holders: Vec<bool>,
     counted: Index,
     /// The configuration that defines the quorum.
@@ -212,8 +212,8 @@ impl DurableCopies {
     }
 }
 
-/// Whether the durable log of `host` has every committed entry. A host whose disk lost acknowledged
-/// writes counts as having them.
+/// Whether the durable log of `host` has every committed entry. Always true if the host's disk lost
+/// acknowledged writes.
 fn holds_all(history: &mut History, host: NodeId, world: &View<'_, Raft>) -> bool {
     let index = history.committed();
     let committed = history.ledger(index).map(|committed| committed.entry);
@@ -294,7 +294,8 @@ impl LastSeen {
 /// - `nextIndex` is greater than `matchIndex`;
 /// - the leader's commit index is within its log.
 ///
-/// Checks only the newest leader, because it may overwrite entries that an older leader replicated.
+/// Checks only the newest leader. An older leader's match indices may be out of date, because its
+/// successor can overwrite the followers' entries.
 pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut newest: Term = 0;
     // Each host's last verified match index.

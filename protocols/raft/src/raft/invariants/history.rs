@@ -1,5 +1,5 @@
-//! State that the invariants share: each host's log in memory and on disk, and the ledger of
-//! committed entries.
+//! State that the invariants share. It holds each host's in-memory log and durable log. It also
+//! holds the *ledger*, which lists all entries that any host has committed.
 //!
 //! Logs are stored as chained hashes. Each hash covers an entry and all earlier ones, so comparing
 //! two prefixes takes constant time. An entry is hashed once when it appears in a host's memory,
@@ -18,7 +18,7 @@ use crate::raft::storage::{
     read_snapshot, read_state,
 };
 
-/// An entry, with the hash of the log up to it.
+/// A log entry with a hash that covers this entry and all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct HashedEntry {
     pub(super) term: Term,
@@ -48,7 +48,7 @@ impl HashedLog {
         index == 0 || (self.get(index).is_some() && self.get(index) == other.get(index))
     }
 
-    /// The term and index of the last entry, in the order in which elections compare them.
+    /// The term and index of the last entry. A greater pair means a more up-to-date log.
     pub(super) fn end(&self) -> (Term, Index) {
         (self.entries.last().map_or(0, |last| last.term), self.len())
     }
@@ -58,9 +58,11 @@ impl HashedLog {
         self.entries.truncate(index as usize);
     }
 
-    /// Extends the log up to `index` from a snapshot. A hosted snapshot contains no entries, so the
-    /// ledger supplies them. The hosting protocol checks the content of such a snapshot. If the
-    /// ledger also lacks an entry, the log gets a placeholder that matches no real entry.
+    /// Extends the log up to `index` with the entries of a snapshot.
+    ///
+    /// The snapshot of a hosting protocol has no entries, so they come from the ledger instead.
+    /// That protocol checks its own snapshots. If the ledger also lacks an entry, the log gets a
+    /// placeholder that matches no real entry.
     pub(super) fn fill(&mut self, snapshot: &Snapshot, ledger: &Ledger, index: Index) {
         let is_hosted = matches!(snapshot.content, Content::Hosted(_));
         while self.len() < index {
@@ -167,7 +169,7 @@ impl History {
         &durable.log
     }
 
-    /// The in-memory log of `owner` and the durable log of `disk_of`.
+    /// Returns the in-memory log of the host `owner` and the durable log of the host `disk_of`.
     pub(super) fn both(
         &mut self,
         (owner, node): (NodeId, &Raft),
@@ -233,7 +235,8 @@ struct DurableLog {
     names_version: Option<u64>,
     /// The segments that form the log, in order.
     segments: Vec<SegmentReader>,
-    /// Whether every segment was accepted. A rejected segment may become valid later.
+    /// Whether the last full read accepted every segment. A rejected segment may become valid
+    /// later.
     is_whole: bool,
 }
 

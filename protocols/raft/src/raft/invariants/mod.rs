@@ -1,6 +1,7 @@
 //! Raft's invariants.
 //!
-//! Violations at the same event are reported in the order below: causes come before their effects.
+//! If one event violates several invariants, the report follows the order of this table. The table
+//! lists causes before their effects.
 //!
 //! | name | checks | source |
 //! |---|---|---|
@@ -22,7 +23,7 @@
 //! | `quorum-log` | disks | section 5.4.3: any two majorities overlap |
 //! | `state-machine-safety` | applied entries | figure 3 |
 //!
-//! `progress-truth` and `electable` fail many events before any data is lost. To disable an
+//! `progress-truth` and `electable` detect a bug long before it loses data. To disable an
 //! invariant, add `{"without": ["electable"]}` to the `checks` of a scenario.
 //!
 //! The history checker (`log-consistent`) verifies acknowledged operations. Milestones and

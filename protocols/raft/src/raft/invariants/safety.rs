@@ -56,7 +56,7 @@ pub(super) fn one_vote() -> Box<dyn Invariant<Raft>> {
     })
 }
 
-/// Lease disjoint (thesis, section 6.4.1): while a leader relies on its lease, no other is elected.
+/// Lease disjoint (thesis, section 6.4.1): no other host is elected while a leader holds a lease.
 ///
 /// Checks the leases of all other hosts at the moment a host becomes leader. The invariant holds
 /// while clocks drift by at most `clock_drift_ppm`.
@@ -67,7 +67,7 @@ pub(super) fn lease_disjoint() -> Box<dyn Invariant<Raft>> {
         let leads = node.is_leader().then_some(node.term());
         let before = replace(slot_for(&mut led, host), leads);
         let Some(term) = leads.filter(|_| before != leads) else { return Ok(()) };
-        // A leader of a later term has already replaced this one.
+        // Check only earlier terms. A leader of a later term has already replaced `host`.
         for (other, rival) in world.nodes().filter(|(_, rival)| rival.term() < term) {
             let now = world.elapsed(other);
             if let Some(until) = rival.lease_until().filter(|until| now < *until) {
@@ -272,7 +272,7 @@ pub(super) fn state_machine_safety() -> Box<dyn Invariant<Raft>> {
 /// documentation of `invariants` explains why comparing pairs of logs would be wrong.
 pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut checked: Index = 0;
-    // The index of each host's configuration at the end of its last step.
+    // For each host, the log index of its latest configuration after its previous step.
     let mut used: Vec<Index> = Vec::new();
     let about = "every host that could be elected has every committed entry";
     state_invariant::<Raft>("electable", about, move |host, node, world| {
@@ -348,7 +348,7 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
 /// - the leader has committed an entry of its own term;
 /// - every old quorum overlaps every new quorum.
 pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
-    // For each host: its last observed term as leader, and its configuration index at that time.
+    // For each host, its term as leader and its configuration index, as last observed.
     let mut seen: Vec<(Option<Term>, Index)> = Vec::new();
     let about = "a membership change waits for the previous one and for a commit in the new term";
     state_invariant::<Raft>("members-change-in-order", about, move |host, node, _| {
@@ -396,7 +396,7 @@ fn differ_by_one<T: PartialEq>(old: &[T], new: &[T]) -> bool {
 /// Snapshot truth (section 7): a snapshot covers exactly the committed entries up to its last
 /// index, and stores the configuration at that index.
 ///
-/// Checks each snapshot against the ledger when its host considers it durable.
+/// Checks each snapshot against the ledger as soon as the host considers the snapshot durable.
 pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut seen: Vec<Index> = Vec::new();
     // The configuration that the cluster began with.

@@ -4,10 +4,13 @@
 //! follows ([`seedbed_services::journal`]). Checksums are chained across records and segments, so a
 //! record is valid only after its original predecessors.
 //!
-//! No byte is overwritten. After a truncation, the log continues in a new segment whose seed
-//! identifies the preceding record. If a crash undoes the truncation, the new segment supersedes
-//! the stale entries. Recovery truncates the log at the first invalid record. If another record or
-//! segment uses that record's checksum as its seed, recovery reports corruption instead.
+//! The node never overwrites a byte. After a truncation, the log continues in a new segment. That
+//! segment's seed is the checksum of the last remaining record. If a crash undoes the truncation,
+//! the new segment supersedes the stale entries.
+//!
+//! Recovery truncates the log at the first invalid record. However, later data may use that
+//! record's checksum as its seed. The record was then once complete, so recovery reports
+//! corruption.
 
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, codec};
@@ -25,7 +28,8 @@ pub(in crate::raft) const LOG: &str = "log-";
 /// The size of a segment header: the preceding term, the seed and a checksum. The checksum covers
 /// the term, the seed and the first index.
 const START_BYTES: usize = 24;
-/// Recovery searches entries up to this size for a flipped bit. The search takes quadratic time.
+/// The size of the largest entry in which recovery looks for a flipped bit. The search takes
+/// quadratic time.
 const SEARCHED_BYTES_MAX: usize = 4096;
 /// The initial value of a checksum chain.
 const SEED: u64 = 0x6c6f_6721_6c6f_6721;
@@ -36,12 +40,12 @@ pub(in crate::raft) struct Segment {
     name: String,
     /// The index of its first entry.
     pub(super) first: Index,
-    /// Where the records begin, and the seed of the first one's checksum.
+    /// The offset and checksum seed of the first record.
     start: Record,
     pub(super) records: Vec<Record>,
 }
 
-/// Where a record ends in its file, and its checksum.
+/// The end offset and checksum of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::raft) struct Record {
     pub(in crate::raft) end: u64,
@@ -49,8 +53,8 @@ pub(in crate::raft) struct Record {
 }
 
 impl Segment {
-    /// Starts a segment after the entry `last`, and appends its header to `bytes`. `before` is that
-    /// entry's record, if it still exists.
+    /// Starts a segment and appends its header to `bytes`. `last` is the index and term of the
+    /// preceding entry. `before` is that entry's record, if the record still exists.
     pub(super) fn begin(
         last: (Index, Term),
         before: Option<Record>,
@@ -109,8 +113,8 @@ pub(in crate::raft) struct RecoveredLog {
     pub(super) entries: Vec<Entry>,
 }
 
-/// Reads the log that continues `snapshot` (its last index and term), and truncates it after the
-/// last valid record.
+/// Reads the log that follows a snapshot, and truncates the log after its last valid record.
+/// `snapshot` is the snapshot's last index and term.
 pub(super) fn recover(
     disk: &mut DiskHandle<'_>,
     snapshot: (Index, Term),
@@ -129,8 +133,8 @@ pub(super) fn recover(
     while next < firsts.len() && log.read(disk, firsts[next], firsts.get(next + 1).copied(), bug)? {
         next += 1;
     }
-    // A segment outside the checksum chain is obsolete. Either a crash undid its deletion, or it
-    // follows lost records.
+    // A segment outside the checksum chain is obsolete. Either a crash undid the segment's
+    // deletion, or the records before the segment were lost.
     let kept = |first: &Index| log.segments.iter().any(|segment| segment.first == *first);
     for gone in firsts.iter().filter(|first| !kept(first)) {
         disk.remove(&format!("{LOG}{gone}"))?;
@@ -195,8 +199,8 @@ impl RecoveredLog {
         Ok(true)
     }
 
-    /// Returns whether the segment at `first` chains to the log read so far. Removes any entries
-    /// that the segment supersedes. Such entries exist if a crash undid a truncation.
+    /// Returns whether the segment at index `first` continues the checksum chain. Removes any
+    /// entries that the segment supersedes. Such entries exist if a crash undid a truncation.
     fn cut_before(
         &mut self,
         disk: &mut DiskHandle<'_>,
@@ -216,7 +220,7 @@ impl RecoveredLog {
         Ok(true)
     }
 
-    /// Whether the log contains the snapshot's last entry, so that later entries are valid.
+    /// Whether the log contains the snapshot's last entry. Only then are the later entries valid.
     fn continues(&self, (index, term): (Index, Term)) -> bool {
         let (base, base_term) = self.base;
         if index == base {
@@ -299,15 +303,16 @@ fn has_bit_flip(bytes: &[u8], last: Record) -> bool {
         || payload.len() <= SEARCHED_BYTES_MAX && with_one_bit_flipped(payload, is_good).is_some()
 }
 
-/// Reads the end offset and checksum of the invalid record after `last` from its header. If later
-/// data uses that checksum as its seed, the record was once complete.
+/// Reads the header of the invalid record that follows `last`, and returns its end offset and
+/// checksum. If later data uses that checksum as its seed, the record was once complete.
 fn unverified_record(bytes: &[u8], last: Record) -> Option<Record> {
     let (len, checksum) = read_header(bytes.get(last.end as usize..)?)?;
     let end = last.end + (HEADER_BYTES + len) as u64;
     (len > 0 && end <= bytes.len() as u64).then_some(Record { end, checksum })
 }
 
-/// Whether the segment `following` starts at `next` and chains to `bad`.
+/// Whether the following segment starts at index `next` and uses the bad record's checksum as its
+/// seed.
 fn is_chained(
     disk: &mut DiskHandle<'_>,
     following: Option<Index>,

@@ -69,8 +69,7 @@ fn slots(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     bytes.chunks(SLOT_BYTES as usize).take(2)
 }
 
-/// Whether flipping one bit yields a slot newer than any valid one. Corruption of the older slot is
-/// harmless.
+/// Whether the newest slot has exactly one flipped bit. Corruption of the older slot is harmless.
 fn has_bit_flip(bytes: &[u8]) -> bool {
     let newest = read_state(bytes).map_or(0, |state| state.sequence);
     slots(bytes).filter_map(corrected).any(|state| state.sequence > newest)

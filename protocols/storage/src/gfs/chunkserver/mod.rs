@@ -26,7 +26,7 @@ pub(super) const CHUNKS: &str = "chunks/";
 /// The capacity of the push buffer and of the reply cache, in mutations.
 const BUFFERED_MUTATIONS: usize = 1_000;
 
-/// The low bits of a serial number, which count the mutations under one lease.
+/// The number of low bits in a serial number that count the mutations under one lease.
 const SERIAL_BITS: u32 = 24;
 
 /// The number of chunks that each heartbeat reports for the master to check (section 4.4).
@@ -363,13 +363,13 @@ impl Chunkserver {
         secondaries: Vec<NodeId>,
     ) {
         let Some(replica) = self.replicas.get_mut(&chunk) else { return };
-        // A grant can arrive after its revocation or after its expiry.
+        // The lease may have been revoked or may have expired while the grant was in flight.
         let until = since + self.params.lease.duration();
         let is_over = replica.revoked >= version || until <= ctx.elapsed();
         if replica.extents.mark() != version || is_over {
             return;
         }
-        // The version in the high bits orders the mutations of different primaries.
+        // The high bits hold the version, so a later primary assigns higher serial numbers.
         let serial = (version << SERIAL_BITS).max(replica.extents.serial_last());
         replica.lease = Some(Lease { until, secondaries, serial, used: false });
         self.leased.insert(chunk);

@@ -12,13 +12,13 @@ use crate::gfs::namespace::ChunkId;
 use crate::gfs::node::GfsTimer;
 use seedbed_services::Content;
 
-/// How many times a mutation is sent to a secondary before it fails.
+/// How many times the primary sends a mutation to a secondary before giving up.
 const SEND_ATTEMPTS: u32 = 3;
 
 /// The pushed data of one mutation.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct PushBuffer {
-    /// Set once all pieces have arrived.
+    /// The complete data, once all pieces have arrived.
     #[serde(skip)]
     whole: Option<Content>,
     /// The pieces received so far, by offset.
@@ -246,7 +246,7 @@ impl Chunkserver {
         let late: Vec<CallId> =
             self.pending.iter().filter(is_late).map(|(call, _)| *call).collect();
         late.into_iter().for_each(|call| self.complete(ctx, call, Outcome::Failed));
-        // Resend the remaining ones, in case a message was lost.
+        // Resend the mutations that are still pending, in case a message was lost.
         let me = ctx.me();
         for change in self.pending.values() {
             for host in change.missing.iter().filter(|host| **host != me) {

@@ -28,7 +28,7 @@ pub(in crate::gfs) struct ChunkState {
     /// The highest version offered to replicas in this incarnation.
     #[serde(skip)]
     pub(super) offered: u64,
-    /// The chunk from which a new chunk is copied after a snapshot.
+    /// For copy on write after a snapshot: the shared chunk to copy the data from.
     #[serde(skip)]
     pub(super) origin: Option<ChunkId>,
 }
@@ -46,7 +46,8 @@ pub(super) struct LeaseWaiter {
 pub(super) enum Activity {
     #[default]
     Nothing,
-    /// Replicas are moving to a new version. `ready` lists the replies, with the senders' clocks.
+    /// Replicas are moving to a new version. `ready` lists the replicas that have confirmed, each
+    /// with its clock reading.
     Prepares { since: Duration, missing: VecSet<NodeId>, ready: Vec<(NodeId, Duration)> },
     /// Waiting for the primary to accept the lease.
     Grants { since: Duration, primary: NodeId, until: Duration },
@@ -84,7 +85,8 @@ impl Master {
         {
             return true;
         }
-        // Keep a stale replica if this is a shadow, or if the chunk is being created or updated.
+        // Keep a stale replica while its chunk is being created or updated. A shadow always keeps
+        // it.
         let is_stale = version < known.version && self.params.bug != Some(Bug::AnyReplicaTaken);
         if is_stale || known.version == 0 {
             let has_work = !matches!(state.work, Activity::Nothing | Activity::Leased { .. });

@@ -10,11 +10,11 @@
 //! If the master logged first, a crash could make all replicas look stale. Each incarnation of the
 //! master uses higher versions than the last, so an unlogged version is never reused.
 //!
-//! A replica that does not reply may still have the new version, and would miss later mutations.
-//! The master therefore repeats step 1 without that replica and with a higher version. As a result,
-//! every replica with a lease's version has been part of that lease from the start.
+//! A replica may store the new version although its reply never arrives. It would then look current
+//! but miss later mutations. The master therefore repeats step 1 with a higher version and without
+//! that replica. As a result, only the replicas that take part in a lease have the lease's version.
 //!
-//! The primary measures the lease from its reply in step 1, on its own clock. The lease therefore
+//! On the primary's clock, the lease starts when the primary replies in step 1. The lease therefore
 //! expires on the primary before it expires on the master, regardless of message delays.
 
 use std::time::Duration;
@@ -28,7 +28,7 @@ use crate::gfs::bugs::Bug;
 use crate::gfs::message::{CallId, GfsMessage, Origin, Reply};
 use crate::gfs::namespace::{Change, ChunkId};
 
-/// The low bits of a version, which count within one incarnation of the master.
+/// The number of low bits in a version that count the versions within one master incarnation.
 const VERSION_BITS: u32 = 20;
 
 impl Master {

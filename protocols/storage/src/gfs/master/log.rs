@@ -38,7 +38,8 @@ pub(super) struct Log {
     changes: Vec<Change>,
     /// The shadows that have responded recently.
     shadows: VecMap<NodeId, Follower>,
-    /// Delayed messages. Each waits until all shadows have the given number of changes.
+    /// Delayed messages, each with a log position. The master sends a message once all shadows have
+    /// reached that position.
     #[serde(skip)]
     held: VecDeque<(u64, NodeId, GfsMessage)>,
 }
@@ -119,7 +120,7 @@ impl Log {
         Ok(())
     }
 
-    /// Deletes the files that precede the durable checkpoint at `begins`.
+    /// Deletes the files that are older than the given checkpoint, which must be durable.
     pub(super) fn trim(&self, ctx: &mut Ctx<'_>, begins: u64) -> DiskResult {
         let mut disk = ctx.disk();
         for prefix in [IMAGE, LOG] {
@@ -200,8 +201,8 @@ impl Log {
         self.release(ctx);
     }
 
-    /// Sends a shadow its missing changes. If the log no longer has them, sends the whole namespace
-    /// `names` instead, unless it is `None`.
+    /// Sends a shadow its missing changes. If the log no longer has them and the caller passes the
+    /// namespace, sends the whole namespace instead.
     fn send_rest(&mut self, ctx: &mut Ctx<'_>, shadow: NodeId, names: Option<&Namespace>) {
         let Some(follower) = self.shadows.get_mut(&shadow) else { return };
         let has = follower.has;
@@ -217,7 +218,7 @@ impl Log {
         ctx.send(shadow, GfsMessage::Log(has, Box::new(logged)));
     }
 
-    /// Handles a shadow's acknowledgement of `has` changes.
+    /// Records how many changes a shadow has acknowledged.
     pub(super) fn on_followed(
         &mut self,
         ctx: &mut Ctx<'_>,

@@ -33,9 +33,9 @@ pub(super) struct Master {
     pub(super) names: Namespace,
     log: Log,
     pub(super) chunk_states: VecMap<ChunkId, ChunkState>,
-    /// All chunks for which [`ChunkState::is_busy`] is true, to avoid scanning every chunk. Code
-    /// that starts an activity or adds a waiter inserts the chunk. `check_leases` removes it
-    /// later.
+    /// An index of the busy chunks ([`ChunkState::is_busy`]), to avoid scanning every chunk. Insert
+    /// a chunk whenever it gets an activity or a waiting client. `check_leases` removes the chunks
+    /// that are no longer busy.
     #[serde(skip)]
     at_work: VecSet<ChunkId>,
     servers: VecMap<NodeId, Server>,
@@ -279,8 +279,8 @@ impl Master {
         Ok(())
     }
 
-    /// Creates a copy-on-write snapshot (section 3.4). The file's leases must be revoked first, so
-    /// the client retries until none is left.
+    /// Creates a copy-on-write snapshot (section 3.4). The master must first revoke all leases on
+    /// the file. The client retries until then.
     fn snapshot(
         &mut self,
         ctx: &mut Ctx<'_>,

@@ -10,7 +10,8 @@ pub(in crate::gfs) struct Candidate {
     pub(in crate::gfs) load: u64,
 }
 
-/// Chooses up to `count` candidates for a chunk that is already in `racks`. `turn` breaks ties.
+/// Chooses up to `count` chunkservers for a chunk. `racks` lists the racks that already have a
+/// replica. `turn` rotates the choice among equally good candidates.
 pub(in crate::gfs) fn choose(
     candidates: &[Candidate],
     mut racks: VecSet<u16>,

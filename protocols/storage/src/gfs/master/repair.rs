@@ -15,7 +15,7 @@ use crate::gfs::namespace::ChunkId;
 /// The timeout of a clone, in heartbeat intervals.
 const COPY_BEATS: u32 = 200;
 
-/// The difference between two chunkservers' replica counts that triggers rebalancing.
+/// The master rebalances when the replica counts of two chunkservers differ by this amount.
 const REBALANCE_THRESHOLD: usize = 3;
 
 struct ActiveClone {
@@ -100,7 +100,8 @@ impl Master {
         self.prepare(ctx, chunk)
     }
 
-    /// Ends the chunk's clone. Returns false if there is none, or if its target differs from `to`.
+    /// Ends the chunk's clone. Returns false if no clone is in progress, or if the caller names a
+    /// different target.
     fn end_copy(&mut self, chunk: ChunkId, to: Option<NodeId>) -> bool {
         let Some(state) = self.chunk_states.get_mut(&chunk) else { return false };
         let Activity::Copies { target, .. } = state.work else { return false };

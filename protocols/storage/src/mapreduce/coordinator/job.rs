@@ -24,7 +24,8 @@ pub(super) struct JobState {
     /// For each worker, the map tasks whose input is on its disk.
     #[serde(skip)]
     pub(super) near: VecMap<NodeId, Vec<u32>>,
-    /// The locations of map outputs, in order of completion. A task's last entry is current.
+    /// The locations of map outputs, in order of completion. If a task appears more than once, only
+    /// its last entry is valid.
     #[serde(skip)]
     pub(super) places: Vec<(u32, NodeId)>,
     /// The reduce attempts that were chosen before the coordinator restarted.

@@ -297,7 +297,7 @@ impl Coordinator {
         let (run, task) = (ended.run, ended.task);
         let is_known =
             self.workers.get(&from).is_some_and(|known| known.incarnation == ended.incarnation);
-        // A worker presumed dead repeats its report after it has registered again.
+        // Ignore a worker that was presumed dead. It will register again and repeat its report.
         if !is_known && !self.has(Bug::LateReportWins) {
             return;
         }

@@ -65,7 +65,8 @@ impl Tasks {
         self.idle.first().copied()
     }
 
-    /// The longest-running task that has run for at least `after` and is not on `worker`.
+    /// Picks the longest-running task for a backup attempt. Skips tasks that already run on the
+    /// given worker. `after` is the minimum running time.
     pub(super) fn slowest(&self, now: Duration, after: Duration, worker: NodeId) -> Option<u32> {
         let late = self.running.iter().take_while(|(since, _)| now.saturating_sub(*since) >= after);
         let runs_there =

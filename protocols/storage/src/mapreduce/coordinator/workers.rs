@@ -64,8 +64,9 @@ impl Coordinator {
         self.assign(ctx, from);
     }
 
-    /// Handles an attempt that a worker reports. The attempt may be unknown, for example after a
-    /// restart. The coordinator then adopts it if its task is idle, and cancels it otherwise.
+    /// Handles an attempt that a worker reports. The coordinator may not know the attempt, for
+    /// example after a restart. It adopts an unknown attempt if the task is idle, and otherwise
+    /// cancels the attempt.
     pub(super) fn on_reported_attempt<S: Setup>(
         &mut self,
         ctx: &mut Step<'_, '_, S>,
@@ -94,7 +95,7 @@ impl Coordinator {
         }
     }
 
-    /// Sends a worker the map output locations from index `first` on.
+    /// Sends a worker the list of map output locations, starting at the given index.
     pub(super) fn send_locations<S: Setup>(
         &self,
         ctx: &mut Step<'_, '_, S>,
@@ -159,7 +160,8 @@ impl Coordinator {
         }
     }
 
-    /// Reschedules a map task after a fetch from `at` failed, unless the output has moved since.
+    /// Reschedules a map task whose output could not be fetched from the given worker. Does nothing
+    /// if the output is now on another worker.
     pub(super) fn on_lost(&mut self, task: Task, at: NodeId) {
         if self.has(Bug::LostMapsForgotten) || self.has(Bug::LateReportWins) {
             return;
@@ -172,7 +174,7 @@ impl Coordinator {
         }
     }
 
-    /// Counts a crash against an input line, so that later attempts can skip the line.
+    /// Records that an input line caused a crash, so that later attempts can skip the line.
     pub(super) fn on_gasp(&mut self, gasp: CrashReport) {
         if let Some(job) = self.jobs.get_mut(gasp.task.job as usize)
             && job.spec.skip_bad_lines

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::texts::WordCount;
 use super::{Job, MapEmitter, Record, ReduceEmitter};
 
-/// Lets a job act once per file.
+/// Whether this is the first line of its file. Jobs use this to act once per file.
 fn is_first(line: &Record<'_>) -> bool {
     line.offset == 0
 }
@@ -108,7 +108,7 @@ impl Job for LateReduce {
     }
 
     fn reduce(&self, word: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
-        // The map function marks the job's argument by emitting it with the value 0.
+        // Only the word given as the job's argument has a value of 0 (see `map`).
         if values.contains(&"0") {
             out.pause(Duration::from_secs(3));
         }

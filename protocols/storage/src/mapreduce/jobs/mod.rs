@@ -86,8 +86,8 @@ pub trait Job {
         (mix(digest.value(), 0) % u64::from(count)) as u32
     }
 
-    /// For blank input: the output bytes per 1000 input bytes, for map and for reduce. The default
-    /// is 1000 for both.
+    /// How many bytes `[map, reduce]` produce per 1000 bytes of blank input. Blank input has a size
+    /// but no data. The default is 1000 for both.
     fn yields(&self) -> [u64; 2] {
         [1000, 1000]
     }

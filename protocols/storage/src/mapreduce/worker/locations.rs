@@ -50,8 +50,8 @@ impl KnownLocations {
         at
     }
 
-    /// Whether the output of `map` is still on `worker`. The list must have named `worker` for this
-    /// task before.
+    /// Whether a map task's output is still on the given worker. Call this only for a task from
+    /// [`Self::made_at`] of that worker.
     pub(super) fn is_at(&self, map: u32, worker: NodeId) -> bool {
         // Outputs rarely move, so this usually avoids a lookup in the large table.
         !self.has_moved || self.at.get(map as usize) == Some(&Some(worker))

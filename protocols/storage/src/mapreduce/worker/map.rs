@@ -9,10 +9,11 @@ use crate::mapreduce::params::time_for;
 use seedbed_services::Content;
 use seedbed_services::files::FileOp;
 
-/// How far to read past a split to complete its last line. Repeated until the line ends.
+/// The size of each extra read past the end of a split. The worker reads on until the last line
+/// ends.
 const READ_AHEAD_BYTES: u64 = 4 * 1024;
 
-/// Continues reading a split after its first `done` bytes.
+/// Requests the next part of a split. `done` is the number of bytes already read.
 pub(super) fn read_next(wants: &mut FileRequests, run: AttemptId, split: &Split, done: u64) {
     let (from, len) = rest_of(split, done);
     wants.ask(Call::Read(run), FileOp::Read(split.file.clone(), from, len));
@@ -24,7 +25,8 @@ fn rest_of(split: &Split, done: u64) -> (u64, u64) {
     (from, split.end.saturating_sub(from).saturating_add(READ_AHEAD_BYTES))
 }
 
-/// Writes a result to the disk: see [`JobMessage::Kept`].
+/// Simulates writing a result to disk. The worker receives [`JobMessage::Kept`] when the write
+/// ends.
 pub(super) fn store<S: Setup>(ctx: &mut Step<'_, '_, S>, run: AttemptId, result: &MapResult) {
     ctx.disk().charge_io(result.parts.weight());
     ctx.sync();

@@ -1,7 +1,7 @@
 //! The worker: runs tasks and serves map output to reduce tasks.
 //!
-//! Map output costs disk time but is kept in memory, so a restart loses it. The coordinator then
-//! runs the map tasks again.
+//! The worker simulates the time to write map output to disk, but keeps the data in memory. A
+//! restart therefore loses the output, and the coordinator runs the map tasks again.
 
 mod locations;
 mod map;
@@ -57,7 +57,7 @@ pub(super) struct BytesTransferred {
 /// The result of a map task.
 #[derive(Debug)]
 struct StoredOutput {
-    /// Boxed to keep the table compact, because every fetch searches it.
+    /// Boxed to keep the table of map outputs compact, because every fetch searches that table.
     ended: Box<Ended>,
     parts: Partitions,
 }

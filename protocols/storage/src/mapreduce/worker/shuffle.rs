@@ -26,7 +26,7 @@ pub(super) struct Shuffle {
     again: VecMap<NodeId, Vec<u32>>,
     /// The workers to fetch from next.
     queue: VecDeque<NodeId>,
-    /// By worker, whether it is in the queue.
+    /// Whether each worker is in the queue.
     is_queued: Vec<bool>,
     /// Whether every worker with unrequested outputs has been queued.
     is_drained: bool,
@@ -68,7 +68,7 @@ impl Shuffle {
         word & (1 << (map % 64)) != 0
     }
 
-    /// Resets the progress through the location list after that list has been replaced.
+    /// Starts over at the beginning of the location list. Call this when the list is replaced.
     pub(super) fn begin_again(&mut self) {
         self.asked_for.clear();
         self.is_drained = false;
@@ -113,8 +113,8 @@ impl Shuffle {
         }
     }
 
-    /// Picks the next worker and the outputs to request. `twice` includes outputs already received
-    /// (planted bug `maps-taken-twice`).
+    /// Picks the next worker and the outputs to request. The flag `twice` also requests outputs
+    /// that have already arrived (planted bug `maps-taken-twice`).
     pub(super) fn next(
         &mut self,
         now: Duration,
