@@ -13,7 +13,7 @@
 //! 4. [`inputs`]: read the input files.
 //!
 //! **Every error has a location.** serde's `tag`, `flatten` and `untagged` lose the location, so
-//! the `json` module has its own decoder. Raw options still use serde. A variant is an object with
+//! the `json` module has its own decoder.  A variant is an object with
 //! one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`, `shape()`,
 //! `condition()`) returns the one that is set.
 //!

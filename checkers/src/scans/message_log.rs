@@ -167,7 +167,7 @@ pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     let seen: BTreeSet<_> =
         unconfirmed.into_iter().flatten().map(|(key, offset)| (key, *offset)).collect();
     let mut ids: Vec<OperationId> = history.iter().map(|(id, _)| id).collect();
-    // There may be millions of messages, so use the faster sorts of the standard library.
+    // There may be millions of messages, and the standard sort is faster than `sorting`.
     ids.sort_by_key(|&id| key_of(id));
     for own in ids.chunk_by(|&one, &other| key_of(one) == key_of(other)) {
         let (key, mut log): (&dyn fmt::Debug, _) = (key_of(own[0]), Log::of(history, own));

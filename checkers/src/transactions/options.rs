@@ -27,7 +27,7 @@ pub enum Searches {
     Both,
     /// Only the greedy search, which cannot prove a violation.
     Greedy,
-    /// Only the complete search: saturation, then branching.
+    /// Only the complete search. It applies the forced orders, then backtracks over the others.
     Complete,
 }
 

@@ -95,7 +95,7 @@ impl LoadOptions {
     /// The group of clients that these options describe.
     pub fn plan(&self) -> Result<WorkloadPlan<Kv>, OptionsError> {
         if self.mix.weights().iter().all(|weight| *weight == 0) {
-            return Err(OptionsError::new("mix", "must have a weight greater than 0"));
+            return Err(OptionsError::new("mix", "at least one weight must be greater than 0"));
         }
         let config = client_config(self.clients, self.rate, self.timeout);
         let weight = |place: u32| match self.popular {
