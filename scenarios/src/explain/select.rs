@@ -60,6 +60,8 @@ pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Opt
         return same.find(|it| !graph.lanes[graph.events[*it].lane].is_client);
     }
     let cited = cited_operations(graph, point).into_iter().map(|it| &graph.operations[it]);
+    // If no cited operation got a result, the failure is one of liveness.
+    cited.clone().find(|it| it.outcome == "ok")?;
     let last = cited.max_by_key(|it| it.invoked)?;
     Some(last.ended.filter(|_| last.outcome == "ok").unwrap_or(last.invoked))
 }
