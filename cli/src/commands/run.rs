@@ -139,8 +139,11 @@ impl RunArgs {
                 exit = exit.or(Exit::Nondeterministic);
             }
         }
-        let headline = headline.unwrap_or_else(|| describe_verdict(console, record));
-        console.print_result(|| json!(record), || headline + &details(&output));
+        let mut text = headline.unwrap_or_else(|| describe_verdict(console, record));
+        if is_one_of_several {
+            push_field(&mut text, "protocol", &unit.protocol);
+        }
+        console.print_result(|| json!(record), || text + &details(&output));
         for (host, state) in &output.shown {
             let text = match state.is_null() {
                 true => format!("{host} is down, or has not booted yet\n"),

@@ -77,6 +77,11 @@ fn check_nodes(at: &Cursor<'_>) {
         }
         check_role(role, &at.key(role));
     }
+    let is_needed = |role: &&Entry| role.name == "node" && !roles.contains_key("node");
+    let mut declared = at.vocabulary.protocols.iter().flat_map(|(_, entry)| &entry.roles);
+    if let Some(role) = declared.find(is_needed) {
+        at.error_with_help("no host has the role `node`", format!("add one: it {}", role.about));
+    }
     let is_counted = |set: &HostSet| matches!(set, HostSet::Count(_));
     if roles.values().any(is_counted) && !roles.values().all(is_counted) {
         let help = "use counts for all roles, or host names for all roles";

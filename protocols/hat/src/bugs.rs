@@ -23,7 +23,7 @@ pub(crate) mod hat {
 
 pub(crate) mod ramp {
     seedbed_services::bugs! {
-        CommitsAfterOneAck = "commits-after-one-ack" breaks "read-atomic" {
+        CommitsAfterOneAck = "commits-after-one-ack" breaks "writes-kept" {
             about: "A writer commits before all partitions have prepared.",
             source: "RAMP, algorithm 1, omitting the wait between the rounds",
         }
@@ -31,7 +31,7 @@ pub(crate) mod ramp {
             about: "A reader returns the first round, although it lacks a sibling.",
             source: "RAMP, algorithm 1, omitting the repair of the read",
         }
-        PrepareNotSynced = "prepare-not-synced" breaks "read-atomic" {
+        PrepareNotSynced = "prepare-not-synced" breaks "writes-kept" {
             about: "A partition acknowledges `prepare` before the versions are on disk.",
             source: "RAMP, section 4.6, omitting the durable prepare",
         }

@@ -10,6 +10,7 @@
 
 mod bugs;
 pub mod hat;
+mod invariants;
 pub mod ramp;
 
 use std::fmt;

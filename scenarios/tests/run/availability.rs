@@ -110,11 +110,18 @@ fn apologies_follow_the_closed_form() {
     assert!((measured - 29.7).abs() < 3.0 * 0.84, "{measured}");
 }
 
+#[test]
+fn escrow_divides_an_odd_stock_exactly() {
+    assert_eq!(mean("shop/escrow", &json!({ "params.stock": 51 }), "apologies", 5), 0.0);
+}
+
 /// `ctx.crash()` lets the outputs of its step leave, so a handler must stop at the error.
 #[test]
 fn a_failed_write_is_not_acknowledged() {
     let errors = json!({ "at": "1s", "select": "all", "chance": "10%", "for": "6s" });
-    let settings = json!({ "faults": [{ "write_errors": errors }] });
+    let every = json!({ "period": "300ms", "from": "1s", "until": "7s" });
+    let crash = json!({ "every": every, "select": "random", "for": "10ms" });
+    let settings = json!({ "faults": [{ "write_errors": errors }, { "crash": crash }] });
     for name in ["shop", "ramp", "hat", "dynamo", "cassandra"] {
         for seed in 0..5 {
             passing(&format!("{name}/quickstart"), settings.clone(), seed);
@@ -142,4 +149,19 @@ fn read_all_gives_up_on_a_crashed_host() {
     let ask = json!({ "ask": { "op": "read-all", "among": "n1", "within": "3s" } });
     let script = json!([{ "wait": "20ms" }, { "crash": { "select": "n2" } }, ask]);
     passing("dynamo/cart", json!({ "script": script }), 0);
+}
+
+#[test]
+fn a_ring_needs_a_host_that_stores_rows() {
+    let settings = json!({ "nodes": { "proxy": 3 } });
+    let error = try_run("dynamo/quickstart", settings, 0).map(drop).expect_err("no storage");
+    assert!(error.to_string().contains("no host has the role `node`"), "{error}");
+}
+
+#[test]
+fn a_script_reports_a_refusal() {
+    let script = json!([{ "ask": { "op": "begin", "within": "50ms" } }]);
+    let record =
+        try_run("ramp/writer-crashes", json!({ "script": script }), 0).expect("a run").record;
+    assert!(record.message.as_ref().is_some_and(|it| it.ends_with("refused it")), "{record:?}");
 }

@@ -8,8 +8,10 @@ use seedbed_sim::{
     ensure, invariant,
 };
 
-use super::RingMessage::{self, Handoff, HandoffAck, RepairRows, ReplicaWrite, Tree, WriteAck};
-use super::{RingStore, Storage};
+use super::RingMessage::{
+    self, Handoff, HandoffAck, RepairRows, ReplicaWrite, RingGossip, Tree, WriteAck,
+};
+use super::{RingStore, Storage, digest};
 
 /// The rows that one host has received, and has not yet handed to another host.
 #[derive(Default)]
@@ -17,6 +19,8 @@ struct Obligations<R> {
     /// Writes by coordinator and request, before their acknowledgement.
     received: VecMap<(NodeId, u64), (Text, R)>,
     acknowledged: VecMap<Text, R>,
+    /// Whether the host may have deleted a row since its last gossip.
+    has_handed_off: bool,
 }
 
 impl<R: Default + PartialEq + Clone> Obligations<R> {
@@ -70,11 +74,22 @@ pub(crate) fn acked_rows_kept<S: RingStore>() -> Box<dyn Invariant<S>> {
                 }
             }
             (Some(HandoffAck { digests, .. }), false) => {
-                let is_confirmed = |key: &Text| digests.iter().any(|(other, _)| other == key);
+                // An ack for an older version of a row confirms nothing about later writes.
+                let is_confirmed = |key: &Text| {
+                    let Storage { rows, hints, .. } = node.storage();
+                    let held =
+                        [rows.entries().get(key), hints.entries().get(&(other, key.clone()))];
+                    let acked = digests.iter().find(|(acked, _)| acked == key).map(|it| it.1);
+                    held.into_iter().flatten().any(|row| Some(digest(row)) == acked)
+                };
+                own.has_handed_off = true;
                 own.received.retain(|_, (key, _)| !is_confirmed(key));
                 own.acknowledged.retain(|key, _| !is_confirmed(key));
             }
             (Some(Handoff(_)), true) => own.check(host, node.storage())?,
+            (Some(RingGossip { .. }), true) if std::mem::take(&mut own.has_handed_off) => {
+                own.check(host, node.storage())?;
+            }
             _ => {}
         }
         Ok(())

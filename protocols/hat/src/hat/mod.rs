@@ -39,11 +39,12 @@ use seedbed_services::kv::Text;
 use seedbed_services::transactions::TransactionRequest;
 use seedbed_services::units::Nanos;
 use seedbed_services::{Protocol, Schema, Tolerance, Transactions, options};
-use seedbed_sim::{Context, DiskResult, Message, Milestone, Node, NodeId, OpId, VecMap};
+use seedbed_sim::{Context, DiskResult, Invariant, Message, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
 pub use crate::bugs::hat::Bug;
-use crate::{StampClock, pick};
+use crate::invariants::{StampedStore, writes_kept};
+use crate::{Stamp, StampClock, pick};
 use replica::{HatReplica, WriteId, WriteSet};
 use session::Session;
 
@@ -191,10 +192,25 @@ impl Hat {
     }
 }
 
+impl StampedStore for Hat {
+    fn writes_in(message: &HatMessage) -> Option<(OpId, Stamp, Vec<Text>)> {
+        let HatMessage::Put { call, writes } = message else { return None };
+        Some((call.0, writes.id.0, writes.values.keys().cloned().collect()))
+    }
+
+    fn has_write(&self, key: &Text, stamp: Stamp) -> bool {
+        self.replica.has_write(key, stamp)
+    }
+}
+
 impl Protocol for Hat {
     const NAME: &'static str = "hat";
     const ABOUT: &'static str = "highly available transactions across regions (Bailis et al.)";
     const OPTIONS: fn() -> Schema = HatParams::schema;
+
+    fn invariants(_: &HatParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![writes_kept()]
+    }
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
@@ -202,8 +218,8 @@ impl Protocol for Hat {
             Milestone::reported("pending-read", "a read has needed a pending write"),
             Milestone::everywhere(
                 "all-stable",
-                "no host has a pending write",
-                |_, _, hat: &Hat| hat.replica.is_stable(),
+                "no host has a pending write, and the replicas of each key agree",
+                |world, _, hat: &Hat| hat.is_stable(world),
             ),
         ]
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use seedbed_services::kv::Text;
 use seedbed_services::{journal, planted};
-use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
+use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet, View};
 use serde::{Deserialize, Serialize};
 
 use super::{Bug, Hat, HatCtx, HatMessage, Isolation};
@@ -41,8 +41,9 @@ pub(super) struct HatReplica {
 }
 
 impl HatReplica {
-    pub(super) fn is_stable(&self) -> bool {
-        self.pending.is_empty()
+    pub(super) fn has_write(&self, key: &Text, stamp: Stamp) -> bool {
+        self.visible.get(key).is_some_and(|set| set.id.0 >= stamp)
+            || self.pending.range((stamp, 0)..=(stamp, u32::MAX)).next().is_some()
     }
 
     fn reveal(&mut self, set: &WriteSet) {
@@ -60,6 +61,17 @@ impl HatReplica {
 }
 
 impl Hat {
+    /// Whether no write is pending here, and the running replicas have all writes of this host.
+    pub(super) fn is_stable(&self, world: &View<'_, Hat>) -> bool {
+        let is_everywhere = |(key, set): (&Text, &WriteSet)| {
+            let replicas = self.regions.iter().map(|hosts| *pick(hosts, key, 0));
+            replicas
+                .filter_map(|host| world.node(host))
+                .all(|other| other.replica.has_write(key, set.id.0))
+        };
+        self.replica.pending.is_empty() && self.replica.visible.iter().all(is_everywhere)
+    }
+
     pub(super) fn recover(&mut self, ctx: &mut HatCtx<'_>) {
         let records = journal::open(&mut ctx.disk(), JOURNAL).inspect_err(|_| ctx.crash());
         for record in records.into_iter().flatten() {

@@ -41,12 +41,13 @@ use seedbed_services::{
     Measure, Protocol, Schema, Tolerance, Totals, Transactions, options, planted,
 };
 use seedbed_sim::{
-    Context, DiskResult, Message, Milestone, Node, NodeId, Observation, OpId, VecMap, VecSet, View,
-    Watch,
+    Context, DiskResult, Invariant, Message, Milestone, Node, NodeId, Observation, OpId, VecMap,
+    VecSet, View, Watch,
 };
 use serde::{Deserialize, Serialize};
 
 pub use crate::bugs::ramp::Bug;
+use crate::invariants::{StampedStore, writes_kept};
 use crate::{Stamp, StampClock};
 use coordinator::RampTransaction;
 use partition::{Partition, PreparedWrite, RampVersion, WriteStatus};
@@ -192,10 +193,25 @@ impl Ramp {
     }
 }
 
+impl StampedStore for Ramp {
+    fn writes_in(message: &RampMessage) -> Option<(OpId, Stamp, Vec<Text>)> {
+        let RampMessage::Prepare { round, write } = message else { return None };
+        Some((round.0, write.stamp, write.values.keys().cloned().collect()))
+    }
+
+    fn has_write(&self, key: &Text, stamp: Stamp) -> bool {
+        self.partition.latest(key) >= Some(stamp)
+    }
+}
+
 impl Protocol for Ramp {
     const NAME: &'static str = "ramp";
     const ABOUT: &'static str = "read atomic transactions over partitions, without locks";
     const OPTIONS: fn() -> Schema = RampParams::schema;
+
+    fn invariants(_: &RampParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![writes_kept()]
+    }
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![

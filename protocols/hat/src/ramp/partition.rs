@@ -104,6 +104,10 @@ impl Partition {
         self.undecided.is_empty()
     }
 
+    pub(super) fn latest(&self, key: &Text) -> Option<Stamp> {
+        self.latest.get(key).copied()
+    }
+
     fn apply(&mut self, record: PartitionRecord) {
         match record {
             PartitionRecord::Prepared(write) => {
@@ -136,8 +140,7 @@ impl Partition {
     ) -> VecMap<Text, RampVersion> {
         let version = |(key, among): (Text, Option<VecSet<Stamp>>)| {
             let has_value = among.is_some() || params.variant != RampVariant::Small;
-            let stamps =
-                among.unwrap_or_else(|| self.latest.get(&key).copied().into_iter().collect());
+            let stamps = among.unwrap_or_else(|| self.latest(&key).into_iter().collect());
             let mut writes = stamps.iter().rev().filter_map(|stamp| self.writes.get(stamp));
             let write = writes.find(|write| write.values.contains_key(&key))?;
             let value = has_value.then(|| write.values[&key]);

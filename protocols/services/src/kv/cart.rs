@@ -181,13 +181,16 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> Finals {
     Finals::of::<Set>(&translated, SetOp::clone, SetRet::clone)
 }
 
-pub(super) fn checks() -> [CheckKind<Kv>; 2] {
+pub(super) fn checks() -> [CheckKind<Kv>; 3] {
     [
         CheckKind::new("nothing-lost", "the final cart has every acknowledged addition", |it| {
             as_set(it).nothing_lost()
         }),
         CheckKind::new("nothing-revived", "the final cart has no removed number", |it| {
             as_set(it).nothing_revived()
+        }),
+        CheckKind::new("reads-sound", "the final cart has no number whose addition failed", |it| {
+            as_set(it).nothing_invented()
         }),
     ]
 }

@@ -35,10 +35,19 @@ impl Program<'_, '_, '_> {
         let parsed = self.parse_op(&op, path);
         let number = self.shared().driver.world.ask(parsed, before.map(|(number, _)| number));
         let first = before.map(|(_, host)| host).filter(|host| hosts.contains(host));
-        let Some((host, ret)) = self.answer_of(&hosts, first, number, deadline).await else {
-            self.shared().driver.world.give_up(number);
-            let message = format!("{} was not answered within {}", brief(&op), step.within);
-            return self.fail("ask", path, &message);
+        let (host, ret) = match self.answer_of(&hosts, first, number, deadline).await {
+            (host, Reply::Returned(ret)) => (host, ret),
+            (host, last) => {
+                self.shared().driver.world.give_up(number);
+                let (op, within) = (brief(&op), step.within);
+                let message = match last {
+                    Reply::Refused(_) => {
+                        format!("{op} did not succeed within {within}; {host} refused it")
+                    }
+                    _ => format!("{op} was not answered within {within}"),
+                };
+                return self.fail("ask", path, &message);
+            }
         };
         self.answered_last = Some((number, host));
         if let Some(earliest) = step.not_before
@@ -57,37 +66,32 @@ impl Program<'_, '_, '_> {
         }
     }
 
-    /// Tries the hosts in turn. Returns the host that replied, and its reply.
+    /// Tries the hosts in turn. Returns the host and the outcome of the last attempt.
     async fn answer_of(
         &mut self,
         hosts: &[NodeId],
         first: Option<NodeId>,
         number: u64,
         deadline: SimTime,
-    ) -> Option<(NodeId, Value)> {
+    ) -> (NodeId, Reply) {
         // Retries are only safe if the service deduplicates operations.
         let repeats = self.shared().driver.world.service.retry() == Retry::SameOperation;
-        let mut next = hosts.iter().copied().cycle();
-        let mut host = first.or_else(|| next.next())?;
+        let mut cycle = hosts.iter().copied().cycle();
+        let mut next = || cycle.next().expect("there is a host to ask");
+        let mut host = first.unwrap_or_else(&mut next);
         loop {
-            let attempt = if self.shared().driver.world.hand_over(number, host) {
-                // Without retries, wait for this host until the deadline.
-                let until = if repeats { self.now() + ATTEMPT_MAX } else { deadline };
-                self.attempt(number, until.min(deadline)).await
-            } else {
-                Reply::Refused(None)
-            };
-            let hint = match attempt {
-                Reply::Returned(ret) => return Some((host, ret)),
-                Reply::Lost if !repeats => return None,
-                Reply::Lost => None,
-                Reply::Refused(hint) => hint,
-            };
+            let is_up = self.shared().driver.world.hand_over(number, host);
+            // Without retries, wait for this host until the deadline.
+            let until = if repeats { self.now() + ATTEMPT_MAX } else { deadline };
+            let reply =
+                if is_up { self.attempt(number, until.min(deadline)).await } else { Reply::Lost };
             let now = self.now();
-            if now >= deadline {
-                return None;
-            }
-            host = hint.filter(|hint| *hint != host).or_else(|| next.next())?;
+            let hint = match reply {
+                Reply::Refused(hint) if now < deadline => hint,
+                Reply::Lost if now < deadline && (repeats || !is_up) => None,
+                last => return (host, last),
+            };
+            host = hint.filter(|hint| *hint != host).unwrap_or_else(&mut next);
             self.until(deadline.min(now + PAUSE)).await;
         }
     }
