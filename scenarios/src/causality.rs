@@ -4,10 +4,10 @@
 //! these continuations that still fail shows how likely the failure was at that time. A jump in the
 //! share marks a decisive event.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use seedbed_sim::VecMap;
 use seedbed_sim::rng::mix;
 use serde::Serialize;
 
@@ -72,8 +72,8 @@ pub fn causality(
     times.extend([0, story.time_ns + 1]);
     times.sort_unstable();
     times.dedup();
-    let mut known: BTreeMap<usize, u32> = BTreeMap::new();
-    let mut look = |place: usize, known: &mut BTreeMap<usize, u32>| {
+    let mut known: VecMap<usize, u32> = VecMap::new();
+    let mut look = |place: usize, known: &mut VecMap<usize, u32>| {
         let count = || still_failing(runs, unit, output, times[place], options);
         known.entry(place).or_insert_with(count);
         watch();
@@ -98,7 +98,7 @@ pub fn causality(
             .map(|it| graph.sentence(it))
             .collect(),
     });
-    let failed: BTreeMap<u64, u32> =
+    let failed: VecMap<u64, u32> =
         known.iter().map(|(place, count)| (times[*place], *count)).collect();
     let most = shortest_half_rise(&failed, options.futures);
     Some(Causality { futures: options.futures, failed: failed.into_iter().collect(), jump, most })
@@ -111,7 +111,7 @@ fn is_significant((before, after): (u32, u32), futures: u32) -> bool {
 }
 
 /// The shortest interval in which the failure rate rose by 50 percentage points.
-fn shortest_half_rise(failed: &BTreeMap<u64, u32>, futures: u32) -> Option<(u64, u64)> {
+fn shortest_half_rise(failed: &VecMap<u64, u32>, futures: u32) -> Option<(u64, u64)> {
     let after = |(from, before): (&u64, &u32)| {
         let later = failed.range(from..);
         let half = later.into_iter().find(|(_, count)| **count >= before + futures.div_ceil(2))?;
@@ -122,7 +122,7 @@ fn shortest_half_rise(failed: &BTreeMap<u64, u32>, futures: u32) -> Option<(u64,
 
 /// The adjacent samples with the greatest rise. In a tie the last pair wins, because it is closest
 /// to the failure.
-fn steepest(known: &BTreeMap<usize, u32>) -> Option<(usize, usize)> {
+fn steepest(known: &VecMap<usize, u32>) -> Option<(usize, usize)> {
     let pairs = known.iter().zip(known.iter().skip(1));
     let rise = |(before, after): &((&usize, &u32), (&usize, &u32))| {
         i64::from(*after.1) - i64::from(*before.1)
@@ -161,18 +161,18 @@ mod tests {
 
     #[test]
     fn the_steepest_rise_is_between_neighbours() {
-        let known = BTreeMap::from([(0, 2), (5, 3), (9, 40), (12, 38), (20, 50)]);
+        let known = VecMap::from([(0, 2), (5, 3), (9, 40), (12, 38), (20, 50)]);
         assert_eq!(steepest(&known), Some((5, 9)));
-        assert_eq!(steepest(&BTreeMap::from([(0, 1), (4, 3), (9, 5)])), Some((4, 9)));
-        assert_eq!(steepest(&BTreeMap::from([(0, 1)])), None);
+        assert_eq!(steepest(&VecMap::from([(0, 1), (4, 3), (9, 5)])), Some((4, 9)));
+        assert_eq!(steepest(&VecMap::from([(0, 1)])), None);
     }
 
     #[test]
     fn significant_and_gradual_rises_are_found() {
         assert!(is_significant((10, 26), 50) && !is_significant((10, 25), 50));
         assert!(!is_significant((25, 10), 50));
-        let failed = BTreeMap::from([(0, 2), (50, 5), (70, 20), (80, 31), (100, 50)]);
+        let failed = VecMap::from([(0, 2), (50, 5), (70, 20), (80, 31), (100, 50)]);
         assert_eq!(shortest_half_rise(&failed, 50), Some((50, 80)));
-        assert_eq!(shortest_half_rise(&BTreeMap::from([(0, 30), (9, 50)]), 50), None);
+        assert_eq!(shortest_half_rise(&VecMap::from([(0, 30), (9, 50)]), 50), None);
     }
 }

@@ -18,3 +18,4 @@ pub mod threads;
 
 pub use registry::{Registry, RunPlan};
 pub use seedbed_format as format;
+pub use seedbed_sim::{VecMap, VecSet};

@@ -4,10 +4,8 @@
 //! additions are never lost: after [`crate::Protocol::convergence_bound`], every host returns the
 //! full sum. This matches challenge 4 of Gossip Glomers.
 
-use std::collections::BTreeSet;
-
 use seedbed_checkers::{CounterOp, CounterRet, Explanation, Outcome, Verdict, scans};
-use seedbed_sim::{NodeId, OpId, Target};
+use seedbed_sim::{NodeId, OpId, Target, VecSet};
 use seedbed_terms::AnyService;
 use serde_json::Value;
 
@@ -101,7 +99,7 @@ fn plan(options: CounterOptions) -> Result<WorkloadPlan<Counter>, OptionsError> 
 
 /// The history of all additions and the final reads.
 fn finals(records: &[HistoryRecord<Counter>]) -> seedbed_checkers::History<CounterOp, CounterRet> {
-    let last: BTreeSet<OpId> =
+    let last: VecSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
     translated(
         records,

@@ -1,10 +1,8 @@
 //! Converts the client history of a run to the checkers' format.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use seedbed_checkers::scans::{AvailabilityDemand, availability};
 use seedbed_checkers::{Explanation, History, Process};
-use seedbed_sim::{HistoryEvent, OpId, Record, Service, Subject, Value};
+use seedbed_sim::{HistoryEvent, OpId, Record, Service, Subject, Value, VecMap, VecSet};
 use seedbed_terms::{Availability, ClientHistory};
 
 use crate::service::HistoryRecord;
@@ -31,7 +29,7 @@ pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> 
 /// Ignores final operations, because clients retry those until they succeed. Returns `None` if
 /// there are no operations.
 pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
-    let finals: BTreeSet<OpId> =
+    let finals: VecSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
     let ask = |id, _: &Value| (!finals.contains(&id)).then_some("");
     let history = translated(records, ask, |_| "");
@@ -50,7 +48,7 @@ pub(crate) fn translated<Asked, Answered, O, R>(
     answer: impl Fn(&Answered) -> R,
 ) -> History<O, R> {
     let mut history = History::new();
-    let mut open = BTreeMap::new();
+    let mut open = VecMap::new();
     for record in records {
         let time_ns = record.time.nanos();
         if let HistoryEvent::Invoke { op, .. } = &record.event {

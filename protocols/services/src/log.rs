@@ -14,7 +14,6 @@
 
 mod operator;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -22,7 +21,7 @@ use seedbed_checkers::{
     self as checkers, Explanation, HistoryError, LogHistory, LogOp as CheckedOp,
     LogRet as CheckedRet, log_consistent,
 };
-use seedbed_sim::{HistoryEvent, NodeId, Retry, Service, Target};
+use seedbed_sim::{HistoryEvent, NodeId, Retry, Service, Target, VecMap};
 use seedbed_terms::AnyService;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -199,7 +198,7 @@ fn checked_history<V>(
     value: impl Fn(&Command) -> V,
 ) -> LogHistory<V> {
     let mut history = LogHistory::new();
-    let mut open = BTreeMap::new();
+    let mut open = VecMap::new();
     for record in records {
         let time_ns = record.time.nanos();
         if let HistoryEvent::Invoke { op, .. } = &record.event {

@@ -1,7 +1,7 @@
 //! Curve styles, which vary in colour, dash pattern and marker. A name has the same style in every
 //! plot, unless two curves in a plot would look alike.
 
-use std::collections::BTreeMap;
+use seedbed_scenarios::VecMap;
 
 use crate::canvas::Colour;
 
@@ -124,7 +124,7 @@ const FIXED: [&[&str]; 5] = [
 /// Maps names to styles for all plots of a report.
 #[derive(Clone, Debug, Default)]
 pub struct StyleMap {
-    slots: BTreeMap<String, usize>,
+    slots: VecMap<String, usize>,
 }
 
 impl StyleMap {
@@ -136,7 +136,7 @@ impl StyleMap {
         // Fixed styles go first so that they win collisions.
         names.sort_unstable_by_key(|name| (fixed_slot(name).is_none(), *name));
         names.dedup();
-        let mut slots = BTreeMap::new();
+        let mut slots = VecMap::new();
         let mut taken: Vec<(&str, usize)> = Vec::new();
         for name in names {
             let own = own_part(name);
@@ -156,7 +156,7 @@ impl StyleMap {
     /// another curve.
     #[must_use]
     pub fn distinct(&self, names: &[&str]) -> StyleMap {
-        let mut slots: BTreeMap<String, usize> = BTreeMap::new();
+        let mut slots: VecMap<String, usize> = VecMap::new();
         let fixed = names.iter().filter(|name| fixed_slot(name).is_some());
         for name in fixed.chain(names.iter().filter(|name| fixed_slot(name).is_none())) {
             let looks = COLOURS.len() * if slots.len() < COLOURS.len() { 1 } else { DASHES.len() };

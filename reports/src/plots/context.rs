@@ -1,7 +1,6 @@
 //! The labels, styles and captions shared by all plots of one scenario.
 
-use std::collections::BTreeSet;
-
+use seedbed_scenarios::VecSet;
 use seedbed_scenarios::format::{PlotSpec, Study};
 use seedbed_scenarios::sweep::Criteria;
 use seedbed_scenarios::text::pluralize;
@@ -145,7 +144,7 @@ fn milestones_of(group: &Group) -> impl Iterator<Item = &str> {
 /// given.
 fn varied_paths(results: &Results, groups: &[&Group]) -> Vec<String> {
     let mut paths: Vec<&str> = Vec::new();
-    let sources: BTreeSet<usize> = groups.iter().map(|group| group.source).collect();
+    let sources: VecSet<usize> = groups.iter().map(|group| group.source).collect();
     let given = sources.iter().flat_map(|source| &results.sources[*source].vary);
     let others = groups.iter().flat_map(|group| group.point.keys());
     for path in given.map(|(path, _)| path).chain(others) {
@@ -289,7 +288,7 @@ impl<'a> PlotContext<'a> {
 
     pub(super) fn quantities(&self) -> Vec<Quantity> {
         let all = self.members.iter().flat_map(|member| member.group.quantities.keys());
-        let unique: BTreeSet<&Quantity> = all.collect();
+        let unique: VecSet<&Quantity> = all.collect();
         unique.into_iter().cloned().collect()
     }
 

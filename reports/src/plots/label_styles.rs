@@ -1,6 +1,6 @@
 //! Gives each group label the same style in all plots of a report.
 
-use std::collections::BTreeMap;
+use seedbed_scenarios::VecMap;
 
 use crate::figure::Style;
 
@@ -8,9 +8,9 @@ use crate::figure::Style;
 /// one category, so each category can reuse the first styles, which are the most distinct.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LabelStyles {
-    slots: BTreeMap<String, usize>,
+    slots: VecMap<String, usize>,
     /// The number of labels in each category.
-    counts: BTreeMap<String, usize>,
+    counts: VecMap<String, usize>,
 }
 
 impl LabelStyles {

@@ -15,7 +15,7 @@ mod titles;
 mod unit;
 mod violations;
 
-use std::collections::BTreeSet;
+use seedbed_scenarios::VecSet;
 
 use crate::figure::{Figure, grouped};
 use crate::results::{Group, Quantity, Results};
@@ -38,7 +38,7 @@ pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String
     let scenarios = by_scenario(results, wanted).into_iter();
     let mut figures: Vec<Figure> = scenarios.flat_map(|(_, figures)| figures).collect();
     let mut hints = Vec::new();
-    let names: BTreeSet<&str> = results.groups.iter().map(|it| it.scenario.as_str()).collect();
+    let names: VecSet<&str> = results.groups.iter().map(|it| it.scenario.as_str()).collect();
     if names.len() > SCENARIOS_MAX && wanted.is_empty() {
         let count = names.len();
         hints.push(format!("{count} scenarios: add --scenario NAME to plot one of them"));

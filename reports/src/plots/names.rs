@@ -1,10 +1,10 @@
 //! Abbreviates parameter paths to their shortest unique suffix.
 
-use std::collections::BTreeMap;
+use seedbed_scenarios::VecMap;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
-    short: BTreeMap<String, String>,
+    short: VecMap<String, String>,
 }
 
 impl Names {

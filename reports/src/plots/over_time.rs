@@ -1,9 +1,8 @@
 //! Messages, bytes, operations and latency over virtual time, with the times of faults.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::sweep::{OverTime, Timeline};
+use seedbed_scenarios::{VecMap, VecSet};
 
 use crate::figure::{Axis, Curve, Figure, Lane, Moment, Point, Role, Scale, Shape, Span, Style};
 
@@ -87,7 +86,7 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
     fn lanes(&self) -> Vec<Lane> {
         let timeline = self.timeline;
         let held = timeline.faults.iter().map(|(kind, held)| (kind, spans(timeline, held)));
-        let mut lanes: BTreeMap<&String, Vec<Span>> = held.collect();
+        let mut lanes: VecMap<&String, Vec<Span>> = held.collect();
         for (kind, counts) in timeline.instants.iter().filter(|(kind, _)| !self.is_line(kind)) {
             lanes.entry(kind).or_default().extend(ticks(timeline, counts));
         }
@@ -280,7 +279,7 @@ fn bytes<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure
 /// groups get one figure per flow.
 fn flows<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Vec<Figure> {
     let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
-    let names: BTreeSet<&String> = timed.iter().flat_map(|one| one.timeline.flows.keys()).collect();
+    let names: VecSet<&String> = timed.iter().flat_map(|one| one.timeline.flows.keys()).collect();
     let label = "bytes per second";
     if let [one] = timed {
         if names.is_empty() {

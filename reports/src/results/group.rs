@@ -1,7 +1,6 @@
 //! Aggregates runs with the same scenario, protocol and settings.
 
-use std::collections::BTreeMap;
-
+use seedbed_scenarios::VecMap;
 use seedbed_scenarios::histogram::Histogram;
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::sweep::{OverTime, Point, Spread, parts_of};
@@ -64,11 +63,11 @@ pub struct Group {
     /// The number of runs.
     pub runs: u64,
     /// The values of each quantity.
-    pub quantities: BTreeMap<Quantity, Sample>,
+    pub quantities: VecMap<Quantity, Sample>,
     /// The number of messages per run, by kind. A kind's sample omits runs that never sent it.
-    pub by_kind: BTreeMap<String, Sample>,
+    pub by_kind: VecMap<String, Sample>,
     /// The violations, by property.
-    pub found: BTreeMap<String, ViolationCount>,
+    pub found: VecMap<String, ViolationCount>,
     /// The time series, if the sweep recorded them.
     pub series: Option<OverTime>,
 }
@@ -83,9 +82,9 @@ impl Group {
             protocol,
             point,
             runs: 0,
-            quantities: BTreeMap::new(),
-            by_kind: BTreeMap::new(),
-            found: BTreeMap::new(),
+            quantities: VecMap::new(),
+            by_kind: VecMap::new(),
+            found: VecMap::new(),
             series: None,
         }
     }

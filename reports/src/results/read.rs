@@ -1,10 +1,10 @@
 //! Finds and parses result files. Each line is added to its group and then discarded.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
+use seedbed_scenarios::VecMap;
 use seedbed_scenarios::format::Study;
 use seedbed_scenarios::format::{open_regular, read_regular};
 use seedbed_scenarios::run::{Series, Verdict};
@@ -91,9 +91,9 @@ pub(super) struct Line {
     pub verdict: Verdict,
     pub property: Option<String>,
     pub virtual_time_ns: u64,
-    pub milestones: BTreeMap<String, u64>,
-    pub milestones_after_heal: BTreeMap<String, u64>,
-    pub measures: BTreeMap<String, f64>,
+    pub milestones: VecMap<String, u64>,
+    pub milestones_after_heal: VecMap<String, u64>,
+    pub measures: VecMap<String, f64>,
     pub messages: SentMessages,
     #[serde(default)]
     pub series: Option<Series>,
@@ -101,7 +101,7 @@ pub(super) struct Line {
 
 #[derive(Debug, Deserialize)]
 pub(super) struct SentMessages {
-    pub by_kind: BTreeMap<String, u64>,
+    pub by_kind: VecMap<String, u64>,
 }
 
 /// The header fields that plots use.

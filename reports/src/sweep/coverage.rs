@@ -1,7 +1,6 @@
 //! Shows which faults took effect, and which milestones and messages occurred.
 
-use std::collections::BTreeMap;
-
+use seedbed_scenarios::VecMap;
 use seedbed_scenarios::sweep::{Overview, unreached};
 
 use crate::canvas::escape_xml;
@@ -22,7 +21,7 @@ struct Coverage {
     is_checked: bool,
 }
 
-type CoverageMap<'a> = BTreeMap<&'a str, Coverage>;
+type CoverageMap<'a> = VecMap<&'a str, Coverage>;
 
 /// Counts the faults and the milestones.
 fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {

@@ -1,6 +1,6 @@
 //! Selects the state changes that a story shows.
 
-use std::collections::BTreeMap;
+use seedbed_sim::VecMap;
 
 use super::graph::{Event, EventGraph, Trigger};
 use super::topic::{Topic, words};
@@ -15,7 +15,7 @@ const VALUE_MAX: usize = 40;
 /// Ranks the fields of a protocol's state. Fields that change rarely rank higher.
 pub(super) struct FieldRanking {
     /// How often fields with each name changed in the run.
-    counts: BTreeMap<String, usize>,
+    counts: VecMap<String, usize>,
     /// Word stems from the name of the violated property. A field ranks higher if its name matches
     /// one.
     stems: Vec<String>,
@@ -71,7 +71,7 @@ fn short_path(path: &str) -> String {
 
 impl FieldRanking {
     pub(super) fn new(graph: &EventGraph, property: &str) -> FieldRanking {
-        let mut counts = BTreeMap::new();
+        let mut counts = VecMap::new();
         for change in graph.events.iter().flat_map(|event| &event.changes) {
             *counts.entry(name(change).to_owned()).or_default() += 1;
         }

@@ -56,9 +56,8 @@ fn find_problem(registry: &Registry, path: &Path) -> Option<String> {
             name.contains("/bugs/") && verdict_without_bug(registry, path, seed) == Verdict::Fail;
         return fails_anyway.then(|| format!("{name}: seed {seed} fails without the bug as well"));
     }
-    // An exhaustive search does not depend on the seed.
-    let seeds = if loaded.scenario.search.is_empty() { 3 } else { 1 };
-    (0..seeds).map(run).find(|record| record.verdict != Verdict::Pass).map(|record| {
+    // `.ci/run` sweeps the other seeds.
+    Some(run(0)).filter(|record| record.verdict != Verdict::Pass).map(|record| {
         let outcome = (record.verdict, record.property, record.message);
         format!("{} seed {}: {outcome:?}", record.scenario, record.seed)
     })

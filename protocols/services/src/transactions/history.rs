@@ -1,12 +1,10 @@
 //! Joins the requests of each session into one transaction, and judges the result.
 
-use std::collections::BTreeMap;
-
 use seedbed_checkers::transactions::{
     Completed, IsolationLevel, MicroOp, Options, Seen, TransactionHistory, TransactionOp, check,
 };
 use seedbed_checkers::{Explanation, Operation, Outcome as End, Process, Verdict};
-use seedbed_sim::{HistoryEvent, NodeId, Outcome};
+use seedbed_sim::{HistoryEvent, NodeId, Outcome, VecMap};
 
 use super::{Access, TransactionRequest, Transactions};
 use crate::checks::calls;
@@ -42,7 +40,7 @@ fn sessions(records: &[HistoryRecord<Transactions>]) -> Vec<JoinedSession> {
     use TransactionRequest::{Begin, Commit, Run};
     let invoked = records.iter().filter(|it| matches!(it.event, HistoryEvent::Invoke { .. }));
     let mut sessions: Vec<JoinedSession> = Vec::new();
-    let mut open: BTreeMap<NodeId, usize> = BTreeMap::new();
+    let mut open: VecMap<NodeId, usize> = VecMap::new();
     for (record, call) in invoked.zip(calls::<Transactions>(records)) {
         let (process, begun_ns) = (process_of(record), call.invoked.nanos());
         if matches!(call.op, Begin | Run(_)) {
@@ -76,7 +74,7 @@ pub(super) fn transactions(records: &[HistoryRecord<Transactions>]) -> Joined {
     let both = |(at, it): (usize, &JoinedSession)| [(it.begun_ns, at), (it.ended_ns, at)];
     let mut events: Vec<(u64, usize)> = sessions.iter().enumerate().flat_map(both).collect();
     events.sort();
-    let (mut history, mut ids) = (Joined::new(), BTreeMap::new());
+    let (mut history, mut ids) = (Joined::new(), VecMap::new());
     for (time_ns, at) in events {
         let JoinedSession { process, steps, outcome, .. } = &sessions[at];
         match (ids.remove(&at), outcome) {
@@ -121,7 +119,7 @@ pub(super) fn checks() -> Vec<CheckKind<Transactions>> {
 /// Bailis et al., VLDB 2014, section 5.1.1.
 fn item_cut(history: &Joined) -> Verdict {
     for (id, operation) in history.iter().filter(|(_, it)| is_committed(it)) {
-        let mut known = BTreeMap::new();
+        let mut known = VecMap::new();
         for step in operation.op.micro_ops() {
             match step {
                 MicroOp::Read(key, seen) => {
@@ -142,7 +140,7 @@ fn item_cut(history: &Joined) -> Verdict {
 
 /// The history does not order the writes of different clients, so their values always pass.
 fn read_your_writes(history: &Joined) -> Verdict {
-    let mut written = BTreeMap::<_, Vec<_>>::new();
+    let mut written = VecMap::<_, Vec<_>>::new();
     for (id, operation) in history.iter().filter(|(_, it)| is_committed(it)) {
         for step in operation.op.micro_ops() {
             let own = written.entry((operation.process, step.key())).or_default();
