@@ -202,12 +202,19 @@ fn consensus() {
 }
 
 /// Only `.ci/long` runs the studies.
+fn only_single_runs(command: &str) -> String {
+    let is_skipped = !command.contains(" run ") && std::env::var_os("DOCS_STUDIES").is_none();
+    if is_skipped { String::new() } else { command.to_owned() }
+}
+
 #[test]
 fn availability() {
-    check_page("docs/availability.md", |command| {
-        let is_skipped = !command.contains(" run ") && std::env::var_os("DOCS_STUDIES").is_none();
-        if is_skipped { String::new() } else { command.to_owned() }
-    });
+    check_page("docs/availability.md", only_single_runs);
+}
+
+#[test]
+fn transactions() {
+    check_page("docs/transactions.md", only_single_runs);
 }
 
 #[test]

@@ -14,6 +14,8 @@ pub use seedbed_dynamo as dynamo;
 pub use seedbed_flp as flp;
 #[cfg(feature = "gossip")]
 pub use seedbed_gossip as gossip;
+#[cfg(feature = "groups")]
+pub use seedbed_groups as groups;
 #[cfg(feature = "hat")]
 pub use seedbed_hat as hat;
 #[cfg(feature = "membership")]
@@ -49,6 +51,8 @@ pub fn standard() -> Vec<&'static dyn AnyProtocol> {
         seedbed_dynamo::protocols(),
         #[cfg(feature = "hat")]
         seedbed_hat::protocols(),
+        #[cfg(feature = "groups")]
+        seedbed_groups::protocols(),
         #[cfg(feature = "oplog")]
         seedbed_oplog::protocols(),
         #[cfg(feature = "gossip")]

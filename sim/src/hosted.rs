@@ -26,6 +26,16 @@ pub trait Hosts<S: Node>: Node {
     fn timer(timer: S::Timer) -> Self::Timer;
     /// Unwraps a message of the hosted protocol. Returns `None` for other messages.
     fn inner(message: &Self::Message) -> Option<&S::Message>;
+
+    /// Wraps a message of one of [several instances](Hosted::boot_instance).
+    fn instance_message(_instance: u32, message: S::Message) -> Self::Message {
+        Self::message(message)
+    }
+
+    /// Wraps a timer of one of [several instances](Hosted::boot_instance).
+    fn instance_timer(_instance: u32, timer: S::Timer) -> Self::Timer {
+        Self::timer(timer)
+    }
 }
 
 /// The message kinds of `M`, prefixed with `directory`: `raft/append-entries`.
@@ -103,6 +113,7 @@ struct Namespace {
     directory: String,
     /// Identifies the protocol's random stream.
     nest: u64,
+    instance: u32,
 }
 
 impl<S: Node> Deref for Hosted<S> {
@@ -127,8 +138,19 @@ impl<S: Node> Hosted<S> {
         directory: &str,
         params: &S::Params,
     ) -> (Self, Vec<HostedOutput<S>>) {
+        Self::boot_instance(ctx, directory, 0, params)
+    }
+
+    /// Boots one of several instances of a protocol, each under its own `directory`.
+    /// [`Hosts::instance_message`] and [`Hosts::instance_timer`] receive the number `instance`.
+    pub fn boot_instance<N: Hosts<S>>(
+        ctx: &mut Context<'_, N>,
+        directory: &str,
+        instance: u32,
+        params: &S::Params,
+    ) -> (Self, Vec<HostedOutput<S>>) {
         let directory = [ctx.directory, directory, "/"].concat();
-        let namespace = Namespace { nest: hash_name(&directory), directory };
+        let namespace = Namespace { nest: hash_name(&directory), directory, instance };
         let mut scratch = Effects::default();
         let (node, upward) = within(&namespace, &mut scratch, ctx, |ctx| S::boot(ctx, params));
         (Hosted { node, scratch, namespace }, upward)
@@ -178,12 +200,12 @@ fn within<N: Hosts<S>, S: Node, T>(
         directory: &namespace.directory,
         nest: namespace.nest,
     });
-    (result, translate(namespace.nest, scratch, ctx))
+    (result, translate(namespace, scratch, ctx))
 }
 
 /// Wraps the hosted protocol's effects and appends them to those of the enclosing node.
 fn translate<S: Node, N: Hosts<S>>(
-    nest: u64,
+    &Namespace { nest, instance, .. }: &Namespace,
     scratch: &mut Effects<S>,
     ctx: &mut Context<'_, N>,
 ) -> Vec<HostedOutput<S>> {
@@ -194,17 +216,17 @@ fn translate<S: Node, N: Hosts<S>>(
     for mut effect in list.drain(..) {
         match &mut effect {
             RawEffect::Send { to, message } => {
-                outer.send(*to, N::message(payloads.take(message.payload)));
+                outer.send(*to, N::instance_message(instance, payloads.take(message.payload)));
                 continue;
             }
             RawEffect::Broadcast { message } => {
-                outer.broadcast(N::message(payloads.take(message.payload)));
+                outer.broadcast(N::instance_message(instance, payloads.take(message.payload)));
                 continue;
             }
             RawEffect::SetTimer { timer, .. }
             | RawEffect::CancelTimer { timer }
             | RawEffect::Work { timer, .. } => {
-                *timer = outer.keep_timer(N::timer(timers[*timer as usize]));
+                *timer = outer.keep_timer(N::instance_timer(instance, timers[*timer as usize]));
             }
             RawEffect::Reply { .. } => {
                 let (id, answer) = answers.remove(0);

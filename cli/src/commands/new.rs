@@ -15,7 +15,7 @@ use crate::{CommandError, Console, Exit, Laboratory};
 /// The name that the example uses for its package and its protocol.
 const STARTER: &str = "starter";
 /// The features of the crate `seedbed` that add protocols.
-const FAMILIES: [&str; 14] = [
+const FAMILIES: [&str; 15] = [
     "raft",
     "paxos",
     "multi-paxos",
@@ -23,6 +23,7 @@ const FAMILIES: [&str; 14] = [
     "flp",
     "dynamo",
     "hat",
+    "groups",
     "oplog",
     "gossip",
     "membership",

@@ -34,7 +34,7 @@ const fn location(protocol: &'static str, folder: &'static str) -> ProtocolFolde
     ProtocolFolder { protocol, folder }
 }
 
-pub const SUBJECTS: [Subject; 9] = [
+pub const SUBJECTS: [Subject; 10] = [
     Subject {
         name: "raft",
         locations: &[location("raft", "raft")],
@@ -133,6 +133,19 @@ pub const SUBJECTS: [Subject; 9] = [
         name: "hat",
         locations: &[location("hat", "hat"), location("ramp", "ramp"), location("shop", "shop")],
         title: "available transactions and the shop",
+        damage: &[],
+        damage_words: "no invariants",
+        inner: &[],
+        unplantable: "[]",
+    },
+    Subject {
+        name: "groups",
+        locations: &[
+            location("sharded-kv", "sharded-kv"),
+            location("spanner", "spanner"),
+            location("outbox", "outbox"),
+        ],
+        title: "the sharded store, Spanner and the outbox",
         damage: &[],
         damage_words: "no invariants",
         inner: &[],

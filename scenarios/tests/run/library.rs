@@ -112,6 +112,13 @@ fn weak_consistency_scenarios_behave_as_expected() {
     assert!(folders.map(check_folder).iter().sum::<usize>() > 30);
 }
 
+/// `.ci/run` sweeps the other scenarios of Spanner, of which `idle-groups` is slow.
+#[test]
+fn group_scenarios_behave_as_expected() {
+    let folders = ["sharded-kv", "outbox", "spanner/bugs", "spanner/two-phase"];
+    assert!(folders.map(check_folder).iter().sum::<usize>() > 30);
+}
+
 /// These folders are too slow to run in full here.
 #[test]
 fn selected_swim_and_gfs_scenarios_behave_as_expected() {

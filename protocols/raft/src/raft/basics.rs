@@ -198,7 +198,8 @@ impl Node for Raft {
         let mut stamp = Digest::from_value(self.term);
         stamp.fold2(self.log.version(), self.log.last_index());
         stamp.fold2(self.commit, self.configs.latest_index());
-        stamp.fold2(self.snapshot.index, self.voted_for.map_or(0, |host| u64::from(host.number())));
+        let vote = self.voted_for.map_or(0, |host| u64::from(host.number()) + 1);
+        stamp.fold2(self.snapshot.index, vote);
         if let Role::Leader(leader) = &self.role {
             stamp.fold2(1, leader.persisted);
             for progress in &leader.progress {

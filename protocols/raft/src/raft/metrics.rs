@@ -2,7 +2,7 @@
 
 use seedbed_services::leader::{LeaderCrashes, leaderless_time, longest_outage};
 use seedbed_services::measure::{Measure, Totals};
-use seedbed_sim::{Milestone, NodeId, Observation, View, Watch};
+use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
 
 use super::basics::{Raft, Role};
 use super::log::{Index, Term};
@@ -17,7 +17,28 @@ pub(super) const MEMBERS_CHANGED: &str = "members-changed";
 pub(super) const LEADERSHIP_HANDED_OVER: &str = "leadership-handed-over";
 pub(super) const STALE_TERM_MESSAGE: &str = "stale-term-message";
 
+const REPORTED: [(&str, &str); 9] = [
+    (LEADER_DEPOSED, "a leader has stepped down"),
+    (UNCOMMITTED_ENTRY_TRUNCATED, "a follower has removed entries that conflict with its leader's"),
+    (COMMIT_AFTER_RESTART, "a restarted host has advanced its commit index"),
+    (DISK_DAMAGE_NOTICED, "a host has detected corrupt files and refused to start"),
+    (QUORUM_LOST, "a leader has lost its quorum and stepped down"),
+    (SNAPSHOT_INSTALLED, "a follower has installed a snapshot from its leader"),
+    (MEMBERS_CHANGED, "a membership change is complete"),
+    (LEADERSHIP_HANDED_OVER, "a leader has told its successor to begin an election"),
+    (STALE_TERM_MESSAGE, "a host has received a message that is two or more terms old"),
+];
+
+/// The milestones that Raft's code reports. A node that hosts several Raft nodes must declare them.
+pub fn reported_milestones<N: Node>() -> Vec<Milestone<N>> {
+    REPORTED.map(|(name, about)| Milestone::reported(name, about)).into()
+}
+
 pub(super) fn milestones() -> Vec<Milestone<Raft>> {
+    let reported = |name| {
+        let (_, about) = REPORTED.iter().find(|it| it.0 == name).expect("a name in the table");
+        Milestone::reported(name, about)
+    };
     vec![
         Milestone::anywhere(
             "leader-elected",
@@ -34,45 +55,30 @@ pub(super) fn milestones() -> Vec<Milestone<Raft>> {
             "the host knows that an entry is committed",
             |_, _, node: &Raft| node.commit() > 0,
         ),
-        Milestone::reported(LEADER_DEPOSED, "a leader has stepped down"),
+        reported(LEADER_DEPOSED),
         Milestone::anywhere(
             "split-vote",
             "all running hosts have voted in the same term, and no candidate has a majority",
             is_split,
         ),
-        Milestone::reported(
-            UNCOMMITTED_ENTRY_TRUNCATED,
-            "a follower has removed entries that conflict with its leader's",
-        ),
-        Milestone::reported(COMMIT_AFTER_RESTART, "a restarted host has advanced its commit index"),
-        Milestone::reported(
-            DISK_DAMAGE_NOTICED,
-            "a host has detected corrupt files and refused to start",
-        ),
-        Milestone::reported(QUORUM_LOST, "a leader has lost its quorum and stepped down"),
+        reported(UNCOMMITTED_ENTRY_TRUNCATED),
+        reported(COMMIT_AFTER_RESTART),
+        reported(DISK_DAMAGE_NOTICED),
+        reported(QUORUM_LOST),
         Milestone::anywhere(
             "snapshot-taken",
             "a host has a durable snapshot",
             |_, _, node: &Raft| node.snapshot().index > 0,
         ),
-        Milestone::reported(
-            SNAPSHOT_INSTALLED,
-            "a follower has installed a snapshot from its leader",
-        ),
-        Milestone::reported(MEMBERS_CHANGED, "a membership change is complete"),
-        Milestone::reported(
-            LEADERSHIP_HANDED_OVER,
-            "a leader has told its successor to begin an election",
-        ),
+        reported(SNAPSHOT_INSTALLED),
+        reported(MEMBERS_CHANGED),
+        reported(LEADERSHIP_HANDED_OVER),
         Milestone::anywhere(
             "logs-agree",
             "all running members have the same, fully committed log",
             logs_agree,
         ),
-        Milestone::reported(
-            STALE_TERM_MESSAGE,
-            "a host has received a message that is two or more terms old",
-        ),
+        reported(STALE_TERM_MESSAGE),
     ]
 }
 

@@ -171,6 +171,7 @@ pub use compaction::{Content, Snapshot};
 pub use log::{Entry, Index, Log, LogCursor, Payload, Term};
 pub use membership::{ConfigHistory, Members};
 pub use message::{Append, AppendOutcome, Message, SnapshotChunk};
+pub use metrics::reported_milestones;
 pub use params::{Membership, RaftParams, Reads};
 pub use pipelining::{Flow, Install, Progress};
 

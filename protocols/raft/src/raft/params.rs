@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use seedbed_sim::NodeId;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -86,6 +87,9 @@ options! {
         /// field.
         #[serde(skip)]
         pub hosted: bool = false,
+        /// The initial members, if they are not all hosts. The embedding protocol sets this field.
+        #[serde(skip)]
+        pub members: Option<Vec<NodeId>> = None,
     }
 }
 

@@ -128,7 +128,8 @@ impl Raft {
             ctx.crash();
         }
         let restarted = ctx.incarnation() > 1;
-        let first = Members::new(ctx.members().to_vec(), Vec::new());
+        let voters = params.members.as_deref().unwrap_or(ctx.members());
+        let first = Members::new(voters.to_vec(), Vec::new());
         let snapshot = found.snapshot.unwrap_or_default();
         let members = if snapshot.index > 0 { snapshot.members.clone() } else { first };
         let mut node = Raft {

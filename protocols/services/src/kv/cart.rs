@@ -131,7 +131,9 @@ fn numbers_in(ret: &KvRet) -> BTreeSet<u64> {
             let pairs = keys.iter().flat_map(|(key, all)| all.iter().map(move |it| (key, it)));
             pairs.flat_map(|(key, value)| of_key(key, value)).collect()
         }
-        KvRet::Done | KvRet::Refused | KvRet::Versioned(..) | KvRet::NoKey => BTreeSet::new(),
+        KvRet::Done | KvRet::Refused | KvRet::Versioned(..) | KvRet::NoKey | KvRet::Config(_) => {
+            BTreeSet::new()
+        }
     }
 }
 

@@ -167,7 +167,7 @@ impl KeyUsage {
                 KvOp::Read(_) | KvOp::Write(..) | KvOp::PutMany(_) => {
                     unmodelled.extend(op.read_key().into_iter().chain(op.changes()).cloned());
                 }
-                KvOp::ReadAll | KvOp::With(..) => {}
+                KvOp::ReadAll | KvOp::With(..) | KvOp::Configure(_) => {}
             }
         }
         plain.retain(|key| !accounts.contains(key) && !unmodelled.contains(key));
@@ -274,7 +274,9 @@ fn of_versions(records: &[HistoryRecord<Kv>], keys: &KeyUsage) -> VersionedKvHis
             KvRet::NoKey => VersionedRet::NoKey,
             KvRet::Refused => VersionedRet::VersionMismatch,
             KvRet::AllSiblings(_) => VersionedRet::NoKey,
-            KvRet::Done | KvRet::Value(_) | KvRet::Siblings(..) => VersionedRet::Done,
+            KvRet::Done | KvRet::Value(_) | KvRet::Siblings(..) | KvRet::Config(_) => {
+                VersionedRet::Done
+            }
         },
     };
     by_key(records, &keys.versioned, ReadAllSplit::Concurrent, &translation)

@@ -50,6 +50,7 @@ impl Keys {
                 return self.read(op);
             }
             KvOp::With(_, op) => return self.apply(op),
+            KvOp::Configure(_) => return KvRet::Refused,
             KvOp::Put(key, value) | KvOp::Write(key, value, _) => self.set(key, value.clone()),
             KvOp::PutMany(pairs) => {
                 pairs.iter().for_each(|(key, value)| self.set(key, value.clone()))

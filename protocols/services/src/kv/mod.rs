@@ -26,6 +26,7 @@ mod lock;
 mod parse;
 mod probe;
 mod sessions;
+mod shards;
 mod staleness;
 
 use std::fmt;
@@ -39,6 +40,7 @@ use smol_str::SmolStr;
 
 pub use keys::{Keys, VersionedValue};
 pub use sessions::Sessions;
+pub use shards::{ShardConfig, ShardOp};
 
 use crate::causality::CausalContext;
 use crate::service::{
@@ -83,6 +85,8 @@ pub enum KvOp {
     PutMany(Vec<(Text, Text)>),
     /// Execute the operation at a consistency level. Stores other than Cassandra ignore the level.
     With(Consistency, Box<KvOp>),
+    /// An operator's request. Only a sharded store executes it.
+    Configure(Box<ShardOp>),
 }
 
 /// How many replicas must answer a request, in Cassandra's terms.
@@ -121,6 +125,8 @@ pub enum KvRet {
     Siblings(Vec<Text>, Box<CausalContext>),
     /// The result of `ReadAll` in a store with siblings. The newest sibling comes first.
     AllSiblings(VecMap<Text, Vec<Text>>),
+    /// The result of [`ShardOp::Query`].
+    Config(Box<ShardConfig>),
 }
 
 /// The item that a store delivers after it applies an operation.
@@ -160,6 +166,7 @@ impl KvOp {
     pub fn changes(&self) -> Vec<&Text> {
         match self {
             KvOp::Get(_) | KvOp::GetVersioned(_) | KvOp::Read(_) | KvOp::ReadAll => Vec::new(),
+            KvOp::Configure(_) => Vec::new(),
             KvOp::Put(key, _)
             | KvOp::Append(key, _)
             | KvOp::Delete(key)
@@ -195,6 +202,7 @@ impl fmt::Display for KvOp {
             KvOp::Read(key) => write!(f, "read the siblings of {key}"),
             KvOp::Write(key, value, _) => write!(f, "write {key} {value:?}"),
             KvOp::PutMany(pairs) => write!(f, "put {pairs:?}"),
+            KvOp::Configure(op) => write!(f, "configure {op:?}"),
             KvOp::With(level, op) => write!(f, "{op} at level {level:?}"),
         }
     }
@@ -226,6 +234,7 @@ impl Tested for Kv {
             lock::workload(),
             cart::workload(),
             probe::workload(),
+            shards::workload(),
         ]
     }
 

@@ -12,7 +12,8 @@ const FORMS: &str = "`{\"get\": \"x\"}`, `{\"put\": [\"x\", \"1\"]}`, \
                      `{\"put_versioned\": [\"x\", \"1\", 0]}`, `{\"read\": \"x\"}`, \
                      `{\"write\": [\"x\", \"1\"]}`, \
                      `{\"put_many\": [\"x\", \"1\", \"y\", \"2\"]}`, \
-                     `{\"with\": [\"quorum\", {\"get\": \"x\"}]}` or `\"read-all\"`";
+                     `{\"with\": [\"quorum\", {\"get\": \"x\"}]}`, \
+                     `{\"configure\": {\"join\": [1]}}` or `\"read-all\"`";
 
 pub(super) fn parse(value: &Value) -> Result<KvOp, OptionsError> {
     let wrong = || OptionsError::new("", format!("invalid operation `{value}`: write {FORMS}"));
@@ -24,6 +25,9 @@ pub(super) fn parse(value: &Value) -> Result<KvOp, OptionsError> {
         .filter(|object| object.len() == 1)
         .and_then(|object| object.iter().next())
         .ok_or_else(wrong)?;
+    if name == "configure" {
+        return parse_options(value);
+    }
     let one = std::slice::from_ref(given);
     let given = given.as_array().map_or(one, Vec::as_slice);
     if let ("with", [level, op]) = (name.as_str(), given) {
@@ -78,6 +82,7 @@ pub(super) fn to_script(op: &KvOp) -> Value {
             json!({ "put_many": texts })
         }
         KvOp::With(level, op) => json!({ "with": [level, to_script(op)] }),
+        KvOp::Configure(op) => json!({ "configure": op }),
         KvOp::ReadAll => json!("read-all"),
         KvOp::GetVersioned(key) => json!({ "get_versioned": &**key }),
         KvOp::PutVersioned(key, value, version) => {

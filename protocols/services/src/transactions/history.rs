@@ -6,6 +6,7 @@ use seedbed_checkers::transactions::{
 use seedbed_checkers::{Explanation, Operation, Outcome as End, Process, Verdict};
 use seedbed_sim::{HistoryEvent, NodeId, Outcome, VecMap};
 
+use super::load::{OPENING_BALANCE, balance};
 use super::{Access, TransactionRequest, Transactions};
 use crate::checks::calls;
 use crate::history::process_of;
@@ -113,7 +114,31 @@ pub(super) fn checks() -> Vec<CheckKind<Transactions>> {
         kind("item-cut", cut, Box::new(item_cut)),
         kind("read-your-writes", own, Box::new(read_your_writes)),
     ];
-    levels.into_iter().chain(others).collect()
+    let total = "every audit of the shape `bank` finds the opening total";
+    let bank = CheckKind::new("total-kept", total, total_kept);
+    levels.into_iter().chain(others).chain([bank]).collect()
+}
+
+/// The final reads cover only two accounts, so they are not audits.
+fn total_kept(records: &[HistoryRecord<Transactions>]) -> Verdict {
+    let regular: Vec<_> = records.iter().filter(|record| !record.last).cloned().collect();
+    let (history, mut verdict) = (transactions(&regular), None);
+    for (id, operation) in history.iter().filter(|(_, it)| is_committed(it)) {
+        let read = |step: &Step| match step {
+            MicroOp::Read(_, Seen::Value(value)) => Some(balance(Some(*value))),
+            MicroOp::Read(..) => Some(balance(None)),
+            MicroOp::Write(..) | MicroOp::Append(..) => None,
+        };
+        let steps = operation.op.micro_ops();
+        let Some(total) = steps.iter().map(read).sum::<Option<u64>>() else { continue };
+        let opening = OPENING_BALANCE * steps.len() as u64;
+        if total != opening {
+            let text = format!("an audit found a total of {total} instead of {opening}");
+            return Verdict::Fail(Explanation::new("total-kept", text, &history, [id]));
+        }
+        verdict = Some(Verdict::Pass);
+    }
+    verdict.unwrap_or_else(|| Verdict::unknown("total-kept: no audit succeeded".to_owned()))
 }
 
 /// Bailis et al., VLDB 2014, section 5.1.1.
@@ -164,21 +189,35 @@ fn read_your_writes(history: &Joined) -> Verdict {
 }
 
 pub(super) fn measures() -> Vec<HistoryMeasure<Transactions>> {
-    let measure = |name, about, of: fn(&[u64], usize) -> Option<f64>| {
+    type Statistic = fn(&[u64], usize) -> Option<f64>;
+    let measure = |name, about, writes: Option<bool>, of: Statistic| {
         HistoryMeasure::<Transactions>::new(name, about, move |records| {
             let regular: Vec<_> = records.iter().filter(|record| !record.last).cloned().collect();
-            let sessions = sessions(&regular);
+            let mut sessions = sessions(&regular);
+            let is_write = |step: &Step| !matches!(step, MicroOp::Read(..));
+            sessions.retain(|it| writes.is_none_or(|w| w == it.steps.iter().any(is_write)));
             let committed = sessions.iter().filter(|it| matches!(it.outcome, Outcome::Ok(())));
             let times: Vec<u64> = committed.map(|it| it.ended_ns - it.begun_ns).collect();
             of(&times, sessions.len())
         })
     };
+    let mean: Statistic = |times, _| {
+        (!times.is_empty()).then(|| times.iter().sum::<u64>() as f64 / times.len() as f64)
+    };
     vec![
-        measure("transaction_latency_ns", "the mean time from begin to commit", |times, _| {
-            (!times.is_empty()).then(|| times.iter().sum::<u64>() as f64 / times.len() as f64)
-        }),
-        measure("committed_share", "the share of transactions that committed", |times, all| {
-            (all > 0).then(|| times.len() as f64 / all as f64)
-        }),
+        measure("transaction_latency_ns", "the mean time from begin to commit", None, mean),
+        measure(
+            "read_only_latency_ns",
+            "the same for transactions that only read",
+            Some(false),
+            mean,
+        ),
+        measure("update_latency_ns", "the same for transactions that write", Some(true), mean),
+        measure(
+            "committed_share",
+            "the share of transactions that committed",
+            None,
+            |times, all| (all > 0).then(|| times.len() as f64 / all as f64),
+        ),
     ]
 }

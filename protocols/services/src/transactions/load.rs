@@ -1,6 +1,6 @@
 //! The workload `transactions`.
 
-use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, Target, Workload};
+use seedbed_sim::{ClientConfig, ClientView, Next, NodeId, Outcome, Rng, Target, Workload};
 use serde::{Deserialize, Serialize};
 
 use super::{Access, ReadValues, TransactionRequest, Transactions};
@@ -23,14 +23,16 @@ options! {
         /// The number of keys: `k1`, `k2`, and so on.
         #[range("2..1000000", usual = "2..10000")]
         keys: u32 = 4,
-        /// The number of steps in a transaction of the shape `mixed` or `separate`.
+        /// The number of steps in a transaction of the shape `mixed`, `separate` or `spread`.
         #[range("1..1000", usual = "1..20")]
         length: u32 = 4,
         /// The kind of transaction. `mixed` has random reads and writes. `separate` only reads or
         /// only writes. `withdrawal` reads a key and then writes it. `on-call` reads `k1` and `k2`,
-        /// and makes one of them even only if the other is odd or missing.
+        /// and makes one of them even only if the other is odd or missing. `bank` moves money
+        /// between two keys, or audits all keys in one request. `spread` writes `k1` to
+        /// `k<length>`.
         shape: TransactionShape = TransactionShape::Mixed,
-        /// Whether each step is a request of its own. `withdrawal` and `on-call` need this.
+        /// Whether each step is a request of its own. `withdrawal`, `on-call` and `bank` need this.
         interactive: bool = true,
         /// The share of interactive transactions that end with `abort`.
         #[range("0%..100%", usual = "0%..50%")]
@@ -51,6 +53,17 @@ enum TransactionShape {
     Separate,
     Withdrawal,
     OnCall,
+    Bank,
+    Spread,
+}
+
+/// An account stores its balance times this number. The remainder keeps the values unique.
+const BALANCE_UNIT: u64 = 10_000_000_000;
+/// The balance of an account without a value.
+pub(super) const OPENING_BALANCE: u64 = 100;
+
+pub(super) fn balance(value: Option<u64>) -> u64 {
+    value.map_or(OPENING_BALANCE, |value| value / BALANCE_UNIT)
 }
 
 pub(super) fn key(number: u64) -> Text {
@@ -60,13 +73,16 @@ pub(super) fn key(number: u64) -> Text {
 pub(super) fn workload() -> WorkloadKind<Transactions> {
     let about = "clients run transactions; every written value is unique";
     WorkloadKind::new("transactions", about, |options: TransactionOptions| {
-        let depends =
-            matches!(options.shape, TransactionShape::Withdrawal | TransactionShape::OnCall);
+        use TransactionShape::{Bank, OnCall, Withdrawal};
+        let depends = matches!(options.shape, Withdrawal | OnCall | Bank);
         if depends && !options.interactive {
             let message = "the writes of this shape depend on its reads: set `interactive` to true";
             return Err(OptionsError::new("interactive", message));
         }
         let config = client_config(options.clients, options.rate, options.timeout);
+        // Only the final reads are repeated. Across regions they need more than the default time.
+        let attempt_timeout = config.attempt_timeout.max(config.timeout / 4);
+        let config = ClientConfig { attempt_timeout, ..config };
         Ok(WorkloadPlan::new(options.clients, config, move |_| {
             let (options, host) = (options.clone(), NodeId::host(0));
             Box::new(TransactionClient { options, host, steps: Vec::new(), written: 0 })
@@ -94,6 +110,11 @@ impl Workload<Transactions> for TransactionClient {
             Some((Begin, Outcome::Ok(_))) if self.options.shape == TransactionShape::OnCall => {
                 Do(vec![Access::Read(key(1)), Access::Read(key(2))])
             }
+            Some((Begin, Outcome::Ok(_))) if self.options.shape == TransactionShape::Bank => {
+                let keys = u64::from(self.options.keys);
+                let (from, step) = (rng.below(keys), 1 + rng.below(keys - 1));
+                Do([from, (from + step) % keys].map(|it| Access::Read(key(it + 1))).into())
+            }
             Some((op @ (Begin | Do(_)), Outcome::Ok(values))) => {
                 self.decide(client.number, op.accesses(), values);
                 let aborts = rng.chance(chance(self.options.aborts));
@@ -106,7 +127,14 @@ impl Workload<Transactions> for TransactionClient {
                     if self.options.sticky { client.number.into() } else { rng.below(hosts) };
                 self.host = client.members[(pick % hosts) as usize];
                 self.steps = self.plan(client.number, rng);
-                if self.options.interactive { Begin } else { Run(self.steps.split_off(0)) }
+                // Only an audit has planned steps in the shape `bank`.
+                let is_audit =
+                    self.options.shape == TransactionShape::Bank && !self.steps.is_empty();
+                if self.options.interactive && !is_audit {
+                    Begin
+                } else {
+                    Run(self.steps.split_off(0))
+                }
             }
         };
         Next::Invoke(request, Target::Host(self.host))
@@ -121,6 +149,14 @@ impl TransactionClient {
             TransactionShape::Mixed | TransactionShape::Separate => length,
             TransactionShape::Withdrawal => 1,
             TransactionShape::OnCall => 0,
+            TransactionShape::Bank => {
+                let audited = if rng.below(4) == 0 { keys.into() } else { 0 };
+                return (1..=audited).map(key).map(Access::Read).collect();
+            }
+            TransactionShape::Spread => {
+                let write = |number| Access::Write(key(number), self.unique(client));
+                return (1..=length.into()).map(write).collect();
+            }
         };
         let mut writes = shape == TransactionShape::Separate && rng.below(2) == 0;
         let step = |_| {
@@ -147,6 +183,14 @@ impl TransactionClient {
                 let leaves = is_on_call(own) && is_on_call(1 - own);
                 let value = self.unique(client) + u64::from(!leaves);
                 self.steps.push(Access::Write(key(own as u64 + 1), value));
+            }
+            (TransactionShape::Bank, [Access::Read(from), Access::Read(to)]) => {
+                let (rest, other) = (balance(values[0]), balance(values[1]));
+                let amount = rest.min(1 + self.written % 9);
+                for (key, balance) in [(to, other + amount), (from, rest - amount)] {
+                    let value = balance * BALANCE_UNIT + self.unique(client);
+                    self.steps.push(Access::Write(key.clone(), value));
+                }
             }
             _ => {}
         }

@@ -1,0 +1,80 @@
+//! The invariants of the sharded store. They read applied log entries.
+
+use seedbed_services::KvOp;
+use seedbed_services::kv::{ShardConfig, ShardOp};
+use seedbed_sim::{Broken, Check, Invariant, VecSet, View, ensure, state_invariant};
+
+use super::ShardedKv;
+use super::machine::{ShardEffect, ShardMove};
+
+pub(super) fn shards_kept() -> Box<dyn Invariant<ShardedKv>> {
+    let mut installed = VecSet::new();
+    let about = "a group deletes a shard only after its new owner has committed it";
+    state_invariant("shards-kept", about, move |host, node: &ShardedKv, _| {
+        node.groups.effects().iter().try_for_each(|(_, effect)| match *effect {
+            ShardEffect::Installed(change) => {
+                installed.insert(change);
+                Ok(())
+            }
+            ShardEffect::Deleted(change @ ShardMove { shard, from, to, .. }) => {
+                ensure(installed.contains(&change), || {
+                    let text =
+                        format!("group {from} deletes shard {shard} before group {to} has it");
+                    Broken::new(text).hosts(&[host])
+                })
+            }
+            ShardEffect::Called(..) | ShardEffect::Adopted => Ok(()),
+        })
+    })
+}
+
+pub(super) fn fewest_moves() -> Box<dyn Invariant<ShardedKv>> {
+    let mut checked = 0;
+    let about = "a join or leave balances the shards, and moves as few as possible";
+    state_invariant("fewest-moves", about, move |_, node: &ShardedKv, _| {
+        let is_change = |(_, effect): &(_, ShardEffect)| {
+            matches!(effect, ShardEffect::Called(call, _) if matches!(&call.op,
+                KvOp::Configure(op) if matches!(**op, ShardOp::Join(_) | ShardOp::Leave(_))))
+        };
+        if !node.groups.effects().iter().any(is_change) {
+            return Ok(());
+        }
+        let config = |number| node.groups.replicas()[&0].machine.lookup(Some(number), &node.params);
+        while let Some((old, new)) = config(checked).zip(config(checked + 1)) {
+            checked += 1;
+            // A `move` keeps the groups, and may unbalance them.
+            if old.groups != new.groups {
+                check_rebalancing(&old, &new)?;
+            }
+        }
+        Ok(())
+    })
+}
+
+fn check_rebalancing(old: &ShardConfig, new: &ShardConfig) -> Check {
+    let load = |config: &ShardConfig, group| config.owners.iter().filter(|it| *it == group).count();
+    let (shards, number) = (new.owners.len(), new.number);
+    let (each, rest) = (shards / new.groups.len(), shards % new.groups.len());
+    let is_fair = new.groups.iter().all(|group| (each..=each + 1).contains(&load(new, group)))
+        && new.owners.iter().all(|owner| new.groups.contains(owner));
+    ensure(is_fair, || format!("configuration {number} is not balanced: {:?}", new.owners))?;
+    let loads = new.groups.iter().map(|group| load(old, group));
+    let kept = loads.clone().map(|it| it.min(each)).sum::<usize>()
+        + loads.filter(|it| *it > each).count().min(rest);
+    let moved = old.owners.iter().zip(&new.owners).filter(|(old, new)| old != new).count();
+    let needed = shards - kept;
+    ensure(moved == needed, || {
+        format!("configuration {number} moves {moved} shards, but {needed} are enough")
+    })
+}
+
+pub(super) fn is_settled(node: &ShardedKv, world: &View<'_, ShardedKv>) -> bool {
+    let mut stores = node.groups.replicas().iter().filter(|(group, _)| **group > 0);
+    let service = world.nodes().find_map(|(_, other)| other.groups.led(0));
+    service.is_some_and(|service| {
+        stores.all(|(_, replica)| {
+            let next = Some(replica.machine.config.number + 1);
+            replica.machine.moves.is_empty() && service.lookup(next, &node.params).is_none()
+        })
+    })
+}
