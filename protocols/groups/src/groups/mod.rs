@@ -194,7 +194,7 @@ pub(crate) use group_host;
 pub enum GroupTimer {
     /// A timer of one replica.
     Raft(GroupId, raft::Timer),
-    /// The period of the host.
+    /// The periodic timer for retries.
     Retry,
 }
 

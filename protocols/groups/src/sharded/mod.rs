@@ -20,7 +20,7 @@
 //!
 //! # Differences from the lab
 //!
-//! - The old owner pushes a shard. Most solutions pull it.
+//! - The old owner pushes a shard.
 //! - The configuration service is a Raft group, as in the labs until 2024. Raft's terms fence off
 //!   an old controller.
 //! - A group is a number with fixed hosts, so `join` takes no list of servers.

@@ -413,7 +413,7 @@ impl GroupLeader<'_> {
                 true => (tx.host, SpannerMessage::Ended { group, tx, decision }),
                 false => {
                     let outcome = GroupRequest::Outcome(decision).to(group, tx);
-                    // A single receiver has repeated its vote, so the hint may be wrong.
+                    // A single receiver has repeated its vote, so its leader may have changed.
                     (self.host.groups.route(ctx, group, to.len() == 1), outcome)
                 }
             };

@@ -84,8 +84,8 @@ options! {
         /// The Raft groups.
         #[nested(GroupParams::schema)]
         pub groups: GroupParams = GroupParams::default(),
-        /// Whether to use clocks. `false` leaves two-phase commit over Raft groups: there are no
-        /// leases and no commit wait, and all reads take locks.
+        /// Whether to use clocks. `false` leaves two-phase commit over Raft groups, without leases
+        /// and commit wait. All reads then take locks.
         pub true_time: bool = true,
         /// The reaction to a lock conflict: `wound-wait`, `no-wait` (abort) or `timeout` (wait).
         pub conflicts: ConflictRule = ConflictRule::WoundWait,
