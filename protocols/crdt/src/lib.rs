@@ -88,7 +88,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
     fn milestones() -> Vec<Milestone<Self>> {
         vec![Milestone::converged(
             "state-converged",
-            "all hosts have the same state, other than the initial one",
+            "all hosts have the same state, and it is not empty",
             |host: &Self| (host.state != C::default()).then_some(host.digest),
             |_, _| true,
         )]

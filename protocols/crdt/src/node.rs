@@ -26,8 +26,9 @@ pub struct Replicated<C: Crdt> {
     me: Replica,
     pub(super) state: C,
     pub(super) digest: u64,
-    /// The buffered deltas of this incarnation, with their sequence numbers.
-    changes: VecDeque<(u64, C)>,
+    /// The buffered deltas of this incarnation, each with its sequence number and the host that
+    /// it came from.
+    changes: VecDeque<(u64, NodeId, C)>,
     /// The sequence number of the latest delta.
     last: u64,
     /// The highest sequence number that each peer has acknowledged in this incarnation.
@@ -105,14 +106,14 @@ impl<C: Crdt> Node for Replicated<C> {
         match message {
             Message::State { state, wants, last, incarnation } => {
                 let is_same = state == self.state;
-                self.learn(ctx, state);
+                self.learn(ctx, from, state);
                 ctx.send(from, Message::Acknowledged { last, incarnation });
                 if wants && !is_same {
                     self.send_state(ctx, from, false);
                 }
             }
             Message::Changes { change, last, incarnation } => {
-                self.learn(ctx, change);
+                self.learn(ctx, from, change);
                 ctx.send(from, Message::Acknowledged { last, incarnation });
             }
             Message::Acknowledged { last, incarnation } if incarnation == ctx.incarnation() => {
@@ -145,7 +146,7 @@ impl<C: Crdt> Node for Replicated<C> {
             if journal::append(&mut ctx.disk(), CHANGES, &change).is_err() {
                 return ctx.refuse(id, None);
             }
-            self.learn(ctx, change);
+            self.learn(ctx, ctx.me(), change);
             if self.params.bug != Some(Bug::AnswersBeforeDisk) {
                 ctx.sync();
             }
@@ -161,7 +162,7 @@ impl<C: Crdt> Replicated<C> {
     }
 
     /// Merges a delta. If the state changes, buffers the delta for peers.
-    fn learn(&mut self, ctx: &mut Context<'_, Self>, change: C) {
+    fn learn(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, change: C) {
         let mut joined = self.state.clone();
         joined.merge(&change);
         if joined == self.state {
@@ -171,7 +172,7 @@ impl<C: Crdt> Replicated<C> {
         self.digest = codec::digest_of(&self.state);
         if self.params.exchange == Exchange::Deltas {
             self.last += 1;
-            self.changes.push_back((self.last, change));
+            self.changes.push_back((self.last, from, change));
             if self.changes.len() > CHANGES_MAX {
                 self.changes.pop_front();
             }
@@ -191,11 +192,12 @@ impl<C: Crdt> Replicated<C> {
         let known = self.acknowledged.get(&to).copied();
         match known {
             Some(known) if known == self.last => ctx.send(to, Message::Digest(self.digest)),
-            Some(known) if self.changes.front().is_some_and(|(first, _)| *first <= known + 1) => {
+            Some(known) if self.changes.front().is_some_and(|(first, ..)| *first <= known + 1) => {
                 let mut change = C::default();
-                for (_, more) in self.changes.iter().filter(|(number, _)| *number > known) {
-                    change.merge(more);
-                }
+                // Deltas that return to their sender would grow with every round (Enes et al. 2019,
+                // section IV).
+                let news = self.changes.iter().filter(|(at, from, _)| *at > known && *from != to);
+                news.for_each(|(.., more)| change.merge(more));
                 let (last, incarnation) = (self.last, ctx.incarnation());
                 ctx.send(to, Message::Changes { change, last, incarnation });
             }
@@ -207,7 +209,7 @@ impl<C: Crdt> Replicated<C> {
     fn trim_deltas(&mut self, others: usize) {
         if self.acknowledged.len() == others {
             let known = self.acknowledged.values().copied().min().unwrap_or_default();
-            while self.changes.front().is_some_and(|(number, _)| *number <= known) {
+            while self.changes.front().is_some_and(|(number, ..)| *number <= known) {
                 self.changes.pop_front();
             }
         }
