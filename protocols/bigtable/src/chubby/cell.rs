@@ -18,8 +18,8 @@ pub enum CellCommand {
     Expire(SessionId),
     /// An operation with its number in the session.
     Call(SessionId, u64, LocksOp),
-    /// The lock-delay of this file has passed.
-    EndDelay(String),
+    /// The lock-delay that began for this file at this version has passed.
+    EndDelay(String, u64),
 }
 
 /// An applied command.
@@ -55,8 +55,8 @@ pub struct Cell {
     pub(super) sessions: VecMap<SessionId, SessionRecord>,
     /// A delayed `keep-alive` must not open these sessions again.
     pub(super) expired: VecSet<SessionId>,
-    /// The locks that are in their lock-delay.
-    pub(super) delayed: VecSet<String>,
+    /// The locks in their lock-delay, each with the version at which it last lost a holder.
+    pub(super) delayed: VecMap<String, u64>,
     /// The number of applied commands.
     pub(super) version: u64,
     last_token: Token,
@@ -77,7 +77,10 @@ impl GroupMachine for Cell {
                 self.sessions.remove(id)?;
                 self.expired.insert(*id);
                 self.files.retain(|name, file| {
-                    self.delayed.extend(file.holders.remove(id).map(|_| name.clone()));
+                    let is_lost = file.holders.remove(id).is_some();
+                    planted!(in *bug, DelayNotRenewed if self.delayed.contains_key(name)
+                        => let is_lost = false);
+                    self.delayed.extend(is_lost.then(|| (name.clone(), self.version)));
                     if file.owner != Some(*id) {
                         return true;
                     }
@@ -93,7 +96,9 @@ impl GroupMachine for Cell {
                     self.sessions.get_mut(id)?.last = Some((*number, ret));
                 }
             }
-            CellCommand::EndDelay(name) => _ = self.delayed.remove(name),
+            CellCommand::EndDelay(name, version) => {
+                self.delayed.retain(|file, since| (file, &*since) != (name, version));
+            }
         }
         Some(CellEffect { command, changed, version: self.version })
     }
@@ -174,7 +179,7 @@ impl Cell {
         }
         let can_share = file.is_shared && is_shared;
         planted!(in bug, SharedBesideExclusive => let can_share = is_shared);
-        if self.delayed.contains(name) || !(file.holders.is_empty() || can_share) {
+        if self.delayed.contains_key(name) || !(file.holders.is_empty() || can_share) {
             return LocksRet::Refused;
         }
         self.last_token += 1;

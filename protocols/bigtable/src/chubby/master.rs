@@ -20,8 +20,8 @@ pub(super) struct CellMaster {
     /// The changes of files that are not yet applied, and whether they are in the log. No library
     /// may cache such a file.
     writes: Vec<(CellCommand, bool)>,
-    /// The end of each lock-delay. `Duration::MAX` once that end is in the log.
-    delays: VecMap<String, Duration>,
+    /// The end of each lock-delay, by file and version. `Duration::MAX` once it is in the log.
+    delays: VecMap<(String, u64), Duration>,
     /// The commands that are not yet in the log. Raft refuses them during a leadership transfer.
     proposals: Vec<CellCommand>,
 }
@@ -201,7 +201,7 @@ impl MasterStep<'_> {
                     send(ctx, id, SessionReply::Result { number, ret, cacheable: None });
                 }
             }
-            CellCommand::EndDelay(name) => _ = self.state.delays.remove(&name),
+            CellCommand::EndDelay(..) => {}
         }
         for name in &effect.changed {
             for (id, record) in self.cell.sessions.iter() {
@@ -223,12 +223,13 @@ impl MasterStep<'_> {
             }
         }
         due.into_iter().for_each(|id| self.answer(ctx, id));
-        for name in &self.cell.delayed {
+        self.state.delays.retain(|(name, since), _| self.cell.delayed.get(name) == Some(since));
+        for (name, &since) in &self.cell.delayed {
             let end = now + self.params.lock_delay.duration();
-            let end = self.state.delays.entry(name.clone()).or_insert(end);
+            let end = self.state.delays.entry((name.clone(), since)).or_insert(end);
             if now >= *end {
                 *end = Duration::MAX;
-                self.state.proposals.push(CellCommand::EndDelay(name.clone()));
+                self.state.proposals.push(CellCommand::EndDelay(name.clone(), since));
             }
         }
     }

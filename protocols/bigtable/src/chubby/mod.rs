@@ -89,6 +89,10 @@ seedbed_services::bugs! {
         about: "A request in shared mode ignores the mode of the current holder.",
         source: "the paper, section 2.4",
     }
+    DelayNotRenewed = "delay-not-renewed" breaks "ask" {
+        about: "A shared lock that loses a second holder keeps the lock-delay of the first.",
+        source: "the paper, section 2.4; an earlier version of this protocol",
+    }
     TokensIgnored = "tokens-ignored" breaks "fencing" {
         about: "The guarded store accepts every write, whatever its token.",
         source: "the paper, section 2.4; Kleppmann, How to do distributed locking, 2016",

@@ -284,7 +284,11 @@ impl Colossus {
         let is_ready = self.jobs.get(&client).is_some_and(|job| match job.wait {
             JobWait::Row(_) => false,
             JobWait::Fetch => job.stripes.iter().all(Stripe::is_complete),
-            JobWait::Store => job.stripes.iter().all(|stripe| stripe.unstored.is_empty()),
+            JobWait::Store => job.stripes.iter().all(|stripe| {
+                let missing = stripe.unstored.len();
+                planted!(self, LastFragmentSkipped => let missing = missing.saturating_sub(1));
+                missing == 0
+            }),
         });
         if is_ready && let Some(job) = self.jobs.remove(&client) {
             for Stripe { extent, .. } in job.stripes.iter().filter(|_| job.wait == JobWait::Store) {

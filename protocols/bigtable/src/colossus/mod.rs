@@ -61,6 +61,10 @@ seedbed_services::bugs! {
         about: "A D server acknowledges a fragment before it is on the disk.",
         source: "Pillai et al., OSDI 2014",
     }
+    LastFragmentSkipped = "last-fragment-skipped" breaks "fragments-durable" {
+        about: "The library names a stripe in its row without waiting for the slowest D server.",
+        source: "a mutation of this protocol",
+    }
     SurvivorsMisplaced = "survivors-misplaced" breaks "appends-kept" {
         about: "The decoder takes the surviving fragments for the first ones of the stripe.",
         source: "Reed and Solomon 1960, omitting the positions",
