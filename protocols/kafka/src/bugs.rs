@@ -65,4 +65,12 @@ seedbed_services::bugs! {
         about: "A consumer treats a committed offset as already read.",
         source: "KafkaConsumer's documentation of `commitSync`",
     }
+    RebalanceNeverEnds = "rebalance-never-ends" breaks "group-stable" {
+        about: "Sessions do not expire during a rebalance, so the group waits for a dead member.",
+        source: "KAFKA-9752, simplified",
+    }
+    SegmentExpiresEarly = "segment-expires-early" breaks "retention" {
+        about: "The cleaner removes a whole segment as soon as its oldest record has expired.",
+        source: "KIP-33, using the smallest timestamp of a segment instead of the largest",
+    }
 }

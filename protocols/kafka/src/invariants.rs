@@ -3,13 +3,17 @@
 //! Brokers do not sync, so these invariants read logs from memory. A record is *committed* once
 //! any replica's high watermark has passed it.
 
+use std::collections::VecDeque;
+
 use seedbed_groups::groups::raft_safety;
+use seedbed_services::units::Nanos;
 use seedbed_sim::{
     Answer, Broken, Check, Invariant, NodeId, Observation, VecMap, View, Watch, ensure, invariant,
 };
 
 use crate::broker::Replica;
 use crate::controller::Metadata;
+use crate::log::PartitionLog;
 use crate::messages::{MessagesRet, Offset};
 use crate::wire::{Batch, Epoch, KafkaMessage, Partition, Payload, ProducerId};
 use crate::{Kafka, KafkaParams};
@@ -23,6 +27,7 @@ pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
     let mut all = vec![raft_safety(), fencing()];
     if !params.unclean_leader_election_enable {
         all.extend([leader_completeness(), log_matching(), candidate_completeness()]);
+        all.push(retention());
         all.extend([markers_end_epochs(), idempotence(), generations(), at_least_once()]);
     }
     all
@@ -56,11 +61,11 @@ fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck)
     })
 }
 
-/// The batches below the replica's high watermark and after `checked`, which then moves past them.
-fn newly_committed<'a>(replica: &'a Replica, checked: &mut Offset) -> &'a [Batch] {
-    let batches = replica.log.after(*checked);
-    *checked = replica.log.high_watermark.max(*checked);
-    &batches[..batches.partition_point(|batch| batch.end <= replica.log.high_watermark)]
+/// The batches below the log's high watermark and after `checked`, which then moves past them.
+fn newly_committed<'a>(log: &'a PartitionLog, checked: &mut Offset) -> &'a [Batch] {
+    let batches = log.after(*checked);
+    *checked = log.high_watermark.max(*checked);
+    &batches[..batches.partition_point(|batch| batch.end <= log.high_watermark)]
 }
 
 /// Checks each batch once, when it is committed.
@@ -68,7 +73,7 @@ fn of_batches(name: &'static str, about: &'static str, mut check: BatchCheck) ->
     let mut ends = VecMap::new();
     let check = move |_, replica: &Replica, _: &View<'_, Kafka>| {
         let partition = replica.log.partition;
-        let batches = newly_committed(replica, ends.entry(partition).or_default());
+        let batches = newly_committed(&replica.log, ends.entry(partition).or_default());
         batches.iter().try_for_each(|batch| check(partition, batch))
     };
     of_replicas(name, about, Box::new(check))
@@ -89,7 +94,7 @@ fn leader_completeness() -> KafkaInvariant {
                 )
             })?;
         }
-        if let Some(last) = newly_committed(replica, end).last() {
+        if let Some(last) = newly_committed(&replica.log, end).last() {
             (*epoch, *committer) = (last.leader_epoch, leader_epoch.max(*committer));
         }
         Ok(())
@@ -105,7 +110,7 @@ fn log_matching() -> KafkaInvariant {
         let checked = cursors.entry((replica.log.partition, host)).or_default();
         // A restart lowers the high watermark.
         *checked = replica.log.high_watermark.min(*checked);
-        for batch in newly_committed(replica, checked) {
+        for batch in newly_committed(&replica.log, checked) {
             let Some(first) = known.get(known.partition_point(|it| it.end <= batch.offset)) else {
                 known.push(batch.clone());
                 continue;
@@ -128,6 +133,36 @@ fn log_matching() -> KafkaInvariant {
     of_replicas("log-matching", "replicas agree below their high watermarks", Box::new(check))
 }
 
+/// The history checks excuse lost records below the start of a log, so this checks the start.
+fn retention() -> KafkaInvariant {
+    // The end of the committed log, and the end and timestamp of each batch that all logs keep.
+    let mut logs = VecMap::<Partition, (Offset, VecDeque<(Offset, i64)>)>::new();
+    let about = "the start of a log passes only records that have expired";
+    invariant::<Kafka>("retention", about, Watch::HANDLED, move |seen, world| {
+        let Observation::Handled { host, node } = *seen else { return Ok(()) };
+        for log in node.touched.iter().filter_map(|it| node.replicas.get(it)).map(|it| &it.log) {
+            let (end, kept) = logs.entry(log.partition).or_default();
+            let new = newly_committed(log, end);
+            kept.extend(new.iter().map(|batch| (batch.end, batch.timestamp)));
+            for (end, timestamp) in kept.drain(..kept.partition_point(|it| it.0 <= log.start)) {
+                // The first host that passes a batch has decided by its own clock.
+                let now = world.now_interval(host).1.nanos();
+                let age = Nanos(now.saturating_sub(timestamp).max(0).unsigned_abs());
+                let (partition, limit) = (log.partition, node.cluster.params.log_retention);
+                ensure(age >= limit, || {
+                    let (offset, age) = (end - 1, age.approximate());
+                    let text = format!(
+                        "{partition}: {host} removed offset {offset} after {age}, but \
+                         `log_retention` is {limit}"
+                    );
+                    Broken::new(text).hosts(&[host])
+                })?;
+            }
+        }
+        Ok(())
+    })
+}
+
 /// The newest metadata on any running host.
 pub fn newest_metadata<'a>(world: &View<'a, Kafka>) -> Option<&'a Metadata> {
     let copies = |(_, node): (_, &'a Kafka)| {
@@ -142,7 +177,8 @@ fn candidate_completeness() -> KafkaInvariant {
     let check = move |_, replica: &Replica, world: &View<'_, Kafka>| {
         let partition = replica.log.partition;
         let (end, epoch) = committed.entry(partition).or_default();
-        if newly_committed(replica, end).is_empty() && replica.state.partition_epoch <= *epoch {
+        if newly_committed(&replica.log, end).is_empty() && replica.state.partition_epoch <= *epoch
+        {
             return Ok(());
         }
         let state = newest_metadata(world).map(|metadata| &metadata.partitions[&partition]);

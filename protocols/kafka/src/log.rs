@@ -284,6 +284,7 @@ impl PartitionLog {
         let stable = &self.batches[..self.batches.len() - unstable.len()];
         let oldest = now.saturating_sub_unsigned(params.log_retention.0);
         let expired = stable.iter().take_while(|it| !compacts && it.timestamp < oldest).last();
+        planted!(in self.bug, SegmentExpiresEarly => let expired = expired.and(stable.last()));
         let start = expired.map_or(0, |batch| batch.end).max(self.start);
         let mut batches = self.surviving(stable, start, compacts);
         if batches == stable {

@@ -182,6 +182,7 @@ impl Kafka {
                 let now = ctx.now().nanos();
                 for (partition, replica) in &mut self.replicas {
                     if let Some(number) = replica.log.clean(&mut ctx.disk(), now, params)? {
+                        self.touched.insert(*partition);
                         ctx.reached("log-cleaned");
                         ctx.sync();
                         ctx.send(ctx.me(), KafkaMessage::LogCleaned(*partition, number));

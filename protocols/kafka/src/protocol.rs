@@ -54,7 +54,7 @@ impl Protocol for Kafka {
                 })
         });
         let reported = reported.into_iter().map(|(name, about)| Milestone::reported(name, about));
-        reported.chain([in_sync]).chain(reported_milestones()).collect()
+        reported.chain([in_sync, group_stable()]).chain(reported_milestones()).collect()
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -158,6 +158,16 @@ impl Protocol for Kafka {
             + params.replica_lag_time_max.duration()
             + 10 * attempt
     }
+}
+
+fn group_stable() -> Milestone<Kafka> {
+    let about = "all consumers are in one generation, and each partition has one owner";
+    let generation = |node: &Kafka| node.client.consumer.stable_generation();
+    Milestone::converged("group-stable", about, generation, |world, _| {
+        let owners = |at| world.nodes().filter(|(_, it)| it.client.consumer.owns(at)).count();
+        let partitions = world.nodes().map(|(_, it)| it.cluster.params.num_partitions).next();
+        (0..partitions.unwrap_or(0)).all(|partition| owners(partition) == 1)
+    })
 }
 
 fn replicas_of(world: &View<'_, Kafka>, partition: Partition, leads: bool) -> Vec<NodeId> {

@@ -115,6 +115,7 @@ impl Leader<'_> {
 
     pub fn expire_members(&mut self, ctx: &mut Ctx<'_>) {
         let (group, timeout) = (&mut self.own.group, self.params.session_timeout.duration());
+        planted!(in self.params.bug, RebalanceNeverEnds if group.joined.is_some() => return);
         let before = group.sessions.len();
         group.sessions.retain(|_, heard| ctx.elapsed() - *heard < timeout);
         if group.sessions.len() < before {

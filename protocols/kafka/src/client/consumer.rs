@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_services::planted;
-use seedbed_sim::{OpId, VecMap};
+use seedbed_sim::{HostValue, OpId, VecMap};
 
 use super::Purpose;
 use crate::Bug;
@@ -36,6 +36,19 @@ pub struct Consumer {
 }
 
 impl Consumer {
+    /// The generation, for comparison with the other members.
+    pub fn stable_generation(&self) -> HostValue {
+        match self.phase {
+            MemberPhase::Unsubscribed => HostValue::Absent,
+            MemberPhase::Rebalancing => HostValue::Nothing,
+            MemberPhase::Stable => HostValue::Digest(self.generation.into()),
+        }
+    }
+
+    pub fn owns(&self, partition: u32) -> bool {
+        self.positions.contains_key(&partition)
+    }
+
     pub fn on_polled(&mut self, ctx: &mut Ctx<'_>, op: OpId, result: Result<Reply, ErrorCode>) {
         let Some((count, mut results)) = self.polls.remove(&op) else { return };
         let Ok(Reply::Fetched(fetched)) = result else { return ctx.reject(op) };

@@ -65,7 +65,7 @@ pub struct Client {
     calls: VecMap<u64, RemoteCall>,
     attempts: u32,
     producer: Producer,
-    consumer: Consumer,
+    pub consumer: Consumer,
 }
 
 impl RemoteCall {

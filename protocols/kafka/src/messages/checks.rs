@@ -56,7 +56,7 @@ pub(super) fn measures() -> Vec<HistoryMeasure<Messages>> {
             let refused = sends().filter(|call| call.outcome == Outcome::Fail).count();
             sends().next().map(|_| refused as f64 / sends().count() as f64)
         }),
-        measure("messages_per_second", "the rate from the first to the last ack", |calls| {
+        measure("messages_per_second", "the rate of acknowledged messages", |calls| {
             let times: Vec<_> = acknowledged(calls).iter().map(|it| it.call.ended).collect();
             let (first, last) = (*times.iter().min()?, *times.iter().max()?);
             let count = times.iter().filter(|time| **time > first).count();
