@@ -1,10 +1,11 @@
-//! Writes the page of a sweep.
+//! Writes the page of a sweep, and the table and picture of a study.
 
 use std::fs;
 use std::path::Path;
 
 use seedbed_reports::results::{self, Results};
 use seedbed_reports::sweep::{FailureLinks, page};
+use seedbed_reports::{plot_panels, plots};
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
@@ -13,18 +14,41 @@ use crate::files::{replace_file, write_file};
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console};
 
-/// Writes `index.html` beside the saved results in `out`, and prints its path. An error is
-/// reported, but does not change the verdict.
-pub fn write_index(console: &Console, out: &Path, overview: Overview<'_>) {
+/// Writes `index.html` beside the saved results in `out`, and prints its path. If the results are
+/// complete, also shows a study's table and picture. An error is reported, but does not change the
+/// verdict.
+pub fn write_index(console: &Console, out: &Path, overview: Overview<'_>, is_complete: bool) {
     let file = out.join("index.html");
-    let results = results::read(&[out.to_owned()]).map_err(CommandError::from);
-    match results.and_then(|results| write(console, &file, &results, &[Some(overview)], &[])) {
+    let written =
+        results::read(&[out.to_owned()]).map_err(CommandError::from).and_then(|results| {
+            if is_complete {
+                show_study(console, out, &results);
+            }
+            write(console, &file, &results, &[Some(overview)], &[])
+        });
+    match written {
         Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
         Err(error) => {
             // Remove any page left by an earlier, partial sweep, because its verdicts are stale.
             let _ = fs::remove_file(&file);
             if let CommandError::Other(_, why) = error {
                 console.print_stderr(&format!("warning: saved the results, but no page: {why}\n"));
+            }
+        }
+    }
+}
+
+fn show_study(console: &Console, out: &Path, results: &Results) {
+    plots::tables(results, &[]).iter().for_each(|table| console.print_aside(&format!("\n{table}")));
+    for (name, panels) in plots::pictures(results, &[]) {
+        match plot_panels(out, &name, &panels) {
+            Ok(_) => {
+                let file = shell_path(&out.join(format!("{name}.svg")));
+                console.print_aside(&format!("picture of the study: {file}\n"));
+            }
+            Err(why) => {
+                console
+                    .print_stderr(&format!("warning: saved the results, but no picture: {why}\n"));
             }
         }
     }

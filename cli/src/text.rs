@@ -13,8 +13,8 @@ use serde_json::Value;
 use crate::Console;
 use crate::pages::has_page;
 
-/// Describes a failing run: the message, the active faults, its page, the signature, and the
-/// command that replays it.
+/// Describes a failing run: the message, the conditions, the active faults, its page, the
+/// signature, and the command that replays it.
 ///
 /// `frequency` is `(runs with this signature, all runs)`.
 pub fn failure_block(
@@ -43,6 +43,7 @@ pub fn failure_block(
         let _ = write!(text, "   node {host}");
     }
     text = text + "\n" + &indented(&failure.message, 5);
+    text += &indented(&report.conditions.join("\n"), 5);
     let faults = report.faults_active.join("; ");
     let faults = if faults.is_empty() { "none" } else { &faults };
     let _ = writeln!(text, "     faults active: {faults}");

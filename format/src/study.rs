@@ -29,10 +29,11 @@ record! {
         seeds: Option<u64>,
         /// The measures to plot, one plot each.
         measures: Vec<PlotSpec>,
-        /// A file name. `report` also draws all plots of `measures` as one picture of this name.
+        /// A file name. `sweep --out` and `report` draw all plots of `measures` as one picture of
+        /// this name.
         picture: Option<String>,
-        /// Whether `report --plots` also prints a table, with a row for each point and a column for
-        /// each of `measures`.
+        /// Whether `sweep --out` and `report --plots` print a table, with a row for each point and
+        /// a column for each of `measures`.
         table: bool = false => omitted,
         /// A title. `report` then draws all of `measures`, which must be times, as the rows of one
         /// plot.
@@ -113,6 +114,8 @@ record! {
         /// Forces a logarithmic axis for the measure. By default, means use a linear axis. Other
         /// plots use a logarithmic axis if the values span two orders of magnitude.
         log: bool = false,
+        /// The heading in the table. Defaults to the measure's name.
+        column: Option<String> = None => omitted,
         /// Shows the measure in the table, but does not plot it.
         table_only: bool = false => omitted,
         /// Names for the values 0, 1, 2, and so on, if the measure counts levels. A table shows the

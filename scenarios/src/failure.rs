@@ -101,6 +101,8 @@ pub struct FailureReport {
     pub host: Option<String>,
     /// The faults that were active when the run stopped.
     pub faults_active: Vec<String>,
+    /// Other facts that may explain the failure, one line each.
+    pub conditions: Vec<String>,
 }
 
 impl FailureReport {
@@ -142,6 +144,7 @@ impl FailureReport {
             events: record.events,
             host: at.and_then(|at| at.host.clone()),
             faults_active: output.faults_active.clone(),
+            conditions: output.conditions.clone(),
         }
     }
 }

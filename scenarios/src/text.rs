@@ -12,6 +12,7 @@ pub(crate) fn is_time_measure(name: &str) -> bool {
 pub fn format_measure(name: &str, value: f64) -> String {
     match is_time_measure(name) {
         true => Nanos(value as u64).approximate(),
+        false if value.abs() >= 1e4 => value.round().to_string(),
         false => ((value * 1e4).round() / 1e4).to_string(),
     }
 }

@@ -167,8 +167,8 @@ pub use kernel::{
 pub use lift::lift;
 pub use milestone::{HostValue, Milestone};
 pub use network::{
-    Capacity, LinkFilter, Links, MessageAction, MessageRule, NodeSet, PortsConfig, Shaping,
-    StreamConfig, Transport,
+    BusyPeriod, Capacity, LinkFilter, Links, MessageAction, MessageRule, NodeSet, PortsConfig,
+    Shaping, StreamConfig, Transport,
 };
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service};
 pub use observer::{Observer, ObserverEvent};

@@ -33,7 +33,7 @@ impl MergeArgs {
             Format::Human => sweep_text::describe_merged(console, &merged),
         });
         let overview = Overview { tallies: &merged.tallies, judgements: &merged.judgements };
-        write_index(console, &self.out, overview);
+        write_index(console, &self.out, overview, merged.missing.is_none());
         let describe = |slot: &UnitInfo| format!("{} ({})", slot.scenario, slot.protocol);
         if let Some((count, slot, seed)) = &merged.missing {
             let scenario = describe(slot);

@@ -224,7 +224,8 @@ fn details(output: &RunOutput) -> String {
     let reached = record.milestones.iter().map(|(name, time)| format!("{name} {}", seconds(*time)));
     line("milestones", reached.collect::<Vec<String>>().join(", "));
     let messages = &record.messages;
-    let (sent, delivered, lost) = (messages.sent, messages.delivered, messages.lost + messages.cut);
+    let (sent, delivered) = (messages.sent, messages.delivered);
+    let lost = messages.lost + messages.cut + messages.queue_dropped;
     line("messages", format!("{sent} sent, {delivered} delivered, {lost} lost or cut"));
     let operations = &record.operations;
     let (ok, fail, info) = (operations.ok, operations.fail, operations.info);

@@ -55,7 +55,8 @@ pub struct SweepArgs {
     /// GitLab, CircleCI, Buildkite and Bitbucket.
     #[arg(long, value_name = "M/N", value_parser = read_shard)]
     shard: Option<ChosenShard>,
-    /// Writes results.jsonl, summary.json, failures/ and the page index.html to this folder.
+    /// Writes results.jsonl, summary.json, failures/ and the page index.html to this folder. A
+    /// study also prints its table, and writes its picture there.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Sets a field of every scenario: `network.loss=2%`.
@@ -233,12 +234,15 @@ impl SweepArgs {
         };
         let problem = if self.paths.len() > 1 {
             "it cannot be combined with other paths"
-        } else if !set.is_empty() || !self.vary.is_empty() {
-            "it defines its own settings; omit --set, --vary and --strategy"
+        } else if set.len() > self.set.len() || !self.vary.is_empty() {
+            "it defines its own grid; omit --vary and --strategy, or edit a copy of the file"
         } else {
             let loaded = load_study(&laboratory.files, named, &laboratory.bench.catalog)?;
             let (files, study) = (vec![loaded.scenario], Some(loaded.study));
-            return Ok(SweepRequest { files, set: loaded.set, vary: loaded.vary, study });
+            let (mut set, own) = (loaded.set, read_settings(&set)?);
+            set.retain(|(path, _)| own.iter().all(|(other, _)| other != path));
+            set.extend(own);
+            return Ok(SweepRequest { files, set, vary: loaded.vary, study });
         };
         let message = format!("`{}` is a study: {problem}", named.display());
         Err(CommandError::new(Exit::CommandLine, message))
@@ -371,7 +375,8 @@ fn write_all_pages(
     write_pages(laboratory, console, &shown, options.jobs);
     if let Some(out) = &options.out {
         let SweepOutcome { tallies, judgements, .. } = outcome;
-        write_index(console, out, Overview { tallies, judgements });
+        let is_complete = plan.shard.is_whole() && outcome.ended == SweepEnd::Complete;
+        write_index(console, out, Overview { tallies, judgements }, is_complete);
     }
 }
 

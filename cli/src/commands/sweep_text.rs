@@ -296,7 +296,7 @@ fn titled(title: &str, rows: Vec<Vec<String>>) -> String {
     format!("  {title}\n{}", lines.collect::<String>())
 }
 
-/// The scenario name, plus the protocol and point if the name alone is ambiguous.
+/// The scenario name, plus the protocol and the settings in which units of that name differ.
 pub fn unit_name(plan: &SweepPlan, unit: &Unit) -> String {
     let name = &unit.scenario.name;
     let same = || plan.units.iter().filter(|other| other.scenario.name == *name);
@@ -304,10 +304,9 @@ pub fn unit_name(plan: &SweepPlan, unit: &Unit) -> String {
     if same().any(|other| other.protocol != unit.protocol) {
         let _ = write!(text, " {}", unit.protocol);
     }
-    if same().any(|other| other.point != unit.point) {
-        text += &point_text(&unit.point);
-    }
-    text
+    let mut point = unit.point.clone();
+    point.retain(|path, value| same().any(|other| other.point.get(path) != Some(value)));
+    text + &point_text(&point)
 }
 
 fn point_text(point: &Point) -> String {

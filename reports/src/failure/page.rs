@@ -139,5 +139,9 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> String {
     if let Some(message) = output.record.message.as_ref().filter(|it| **it != story.title) {
         html += &format!("<h2>Full violation message</h2><pre>{}</pre>", escape_xml(message));
     }
+    if !output.conditions.is_empty() {
+        html += "<h2>Conditions</h2>";
+        html.extend(output.conditions.iter().map(|line| format!("<p>{}</p>", escape_xml(line))));
+    }
     html + "</section>"
 }

@@ -164,7 +164,9 @@ fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<P
 /// The mean over the runs that have a value, with a band of three standard errors.
 fn mean_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Point> {
     let sample = group.quantities.get(quantity)?;
-    let (mean, error) = sample.mean()?;
+    let Some((mean, error)) = sample.mean() else {
+        return Some(Point { x, y: sample.at_rank(1)? / unit.size, band: None });
+    };
     // The band should not exceed the range of the sample.
     let (least, greatest) = (sample.at_rank(1)?, sample.at_rank(sample.count())?);
     let edge = |errors: f64| (mean + errors * error).clamp(least, greatest) / unit.size;

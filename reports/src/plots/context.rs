@@ -220,7 +220,9 @@ fn source_line(sources: &[Source], groups: &[&Group], label: &str) -> String {
         let given = sources[group.source].vary.iter().map(|(path, _)| path);
         let given: Vec<&String> = given.collect();
         let same = group.point.iter().filter(|(path, value)| {
+            // Checks and measures only observe the runs.
             !given.contains(path)
+                && !["checks", "measures"].contains(&path.as_str())
                 && groups.iter().all(|other| other.point.get(*path) == Some(value))
         });
         set = same.map(|(path, value)| format!("{path} = {}", value_text(value))).collect();

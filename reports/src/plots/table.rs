@@ -15,7 +15,9 @@ pub(super) fn table(context: &PlotContext<'_>) -> String {
         };
         grid.iter().map(|(path, values)| place(*path, values)).collect::<Vec<_>>()
     });
-    let heading = |spec: &PlotSpec| spec.name.trim_end_matches("_ns").replace('_', " ");
+    let heading = |spec: &PlotSpec| {
+        spec.column.as_ref().unwrap_or(&spec.name).trim_end_matches("_ns").replace('_', " ")
+    };
     let headings = [String::new()].into_iter().chain(context.studied().iter().map(heading));
     let mut rows: Vec<Vec<String>> = vec![headings.collect()];
     for member in members {
@@ -40,6 +42,7 @@ fn cell(group: &Group, spec: &PlotSpec) -> Option<String> {
     }
     let value = match spec.statistic {
         PlotStatistic::Median => sample.quantile(500, group.runs)?,
+        PlotStatistic::Mean if sample.count() == 1 => sample.at_rank(1)?,
         PlotStatistic::Mean => sample.mean()?.0,
     };
     // Milestones are times, but their names have no unit.

@@ -13,6 +13,7 @@ use seedbed_terms::{AnyParams, AnyProtocol, CLIENTS_FINISHED, Verdict as Judged}
 use serde_json::Value;
 
 use super::build::build;
+use super::conditions::FailedRun;
 use super::director::Director;
 use super::driver::{Driver, RunEnd};
 use super::judge::{OPERATIONS_COMMITTED, judge, measures, open_operations};
@@ -174,6 +175,15 @@ impl FinishedRun<'_> {
         let (meter, sampler) = (world.meter.take(), world.sampler.take());
         let run = &*world.run;
         record.series = meter.map(|meter| meter.finish(run, &self.director.spans));
+        let faults_active = self.director.describe_active(world);
+        let failed = violation.as_ref().map(|first| FailedRun {
+            world,
+            topology: &self.director.topology,
+            scenario: self.scenario,
+            property: &first.property,
+            has_active_faults: !faults_active.is_empty(),
+        });
+        let conditions = failed.map(|run| run.conditions()).unwrap_or_default();
         let point = violation.map(|first| ViolationPoint {
             is_invariant: run.kernel().violations().contains(&first),
             event: first.event,
@@ -193,7 +203,8 @@ impl FinishedRun<'_> {
             violation: point,
             recording,
             history: options.history.then(|| world.service.history_text(world.records())),
-            faults_active: self.director.describe_active(world),
+            faults_active,
+            conditions,
             shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
             files: if options.files { run.outputs() } else { Vec::new() },
             drawn: self.director.drawn,

@@ -114,6 +114,11 @@ impl Topology {
         distinct(found.flatten().collect())
     }
 
+    pub(crate) fn zone_of(&self, host: NodeId) -> Option<&str> {
+        let has_host = |name: &&str| self.zone(name).is_some_and(|hosts| hosts.contains(&host));
+        self.zones.keys().map(String::as_str).find(has_host)
+    }
+
     pub(crate) fn zone_with_clients(&self, name: &str) -> Option<Vec<NodeId>> {
         // Zones cannot contain zones, so the recursion ends.
         let targets = self.zones.get(name)?;

@@ -29,6 +29,15 @@ pub(crate) enum Reply {
     Lost,
 }
 
+/// A fault's change to the params of a host. It takes effect with the host's next boot.
+pub(crate) struct ParamChange {
+    pub(crate) time: SimTime,
+    pub(crate) host: NodeId,
+    /// The host's incarnation at that time.
+    pub(crate) incarnation: u32,
+    pub(crate) params: Value,
+}
+
 /// A running simulation and its protocol.
 pub(crate) struct World {
     pub(crate) run: Box<dyn AnyRun>,
@@ -50,6 +59,7 @@ pub(crate) struct World {
     cleanup: Vec<CleanupOps>,
     /// Each host's params, as the scenario sets them. A fault may override single fields.
     params: Vec<Rc<Value>>,
+    pub(crate) param_changes: Vec<ParamChange>,
     /// Whether params are keyed by protocol.
     keyed: bool,
 }
@@ -87,6 +97,7 @@ impl World {
             selectors: protocol.vocabulary().selectors.iter().map(|(name, _)| *name).collect(),
             cleanup: built.workloads.into_iter().map(|plan| plan.cleanup).collect(),
             params: built.host_params.into_iter().map(|(_, given)| given).collect(),
+            param_changes: Vec::new(),
             keyed,
         }
     }
@@ -156,6 +167,17 @@ impl World {
             Ok(typed) => self.run.set_params(host, &*typed, &params.to_string()),
             Err(error) => panic!("{error}: params are validated before the run"),
         }
+        let (time, incarnation) = (self.now(), self.incarnation(host));
+        self.param_changes.push(ParamChange { time, host, incarnation, params });
+    }
+
+    pub(crate) fn initial_params(&self, host: NodeId) -> &Value {
+        &self.params[host.index()]
+    }
+
+    /// The preferred match of the selector `leader`, if the protocol has that selector.
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.selectors.contains(&"leader").then(|| self.select("leader"))?.first().copied()
     }
 
     /// The durable files of a host, with their lengths.

@@ -2,6 +2,7 @@
 
 mod availability;
 mod boundaries;
+mod conditions;
 mod consensus;
 mod contract;
 mod disks;

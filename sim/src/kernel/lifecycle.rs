@@ -25,6 +25,11 @@ impl Kernel {
         self.away.contains(&host)
     }
 
+    /// The number of times that `host` has booted.
+    pub fn incarnation(&self, host: NodeId) -> u32 {
+        self.core.hosts[host.index()].machine.incarnation
+    }
+
     /// The hosts for which [`Kernel::takes_part`] is true, in order.
     pub(super) fn current_members(&self) -> Vec<NodeId> {
         let known = self.core.shared.members.iter().chain(&self.joined);

@@ -4,9 +4,19 @@ use crate::id::NodeId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::{InFlight, delivery_name};
-use crate::network::{Capacity, Delivery, Frame, Packet};
+use crate::network::{BusyPeriod, Capacity, Delivery, Frame, Packet};
 
 impl Kernel {
+    /// The longest busy period of each link with limited capacity, by sender and receiver.
+    pub fn busy_periods(&self) -> impl Iterator<Item = ((NodeId, NodeId), BusyPeriod)> {
+        self.core.network.busy_periods()
+    }
+
+    /// The mean latency of a link, without faults and queues.
+    pub fn mean_latency_ns(&self, from: NodeId, to: NodeId) -> u64 {
+        self.core.network.mean_latency_ns(from, to)
+    }
+
     /// Sends a message on a stream or on a link with limited bandwidth.
     #[inline(never)]
     pub(super) fn send_slow_path(&mut self, slot: u32) {

@@ -169,7 +169,7 @@ impl RingQuantity {
     fn describe(self) -> (&'static str, &'static str) {
         match self {
             Self::Balance => ("load_balance", "the mean share of the ring, divided by the largest"),
-            Self::KeysMoved => ("keys_moved", "the share of keys that a handoff has carried"),
+            Self::KeysMoved => ("keys_moved", "the share of keys that moved to another host"),
             Self::HandoffBytes => ("handoff_bytes", "the bytes of `handoff` messages"),
             Self::RepairBytes => ("repair_bytes", "the bytes of `tree` and `repair-rows` messages"),
             Self::StoredBytes => ("stored_bytes", "the size of all rows on the fullest host"),

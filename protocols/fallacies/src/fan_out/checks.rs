@@ -28,7 +28,8 @@ impl Protocol for FanOut {
             let (time, params) = (web.times.last().copied().unwrap_or_default(), &web.params);
             ensure(time <= params.deadline.duration(), || {
                 format!(
-                    "a page waited {time:.0?} for {} round trips, {} at a time; its deadline is {}",
+                    "a web page waited {time:.0?} for {} round trips, {} at a time; \
+                     its deadline is {}",
                     params.requests(),
                     params.parallel.min(params.requests()),
                     params.deadline,

@@ -38,7 +38,10 @@ impl Protocol for ForgedRaft {
             Observation::Left { from, to, message: &AppendReply { term, outcome, .. } } => {
                 let is_accepted = matches!(outcome, AppendOutcome::Matched { .. });
                 ensure(!is_accepted || elected.contains(&(term, to)), || {
-                    format!("{from} obeys a forged message: {to} was not elected in term {term}")
+                    format!(
+                        "{from} obeys a forged heartbeat from {to}, \
+                         which was not elected in term {term}"
+                    )
                 })
             }
             _ => Ok(()),

@@ -16,11 +16,13 @@ impl Protocol for General {
         let about = "all loyal generals decide alike, including a loyal commander";
         vec![state_invariant::<Self>("loyal-agreement", about, |_, _, world| {
             let Some((attacker, retreater)) = disagreement(world) else { return Ok(()) };
-            let traitors = world.nodes().filter(|(_, node)| node.params.traitor).count();
+            let traitors = world.nodes().filter(|(_, node)| node.params.traitor);
+            let traitors: Vec<String> = traitors.map(|(host, _)| host.to_string()).collect();
             seedbed_sim::broken(format!(
-                "loyal {attacker} attacks, but loyal {retreater} retreats; {traitors} of {} \
-                 generals sent false orders",
-                world.members().len()
+                "loyal {attacker} attacks, but loyal {retreater} retreats; traitors among the {} \
+                 generals: {}",
+                world.members().len(),
+                if traitors.is_empty() { "none".to_owned() } else { traitors.join(" ") }
             ))
         })]
     }

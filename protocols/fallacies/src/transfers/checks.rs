@@ -1,5 +1,7 @@
 //! The invariant and the measures compare the payer's records with the bank's.
 
+use seedbed_sim::Milestone;
+
 use super::{TransferParams, Transfers};
 use crate::prelude::*;
 
@@ -22,21 +24,33 @@ impl Protocol for Transfers {
 
     fn invariants(_: &TransferParams) -> Vec<Box<dyn Invariant<Self>>> {
         let about = "the bank has executed each finished transfer exactly once";
-        vec![state_invariant::<Self>("exactly-once", about, |_, payer, world| {
-            let (Some(sent), Some(bank)) = (payer.finished.last(), node_with(world, "bank")) else {
+        vec![state_invariant::<Self>("exactly-once", about, |_, _, world| {
+            let (Some(payer), Some(bank)) = (node_with(world, "payer"), node_with(world, "bank"))
+            else {
                 return Ok(());
             };
-            let id = payer.current() - 1;
-            let times = executions(bank, id);
-            ensure(times == 1, || match times {
-                0 => format!("transfer {id} was sent, but did not reach the bank"),
-                _ if times > *sent => format!("the network duplicated transfer {id}"),
+            // A delayed request can repeat any earlier transfer.
+            let finished = bank.latest.filter(|id| *id < payer.current());
+            let mut ids = finished.into_iter().chain(payer.current().checked_sub(1));
+            let Some(id) = ids.find(|id| executions(bank, *id) != 1) else { return Ok(()) };
+            let (sent, times) = (payer.finished[id as usize], executions(bank, id));
+            seedbed_sim::broken(match times {
+                0 if payer.confirmed == payer.current() => {
+                    format!("the bank confirmed transfer {id}, but has lost its record")
+                }
+                0 => format!("transfer {id} was sent once, but did not reach the bank"),
+                _ if times > sent => format!("the network duplicated transfer {id}"),
                 _ => format!(
                     "transfer {id} was sent {sent} times because no receipt arrived, and the bank \
                      executed it {times} times"
                 ),
             })
         })]
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let is_done = |_: &View<'_, Self>, _, it: &Self| it.current() == it.params.transfers;
+        vec![Milestone::anywhere("all-finished", "the payer has finished all transfers", is_done)]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {

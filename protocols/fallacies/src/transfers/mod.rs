@@ -44,6 +44,8 @@ pub struct Transfers {
     confirmed: u32,
     /// Bank: how often it has executed each transfer.
     executed: VecMap<u32, u32>,
+    /// Bank: the id in the latest request.
+    latest: Option<u32>,
 }
 
 impl Node for Transfers {
@@ -55,7 +57,7 @@ impl Node for Transfers {
     fn boot(ctx: &mut Context<'_, Self>, params: &TransferParams) -> Self {
         let mut node = Transfers { params: params.clone(), ..Transfers::default() };
         if ctx.role() == "payer" {
-            node.send_transfer(ctx, false);
+            node.send_transfer(ctx);
         }
         node
     }
@@ -66,18 +68,19 @@ impl Node for Transfers {
                 if !(self.params.deduplicate && self.executed.contains_key(&id)) {
                     *self.executed.entry(id).or_default() += 1;
                 }
+                self.latest = Some(id);
                 ctx.send(from, TransferMessage::Receipt(id));
             }
             TransferMessage::Receipt(id) if self.attempts > 0 && id == self.current() => {
                 self.confirmed += 1;
-                self.send_transfer(ctx, true);
+                self.start_next(ctx);
             }
             TransferMessage::Receipt(_) => {}
         }
     }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
-        self.send_transfer(ctx, !self.params.retry);
+        if self.params.retry { self.send_transfer(ctx) } else { self.start_next(ctx) }
     }
 }
 
@@ -86,12 +89,16 @@ impl Transfers {
         self.finished.len() as u32
     }
 
-    /// Sends the current transfer, or the next one if the current one is finished.
-    fn send_transfer(&mut self, ctx: &mut Context<'_, Self>, is_finished: bool) {
-        self.finished.extend(is_finished.then(|| std::mem::take(&mut self.attempts)));
-        if self.current() == self.params.transfers {
-            return ctx.cancel_timer(());
+    fn start_next(&mut self, ctx: &mut Context<'_, Self>) {
+        self.finished.push(std::mem::take(&mut self.attempts));
+        if self.current() < self.params.transfers {
+            self.send_transfer(ctx)
+        } else {
+            ctx.cancel_timer(())
         }
+    }
+
+    fn send_transfer(&mut self, ctx: &mut Context<'_, Self>) {
         self.attempts += 1;
         ctx.send(hosts_with(ctx, "bank")[0], TransferMessage::Transfer(self.current()));
         ctx.set_timer((), self.params.timeout.duration());

@@ -507,7 +507,7 @@ pub(crate) fn list(hosts: &[NodeId]) -> String {
 }
 
 /// Joins the first items of a list, and counts the others.
-pub(super) fn join_cut(items: &mut dyn ExactSizeIterator<Item = String>, between: &str) -> String {
+pub(crate) fn join_cut(items: &mut dyn ExactSizeIterator<Item = String>, between: &str) -> String {
     let shown = items.take(LISTED_MAX).collect::<Vec<_>>().join(between);
     match items.len() {
         0 => shown,

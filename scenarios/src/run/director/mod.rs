@@ -27,7 +27,7 @@ use seedbed_terms::Tolerance;
 pub use self::decisions::Decision;
 use self::faults::FaultState;
 use self::holds::ActiveFault;
-pub(crate) use self::holds::{Span, list};
+pub(crate) use self::holds::{Span, join_cut, list};
 use self::random::Draw;
 use self::waiting::PendingFault;
 use super::build::{RunSetup, duration};

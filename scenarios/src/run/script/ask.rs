@@ -6,7 +6,7 @@ use seedbed_sim::{NodeId, Retry, SimTime};
 use serde_json::Value;
 
 use super::program::{Program, StepResult};
-use crate::format::{Answered, Ask};
+use crate::format::{Answered, Ask, Nanos};
 use crate::run::build::duration;
 use crate::run::world::Reply;
 
@@ -44,7 +44,11 @@ impl Program<'_, '_, '_> {
                     Reply::Refused(_) => {
                         format!("{op} did not succeed within {within}; {host} refused it")
                     }
-                    _ => format!("{op} was not answered within {within}"),
+                    _ if self.now() < deadline => {
+                        let waited = Nanos((self.now() - begun).as_nanos() as u64).approximate();
+                        format!("{host} gave up after {waited}; the outcome of {op} is unknown")
+                    }
+                    _ => format!("operation {op} was not answered within {within}"),
                 };
                 return self.fail("ask", path, &message);
             }
