@@ -160,13 +160,19 @@ impl Protocol for Kafka {
     }
 }
 
+/// A restarted consumer subscribes only with its next operation, so the group may be empty.
 fn group_stable() -> Milestone<Kafka> {
-    let about = "all consumers are in one generation, and each partition has one owner";
-    let generation = |node: &Kafka| node.client.consumer.stable_generation();
-    Milestone::converged("group-stable", about, generation, |world, _| {
-        let owners = |at| world.nodes().filter(|(_, it)| it.client.consumer.owns(at)).count();
-        let partitions = world.nodes().map(|(_, it)| it.cluster.params.num_partitions).next();
-        (0..partitions.unwrap_or(0)).all(|partition| owners(partition) == 1)
+    let about = "the consumer group is empty, or has one generation and one owner per partition";
+    Milestone::anywhere("group-stable", about, |world, _, node: &Kafka| {
+        let all = || world.nodes().map(|(_, node)| &node.client.consumer);
+        let members = || all().filter(|it| it.is_subscribed());
+        let Some(generation) = members().next().map(|it| it.stable_generation()) else {
+            return true;
+        };
+        let has_one_owner = |partition| members().filter(|it| it.owns(partition)).count() == 1;
+        generation.is_some()
+            && members().all(|it| it.stable_generation() == generation)
+            && (0..node.cluster.params.num_partitions).all(has_one_owner)
     })
 }
 

@@ -187,6 +187,14 @@ fn a_load_is_not_repeated_without_pause() {
     assert_eq!(verdict_without_bug(&registry, &path, 2421), Verdict::Pass);
 }
 
+/// In this seed, every consumer restarts shortly before the heal, so the group ends up empty.
+#[test]
+fn an_empty_consumer_group_is_stable() {
+    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let path = Path::new(LIBRARY).join("kafka/synced.json");
+    assert_eq!(verdict_without_bug(&registry, &path, 702), Verdict::Pass);
+}
+
 /// In this seed, heartbeats cross the master's `Discard` messages three times in a row.
 #[test]
 fn a_late_heartbeat_does_not_revive_a_trimmed_replica() {

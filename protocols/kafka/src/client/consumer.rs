@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_services::planted;
-use seedbed_sim::{HostValue, OpId, VecMap};
+use seedbed_sim::{OpId, VecMap};
 
 use super::Purpose;
 use crate::Bug;
@@ -36,13 +36,13 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// The generation, for comparison with the other members.
-    pub fn stable_generation(&self) -> HostValue {
-        match self.phase {
-            MemberPhase::Unsubscribed => HostValue::Absent,
-            MemberPhase::Rebalancing => HostValue::Nothing,
-            MemberPhase::Stable => HostValue::Digest(self.generation.into()),
-        }
+    pub fn is_subscribed(&self) -> bool {
+        self.phase != MemberPhase::Unsubscribed
+    }
+
+    /// `None` during a rebalance.
+    pub fn stable_generation(&self) -> Option<u32> {
+        (self.phase == MemberPhase::Stable).then_some(self.generation)
     }
 
     pub fn owns(&self, partition: u32) -> bool {
