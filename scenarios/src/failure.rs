@@ -101,7 +101,7 @@ pub struct FailureReport {
     pub host: Option<String>,
     /// The faults that were active when the run stopped.
     pub faults_active: Vec<String>,
-    /// Other facts that may explain the failure, one line each.
+    /// Other facts that may explain the failure.
     pub conditions: Vec<String>,
 }
 

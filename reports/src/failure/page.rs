@@ -141,7 +141,9 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> String {
     }
     if !output.conditions.is_empty() {
         html += "<h2>Conditions</h2>";
-        html.extend(output.conditions.iter().map(|line| format!("<p>{}</p>", escape_xml(line))));
+        for condition in &output.conditions {
+            html += &format!("<p>{}</p>", escape_xml(&condition.replace("\n ", ";")));
+        }
     }
     html + "</section>"
 }

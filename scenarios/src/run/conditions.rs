@@ -31,7 +31,7 @@ pub(super) struct FailedRun<'a> {
 }
 
 impl FailedRun<'_> {
-    /// One line for each condition that applies.
+    /// Describes each condition that applies. A second, indented line may give details.
     pub(super) fn conditions(&self) -> Vec<String> {
         let words = self.world.protocol.vocabulary();
         let own = [words.measures, words.milestones, self.world.service.readings()].concat();

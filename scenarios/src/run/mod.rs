@@ -102,7 +102,7 @@ pub struct RunOutput {
     pub history: Option<String>,
     /// The faults active at the end of the run, such as `partition {n1}|{n2 n3} since 2s`.
     pub faults_active: Vec<String>,
-    /// Facts about a failing run other than faults, such as a saturated link. One line each.
+    /// Facts about a failing run other than faults, such as a saturated link.
     pub conditions: Vec<String>,
     /// The state of each requested host. `null` if the host is down or does not exist.
     pub shown: Vec<(String, serde_json::Value)>,
