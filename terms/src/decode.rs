@@ -222,9 +222,11 @@ struct Fields<'de> {
     last: Option<(&'de String, &'de Value)>,
 }
 
+// Inlining would compile each protocol's option types several times.
 impl<'de> Deserializer<'de> for Strict<'de> {
     type Error = Box<DecodeError>;
 
+    #[inline(never)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
             Value::Array(list) => {
@@ -278,6 +280,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
         self.deserialize_map(visitor)
     }
 
+    #[inline(never)]
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
             Value::Object(map) => visitor.visit_map(&mut Fields { fields: map.iter(), last: None }),
@@ -285,6 +288,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
         }
     }
 
+    #[inline(never)]
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,

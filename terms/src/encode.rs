@@ -2,6 +2,11 @@
 //!
 //! `serde_json::to_value` refuses maps whose keys are tuples or structs, and nodes have many of
 //! those. Here such a key becomes its JSON text.
+//!
+//! Every protocol compiles the generic part of this file for each of its types. That part therefore
+//! only passes references. A serializer that owns values would need cleanup code at every field.
+
+use std::mem::take;
 
 use seedbed_sim::{NodeId, OpId};
 use serde::ser::{self, Serialize, Serializer};
@@ -11,7 +16,7 @@ use crate::units::Nanos;
 
 /// A value as JSON. A part that fails to serialize becomes the text of its error.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
-    encode_with(value, None)
+    encode_with(&writer(value), None)
 }
 
 /// A value as JSON for people: hosts are `n1`, operations `c1#7` and durations `2.852s`.
@@ -19,18 +24,24 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Value {
 /// Lists and maps keep only their last `items_max` items. A shortened list or map becomes an
 /// object. The object has the original `length`, and the remaining items by index or key.
 pub fn encode_readable<T: Serialize + ?Sized>(value: &T, items_max: usize) -> Value {
-    encode_with(value, Some(items_max))
+    encode_with(&writer(value), Some(items_max))
 }
 
-fn encode_with<T: Serialize + ?Sized>(value: &T, items_max: Option<usize>) -> Value {
-    let encoder = Encoder { items_max, ..Encoder::default() };
-    value.serialize(encoder).unwrap_or_else(|error| error.to_string().into())
+fn encode_with(write: WritePart<'_>, items_max: Option<usize>) -> Value {
+    Encoder { items_max, ..Encoder::default() }.part(write)
 }
 
+type Name = &'static str;
+type EncodeResult<T = ()> = Result<T, Error>;
+type WritePart<'a> = &'a dyn Fn(&mut Encoder) -> EncodeResult;
+
+/// Encodes one value. Each of its parts gets a new encoder.
 #[derive(Default)]
 struct Encoder {
     /// The maximum number of items per list or map. Only [`encode_readable`] sets a limit.
     items_max: Option<usize>,
+    /// The finished value.
+    value: Value,
     /// The name of the struct.
     name: Name,
     /// The number of omitted items.
@@ -44,30 +55,56 @@ struct Encoder {
     fields: Map<String, Value>,
 }
 
-type Name = &'static str;
-type EncodeResult<T = Value> = Result<T, Error>;
-
 impl Encoder {
+    fn part(&self, write: WritePart<'_>) -> Value {
+        let mut encoder = Encoder { items_max: self.items_max, ..Encoder::default() };
+        write(&mut encoder).map_or_else(|error| error.to_string().into(), |()| encoder.value)
+    }
+
     /// Starts a list or a map. `parts` is 1 for a list, and 2 (key and value) for a map.
     #[inline(never)]
-    fn collection(self, length: Option<usize>, parts: usize) -> Encoder {
-        let omitted = length.zip(self.items_max).map_or(0, |(all, max)| all.saturating_sub(max));
-        Encoder { omitted, to_skip: omitted * parts, ..self }
+    fn collection(&mut self, length: Option<usize>, parts: usize) {
+        self.omitted = length.zip(self.items_max).map_or(0, |(all, max)| all.saturating_sub(max));
+        self.to_skip = self.omitted * parts;
+    }
+
+    /// The next element, key or value, unless it is omitted.
+    fn next(&mut self, write: WritePart<'_>) -> Option<Value> {
+        let is_kept = self.to_skip == 0;
+        self.to_skip = self.to_skip.saturating_sub(1);
+        is_kept.then(|| self.part(write))
     }
 
     #[inline(never)]
-    fn finish(mut self, is_list: bool) -> Value {
-        if self.omitted > 0 {
-            let indices = (self.omitted..).map(|index| index.to_string());
-            self.fields.extend(indices.zip(self.items));
-            self.fields.insert("length".to_owned(), (self.omitted + self.fields.len()).into());
-            return self.fields.into();
-        }
-        match self.items_max.and_then(|_| self.struct_text()) {
+    fn push(&mut self, write: WritePart<'_>) {
+        let value = self.next(write);
+        self.items.extend(value);
+    }
+
+    #[inline(never)]
+    fn insert(&mut self, key: Option<Name>, write: WritePart<'_>) {
+        let Some(value) = self.next(write) else { return };
+        let key = match key.map(Value::from).or_else(|| self.items.pop()).unwrap_or_default() {
+            Value::String(text) => text,
+            other => other.to_string(),
+        };
+        self.fields.insert(key, value);
+    }
+
+    #[inline(never)]
+    fn finish(&mut self, is_list: bool) {
+        let text = self.items_max.and_then(|_| self.struct_text());
+        let (items, mut fields) = (take(&mut self.items), take(&mut self.fields));
+        self.value = match text {
             Some(text) => text.into(),
-            None if is_list => tagged(self.variant, self.items.into()),
-            None => tagged(self.variant, self.fields.into()),
-        }
+            None if self.omitted > 0 => {
+                fields.extend((self.omitted..).map(|index| index.to_string()).zip(items));
+                fields.insert("length".to_owned(), (self.omitted + fields.len()).into());
+                fields.into()
+            }
+            None if is_list => tagged(self.variant, items.into()),
+            None => tagged(self.variant, fields.into()),
+        };
     }
 
     fn struct_text(&self) -> Option<String> {
@@ -86,24 +123,10 @@ impl Encoder {
     }
 
     #[inline(never)]
-    fn newtype(self, name: Name, value: Value) -> EncodeResult {
+    fn newtype(&mut self, name: Name, variant: Option<Name>, write: WritePart<'_>) -> EncodeResult {
+        let value = tagged(variant, self.part(write));
         let host = value.as_u64().filter(|_| name == "NodeId" && self.items_max.is_some());
-        Ok(host.map_or(value, |number| NodeId::from_number(number as u32).to_string().into()))
-    }
-
-    #[inline(never)]
-    fn insert(&mut self, key: Option<Name>, value: Value) -> EncodeResult<()> {
-        let key = match key.map(Value::from).or_else(|| self.items.pop()).unwrap_or_default() {
-            Value::String(text) => text,
-            other => other.to_string(),
-        };
-        self.fields.insert(key, value);
-        Ok(())
-    }
-
-    #[inline(never)]
-    fn push(&mut self, value: Value) -> EncodeResult<()> {
-        self.items.push(value);
+        self.value = host.map_or(value, |it| NodeId::from_number(it as u32).to_string().into());
         Ok(())
     }
 }
@@ -115,17 +138,33 @@ fn tagged(variant: Option<Name>, value: Value) -> Value {
     }
 }
 
-macro_rules! methods {
-    ($this:ident -> $output:ty: $($method:ident($($name:tt: $type:ty),*) => $value:expr,)+) => {
-        $(fn $method($this $(, $name: $type)*) -> EncodeResult<$output> { Ok($value) })+
-    };
+/// Methods that finish the value.
+macro_rules! scalars {
+    ($($method:ident($($name:tt: $type:ty),*) => $value:expr,)+) => {$(
+        #[inline(never)]
+        fn $method(self $(, $name: $type)*) -> EncodeResult {
+            self.value = $value;
+            Ok(())
+        }
+    )+};
     ($($method:ident($type:ty))+) => {
-        methods! { self -> Value: $($method(value: $type) => value.into(),)+ }
+        scalars! { $($method(value: $type) => value.into(),)+ }
     };
 }
 
-impl Serializer for Encoder {
-    type Ok = Value;
+/// Methods that start a compound value.
+macro_rules! starts {
+    ($this:ident: $($method:ident($($name:tt: $type:ty),*) $start:block)+) => {$(
+        #[inline]
+        fn $method($this $(, $name: $type)*) -> EncodeResult<Self> {
+            $start
+            Ok($this)
+        }
+    )+};
+}
+
+impl Serializer for &mut Encoder {
+    type Ok = ();
     type Error = Error;
     type SerializeSeq = Self;
     type SerializeTuple = Self;
@@ -135,14 +174,14 @@ impl Serializer for Encoder {
     type SerializeStruct = Self;
     type SerializeStructVariant = Self;
 
-    methods! {
+    scalars! {
         serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64)
         serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64)
         serialize_f32(f32) serialize_f64(f64)
         serialize_bool(bool) serialize_str(&str) serialize_bytes(&[u8])
     }
 
-    methods! { self -> Value:
+    scalars! {
         serialize_i128(value: i128) => value.to_string().into(),
         serialize_u128(value: u128) => value.to_string().into(),
         serialize_char(value: char) => value.to_string().into(),
@@ -152,20 +191,18 @@ impl Serializer for Encoder {
         serialize_unit_variant(_: Name, _: u32, variant: Name) => variant.into(),
     }
 
-    methods! { self -> Self:
-        serialize_seq(length: Option<usize>) => self.collection(length, 1),
-        serialize_tuple(_: usize) => self,
-        serialize_tuple_struct(_: Name, _: usize) => self,
-        serialize_map(length: Option<usize>) => self.collection(length, 2),
-        serialize_struct(name: Name, _: usize) => Self { name, ..self },
-        serialize_tuple_variant(_: Name, _: u32, name: Name, _: usize) =>
-            Self { variant: Some(name), ..self },
-        serialize_struct_variant(_: Name, _: u32, name: Name, _: usize) =>
-            Self { variant: Some(name), ..self },
+    starts! { self:
+        serialize_seq(length: Option<usize>) { self.collection(length, 1) }
+        serialize_tuple(_: usize) {}
+        serialize_tuple_struct(_: Name, _: usize) {}
+        serialize_map(length: Option<usize>) { self.collection(length, 2) }
+        serialize_struct(name: Name, _: usize) { self.name = name }
+        serialize_tuple_variant(_: Name, _: u32, name: Name, _: usize) { self.variant = Some(name) }
+        serialize_struct_variant(_: Name, _: u32, tag: Name, _: usize) { self.variant = Some(tag) }
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> EncodeResult {
-        value.serialize(self)
+        self.newtype("", None, &writer(value))
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(
@@ -173,19 +210,23 @@ impl Serializer for Encoder {
         name: Name,
         value: &T,
     ) -> EncodeResult {
-        let value = encode_with(value, self.items_max);
-        self.newtype(name, value)
+        self.newtype(name, None, &writer(value))
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        _: Name,
+        name: Name,
         _: u32,
         variant: Name,
         value: &T,
     ) -> EncodeResult {
-        Ok(tagged(Some(variant), encode_with(value, self.items_max)))
+        self.newtype(name, Some(variant), &writer(value))
     }
+}
+
+/// All uses of a type share this closure, so its `serialize` is compiled once.
+fn writer<T: Serialize + ?Sized>(value: &T) -> impl Fn(&mut Encoder) -> EncodeResult {
+    move |encoder| value.serialize(encoder)
 }
 
 /// Implements serde's traits for compound values, such as `SerializeSeq`.
@@ -194,23 +235,21 @@ macro_rules! compounds {
         $trait:ident in $parts:ident:
         $($method:ident($($key:ident)?) $add:ident($($at:expr)?))+;
     )+) => {$(
-        impl ser::$trait for Encoder {
-            type Ok = Value;
+        impl ser::$trait for &mut Encoder {
+            type Ok = ();
             type Error = Error;
 
-            $(fn $method<T>(&mut self, $($key: Name,)? value: &T) -> EncodeResult<()>
+            $(fn $method<T>(&mut self, $($key: Name,)? value: &T) -> EncodeResult
             where
                 T: Serialize + ?Sized,
             {
-                if self.to_skip > 0 {
-                    self.to_skip -= 1;
-                    return Ok(());
-                }
-                self.$add($($at,)? encode_with(value, self.items_max))
+                self.$add($($at,)? &writer(value));
+                Ok(())
             })+
 
             fn end(self) -> EncodeResult {
-                Ok(self.finish(stringify!($parts) == "items"))
+                self.finish(stringify!($parts) == "items");
+                Ok(())
             }
         }
     )+};
