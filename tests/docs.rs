@@ -196,9 +196,11 @@ fn ci() {
 /// The quickstarts, searches and studies take a minute, so only `.ci/long` runs them.
 #[test]
 fn consensus() {
-    check_page("docs/consensus.md", |command| {
-        if std::env::var_os("DOCS_STUDIES").is_some() { command.to_owned() } else { String::new() }
-    });
+    check_page("docs/consensus.md", only_with_studies);
+}
+
+fn only_with_studies(command: &str) -> String {
+    if std::env::var_os("DOCS_STUDIES").is_some() { command.to_owned() } else { String::new() }
 }
 
 /// Only `.ci/long` runs the studies.
@@ -227,9 +229,10 @@ fn in_the_wild() {
     check_page("docs/in-the-wild.md", only_single_runs);
 }
 
+/// `.ci/run` runs the whole page, with its tables.
 #[test]
 fn fallacies() {
-    check_page("docs/fallacies.md", only_single_runs);
+    check_page("docs/fallacies.md", only_with_studies);
 }
 
 #[test]
