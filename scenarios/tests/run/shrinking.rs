@@ -61,18 +61,12 @@ fn a_failure_shrinks_to_a_short_scenario() {
 }
 
 #[test]
-fn the_result_is_independent_of_the_number_of_jobs() {
+fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
     let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
-    let [one, three] = [1, 3].map(|jobs| shrunk(&runner, &failure, jobs).after);
-    assert_eq!((one.scenario, one.seed), (three.scenario, three.seed));
-}
-
-#[test]
-fn resuming_with_no_time_budget_keeps_progress() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
-    let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
-    let ShrinkOutcome { after: step, .. } = shrunk(&runner, &failure, 2);
+    let [step, three] = [1, 3].map(|jobs| shrunk(&runner, &failure, jobs).after);
+    assert_eq!((&step.scenario, step.seed), (&three.scenario, three.seed));
+    // Resume without any time budget.
     let options = ShrinkOptions { seconds: 0.0, runs: u64::MAX, jobs: 1 };
     let from = Some((step.scenario.clone(), step.seed));
     let again = shrink(&runner, &failure, from, options, &mut |_| ()).expect("a failure");
