@@ -269,7 +269,7 @@ impl Failure {
                  it was edited or damaged"
             ));
         }
-        let failure: Failure = seedbed_terms::decode(&value).map_err(|error| {
+        let failure: Failure = seedbed_interface::decode(&value).map_err(|error| {
             let path = error.path.to_string();
             let path = if path.is_empty() { "the file" } else { &path };
             format!("{path}: {}", error.kind)

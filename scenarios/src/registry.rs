@@ -3,10 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use seedbed_interface::ranges::invalid;
+use seedbed_interface::{AnyProtocol, AnyService, Bug, NameAndAbout, OptionsError};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, Service, VecMap};
-use seedbed_terms::ranges::invalid;
-use seedbed_terms::{AnyProtocol, AnyService, Bug, NameAndAbout, OptionsError};
 use serde_json::Value;
 
 use crate::format;
@@ -154,7 +154,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     milestones.extend(words.milestones);
     let service = protocol.service();
     let mut measures = words.measures;
-    measures.extend(service.readings());
+    measures.extend(service.history_measures());
     let bugs: Vec<NameAndAbout> = protocol.bugs().iter().map(|bug| (bug.name, bug.about)).collect();
     let names_cores = names_cores(protocol, &words.roles);
     ProtocolEntry {
@@ -213,7 +213,7 @@ fn names_cores(protocol: Protocol, roles: &[NameAndAbout]) -> bool {
         (0..count).map(|index| (NodeId::host(index as u32), role_of(index))).collect();
     let mut rng = Streams::new(0).open(Purpose::Fault, 0);
     let params = protocol.params(&Value::Null).expect("default params");
-    params.core(&hosts, &mut rng).is_some()
+    params.liveness_core(&hosts, &mut rng).is_some()
 }
 
 fn service_entry(service: &'static dyn AnyService) -> ServiceEntry {

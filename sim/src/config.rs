@@ -9,7 +9,7 @@ use crate::clock::Uncertainty;
 use crate::disk::CrashModel;
 use crate::distribution::Distribution;
 use crate::network::{Capacity, Links, PortsConfig, Transport};
-use crate::rng::Chance;
+use crate::rng::Probability;
 use crate::time::duration_nanos;
 
 /// The initial settings of a simulation. Workloads, invariants and observers are added separately.
@@ -43,14 +43,14 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Buggify {
     /// The chance that a site is enabled, decided once per run.
-    pub on: Chance,
+    pub on: Probability,
     /// The chance that an enabled site returns true on each call.
-    pub fires: Chance,
+    pub fires: Probability,
 }
 
 impl Buggify {
     /// Disables all sites.
-    pub const OFF: Buggify = Buggify { on: Chance::NEVER, fires: Chance::NEVER };
+    pub const OFF: Buggify = Buggify { on: Probability::NEVER, fires: Probability::NEVER };
 }
 
 /// The processor of a host. It determines how long handlers take, excluding disk and network time.
@@ -222,14 +222,14 @@ pub struct LinkConfig {
     /// The upper bound of an additional, uniformly distributed delay.
     pub jitter: Duration,
     /// The share of messages that are lost.
-    pub loss: Chance,
+    pub loss: Probability,
     /// The correlation between losses of consecutive messages on the link. The overall loss rate
     /// stays `loss`. The mean burst length is `1 / ((1 - loss) (1 - loss_correlation))` messages.
-    pub loss_correlation: Chance,
+    pub loss_correlation: Probability,
     /// The chance that a message arrives twice. The copy has its own latency.
-    pub duplicate: Chance,
+    pub duplicate: Probability,
     /// The chance that a message is held back, so that later ones overtake it.
-    pub reorder: Chance,
+    pub reorder: Probability,
     /// The delay of a reordered message. The default is up to eight times the mean latency.
     pub reorder_delay: Option<Distribution>,
     /// The chance that one to eight bits of a message between hosts are flipped. The message is
@@ -237,10 +237,10 @@ pub struct LinkConfig {
     ///
     /// Client messages are never corrupted. Real connections have checksums, and a history with
     /// altered requests could not be checked.
-    pub corrupt: Chance,
+    pub corrupt: Probability,
     /// The chance that a message between hosts reaches the wrong host. The receiver sees the true
     /// sender.
-    pub misdirect: Chance,
+    pub misdirect: Probability,
     /// The bandwidth and queue size of the link.
     pub capacity: Capacity,
 }
@@ -248,12 +248,13 @@ pub struct LinkConfig {
 impl LinkConfig {
     /// Whether the link has no jitter, loss, duplication or reordering.
     pub(crate) fn is_quiet(&self) -> bool {
-        self.jitter.is_zero() && [self.loss, self.duplicate, self.reorder] == [Chance::NEVER; 3]
+        self.jitter.is_zero()
+            && [self.loss, self.duplicate, self.reorder] == [Probability::NEVER; 3]
     }
 
     /// Whether the link has no correlated loss, corruption or misdirection.
     pub(crate) fn is_simple(&self) -> bool {
-        [self.loss_correlation, self.corrupt, self.misdirect] == [Chance::NEVER; 3]
+        [self.loss_correlation, self.corrupt, self.misdirect] == [Probability::NEVER; 3]
     }
 }
 
@@ -263,13 +264,13 @@ impl Default for LinkConfig {
         LinkConfig {
             latency: Distribution::Uniform { min: 1_000_000, max: 10_000_000 },
             jitter: Duration::ZERO,
-            loss: Chance::NEVER,
-            loss_correlation: Chance::NEVER,
-            duplicate: Chance::NEVER,
-            reorder: Chance::NEVER,
+            loss: Probability::NEVER,
+            loss_correlation: Probability::NEVER,
+            duplicate: Probability::NEVER,
+            reorder: Probability::NEVER,
             reorder_delay: None,
-            corrupt: Chance::NEVER,
-            misdirect: Chance::NEVER,
+            corrupt: Probability::NEVER,
+            misdirect: Probability::NEVER,
             capacity: Capacity::default(),
         }
     }

@@ -10,7 +10,7 @@ use crate::effects::{Effects, RawEffect};
 use crate::id::{NodeId, OpId};
 use crate::machine::{Machine, Reads};
 use crate::node::{Answer, Item, Node, Ret};
-use crate::rng::{Chance, Rng};
+use crate::rng::{Probability, Rng};
 use crate::shared::Shared;
 use crate::time::{LocalTime, SimTime};
 
@@ -76,20 +76,20 @@ impl<N: Node> Context<'_, N> {
     }
 
     /// Reads the wall clock, which may be off, drift and jump. Measure leases with
-    /// [`Context::elapsed`] instead.
-    pub fn now(&self) -> LocalTime {
+    /// [`Context::monotonic_clock`] instead.
+    pub fn wall_clock(&self) -> LocalTime {
         self.clocks().wall(self.time)
     }
 
     /// Lower and upper bounds on the true time. They are valid while the wall clock stays within
     /// its configured error.
-    pub fn now_interval(&self) -> (LocalTime, LocalTime) {
+    pub fn wall_clock_interval(&self) -> (LocalTime, LocalTime) {
         let error = self.shared.clock_errors.get(self.me.index()).copied().unwrap_or_default();
         self.clocks().now_interval(self.time, error)
     }
 
     /// Reads the monotonic clock, which shows the machine's uptime and never jumps. Timers use it.
-    pub fn elapsed(&self) -> Duration {
+    pub fn monotonic_clock(&self) -> Duration {
         self.clocks().monotonic(self.time)
     }
 
@@ -195,7 +195,7 @@ impl<N: Node> Context<'_, N> {
     /// enum Timer { Election, Heartbeat, Compacted }
     ///
     /// fn lead<N: Node<Timer = Timer>>(ctx: &mut Context<'_, N>, lease_end: &mut Duration) {
-    ///     *lease_end = ctx.elapsed() + Duration::from_secs(1);
+    ///     *lease_end = ctx.monotonic_clock() + Duration::from_secs(1);
     ///     ctx.cancel_timer(Timer::Election);
     ///     ctx.set_timer(Timer::Heartbeat, Duration::from_millis(50));
     ///     ctx.busy(Duration::from_millis(1)); // Blocks the host.
@@ -218,7 +218,7 @@ impl<N: Node> Context<'_, N> {
     /// | the node calls | the client | [`Outcome`](crate::Outcome) |
     /// |---|---|---|
     /// | `reply` | records the result | `Ok` |
-    /// | `refuse` | tries again, unless its target is `Target::Host` | `Fail` if all refuse |
+    /// | `try_elsewhere` | tries again, unless its target is `Target::Host` | `Fail` if all do |
     /// | `reject` | gives up | `Fail`, or `Info` if an earlier attempt is in doubt |
     /// | nothing | times out, or follows its [`Retry`](crate::Retry) policy | `Info` on timeout |
     ///
@@ -230,7 +230,7 @@ impl<N: Node> Context<'_, N> {
     /// fn sell<N>(ctx: &mut Context<'_, N>, id: OpId, leader: Option<NodeId>, stock: &mut Vec<u64>)
     /// where N: Node<Service: Service<Ret = u64, Item = u64>> {
     ///     if leader != Some(ctx.me()) {
-    ///         return ctx.refuse(id, leader);
+    ///         return ctx.try_elsewhere(id, leader);
     ///     }
     ///     let Some(ticket) = stock.pop() else { return ctx.reject(id) };
     ///     ctx.deliver(ticket);
@@ -246,8 +246,8 @@ impl<N: Node> Context<'_, N> {
 
     /// Tells the client that this attempt will never take effect. `hint` suggests a host to try
     /// next.
-    pub fn refuse(&mut self, id: OpId, hint: Option<NodeId>) {
-        self.answer(id, Answer::Refused { hint });
+    pub fn try_elsewhere(&mut self, id: OpId, hint: Option<NodeId>) {
+        self.answer(id, Answer::TryElsewhere { hint });
     }
 
     /// Tells the client that no host will execute this operation.
@@ -291,7 +291,7 @@ impl<N: Node> Context<'_, N> {
     /// ```
     /// # use seedbed_sim::*;
     /// fn should_flush<N: Node>(ctx: &mut Context<'_, N>, batch: usize) -> bool {
-    ///     let (time, boot) = (ctx.now(), ctx.incarnation());
+    ///     let (time, boot) = (ctx.wall_clock(), ctx.incarnation());
     ///     ctx.note(|| format!("has {batch} entries at {time:?} in boot {boot}"));
     ///     if batch >= 64 {
     ///         ctx.reached("batch-full"); // Needs `Milestone::reported("batch-full", ..)`.
@@ -327,7 +327,8 @@ impl<N: Node> Context<'_, N> {
     /// its calls (Zhou et al., FoundationDB, SIGMOD 2021, section 4).
     pub fn buggify(&mut self, site: &'static str) -> bool {
         let buggify = self.shared.buggify;
-        buggify.on != Chance::NEVER && self.machine.buggify(self.shared, self.me, site, buggify)
+        buggify.on != Probability::NEVER
+            && self.machine.buggify(self.shared, self.me, site, buggify)
     }
 
     /// Crashes this host when the step ends; a supervisor restarts it after `restart_after`.

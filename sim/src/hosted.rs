@@ -18,8 +18,8 @@ use crate::rng::hash_name;
 
 /// A node that can carry the messages and timers of a hosted protocol `S` inside its own.
 ///
-/// See the example of [`Hosted`].
-pub trait Hosts<S: Node>: Node {
+/// See the example of [`Embedded`].
+pub trait Embeds<S: Node>: Node {
     /// Wraps a message of the hosted protocol.
     fn message(message: S::Message) -> Self::Message;
     /// Wraps a timer of the hosted protocol.
@@ -27,27 +27,27 @@ pub trait Hosts<S: Node>: Node {
     /// Unwraps a message of the hosted protocol. Returns `None` for other messages.
     fn inner(message: &Self::Message) -> Option<&S::Message>;
 
-    /// Wraps a message of one of [several instances](Hosted::boot_instance).
+    /// Wraps a message of one of [several instances](Embedded::boot_instance).
     fn instance_message(_instance: u32, message: S::Message) -> Self::Message {
         Self::message(message)
     }
 
-    /// Wraps a timer of one of [several instances](Hosted::boot_instance).
+    /// Wraps a timer of one of [several instances](Embedded::boot_instance).
     fn instance_timer(_instance: u32, timer: S::Timer) -> Self::Timer {
         Self::timer(timer)
     }
 }
 
 /// The message kinds of `M`, prefixed with `directory`: `raft/append-entries`.
-pub fn hosted_kinds<M: Message>(directory: &str) -> Vec<Cow<'static, str>> {
+pub fn embedded_kinds<M: Message>(directory: &str) -> Vec<Cow<'static, str>> {
     M::kinds().iter().map(|kind| Cow::Owned(format!("{directory}/{kind}"))).collect()
 }
 
 /// An output of a hosted protocol to the enclosing node.
 ///
-/// See the example of [`Hosted`].
+/// See the example of [`Embedded`].
 #[derive(Debug)]
-pub enum HostedOutput<S: Node> {
+pub enum EmbeddedOutput<S: Node> {
     /// The hosted protocol delivered an item.
     Delivered(Item<S>),
     /// The hosted protocol answered an operation from the enclosing node.
@@ -62,17 +62,17 @@ pub enum HostedOutput<S: Node> {
 /// # use seedbed_sim::*;
 /// /// Runs any protocol, and passes on its replies.
 /// #[derive(serde::Serialize)]
-/// struct Proxy<S: Node>(Hosted<S>);
+/// struct Proxy<S: Node>(Embedded<S>);
 ///
-/// impl<S: Node> Hosts<S> for Proxy<S> {
+/// impl<S: Node> Embeds<S> for Proxy<S> {
 ///     fn message(message: S::Message) -> S::Message { message }
 ///     fn timer(timer: S::Timer) -> S::Timer { timer }
 ///     fn inner(message: &S::Message) -> Option<&S::Message> { Some(message) }
 /// }
 ///
-/// fn pass_on<S: Node>(ctx: &mut Context<'_, Proxy<S>>, outputs: Vec<HostedOutput<S>>) {
+/// fn pass_on<S: Node>(ctx: &mut Context<'_, Proxy<S>>, outputs: Vec<EmbeddedOutput<S>>) {
 ///     for output in outputs {
-///         if let HostedOutput::Replied(id, answer) = output {
+///         if let EmbeddedOutput::Replied(id, answer) = output {
 ///             ctx.answer(id, answer);
 ///         }
 ///     }
@@ -85,7 +85,7 @@ pub enum HostedOutput<S: Node> {
 ///     type Params = S::Params;
 ///
 ///     fn boot(ctx: &mut Context<'_, Self>, params: &S::Params) -> Self {
-///         Proxy(Hosted::boot(ctx, "inner", params).0)
+///         Proxy(Embedded::boot(ctx, "inner", params).0)
 ///     }
 ///
 ///     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: S::Message) {
@@ -101,7 +101,7 @@ pub enum HostedOutput<S: Node> {
 /// }
 /// ```
 #[derive(Debug)]
-pub struct Hosted<S: Node> {
+pub struct Embedded<S: Node> {
     node: S,
     scratch: Effects<S>,
     namespace: Namespace,
@@ -116,7 +116,7 @@ struct Namespace {
     instance: u32,
 }
 
-impl<S: Node> Deref for Hosted<S> {
+impl<S: Node> Deref for Embedded<S> {
     type Target = S;
 
     fn deref(&self) -> &S {
@@ -124,57 +124,57 @@ impl<S: Node> Deref for Hosted<S> {
     }
 }
 
-impl<S: Node> Serialize for Hosted<S> {
+impl<S: Node> Serialize for Embedded<S> {
     fn serialize<Z: Serializer>(&self, serializer: Z) -> Result<Z::Ok, Z::Error> {
         self.node.serialize(serializer)
     }
 }
 
-impl<S: Node> Hosted<S> {
+impl<S: Node> Embedded<S> {
     /// Boots the hosted protocol under `directory` (a plain name such as `raft`). Also returns the
     /// outputs of the boot.
-    pub fn boot<N: Hosts<S>>(
+    pub fn boot<N: Embeds<S>>(
         ctx: &mut Context<'_, N>,
         directory: &str,
         params: &S::Params,
-    ) -> (Self, Vec<HostedOutput<S>>) {
+    ) -> (Self, Vec<EmbeddedOutput<S>>) {
         Self::boot_instance(ctx, directory, 0, params)
     }
 
     /// Boots one of several instances of a protocol, each under its own `directory`.
-    /// [`Hosts::instance_message`] and [`Hosts::instance_timer`] receive the number `instance`.
-    pub fn boot_instance<N: Hosts<S>>(
+    /// [`Embeds::instance_message`] and [`Embeds::instance_timer`] receive the number `instance`.
+    pub fn boot_instance<N: Embeds<S>>(
         ctx: &mut Context<'_, N>,
         directory: &str,
         instance: u32,
         params: &S::Params,
-    ) -> (Self, Vec<HostedOutput<S>>) {
+    ) -> (Self, Vec<EmbeddedOutput<S>>) {
         let directory = [ctx.directory, directory, "/"].concat();
         let namespace = Namespace { nest: hash_name(&directory), directory, instance };
         let mut scratch = Effects::default();
         let (node, upward) = within(&namespace, &mut scratch, ctx, |ctx| S::boot(ctx, params));
-        (Hosted { node, scratch, namespace }, upward)
+        (Embedded { node, scratch, namespace }, upward)
     }
 
     /// Runs a handler of the hosted protocol. Returns the handler's result and its outputs, in
     /// order.
-    pub fn run<N: Hosts<S>, T>(
+    pub fn run<N: Embeds<S>, T>(
         &mut self,
         ctx: &mut Context<'_, N>,
         handle: impl FnOnce(&mut S, &mut Context<'_, S>) -> T,
-    ) -> (T, Vec<HostedOutput<S>>) {
-        let Hosted { node, scratch, namespace } = self;
+    ) -> (T, Vec<EmbeddedOutput<S>>) {
+        let Embedded { node, scratch, namespace } = self;
         within(namespace, scratch, ctx, |ctx| handle(node, ctx))
     }
 
     /// Forwards a sync error to the hosted protocol and returns that protocol's outputs. The
     /// forwarded path is relative to the protocol's directory. Returns `None` for a file outside
     /// it.
-    pub fn disk_error<N: Hosts<S>>(
+    pub fn disk_error<N: Embeds<S>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         error: &DiskError,
-    ) -> Option<Vec<HostedOutput<S>>> {
+    ) -> Option<Vec<EmbeddedOutput<S>>> {
         // If the caller is hosted too, the path is already relative to its directory.
         let path = error.path.strip_prefix(&self.namespace.directory[ctx.directory.len()..])?;
         // A hosted protocol sees paths relative to its directory.
@@ -185,12 +185,12 @@ impl<S: Node> Hosted<S> {
 }
 
 /// Calls `handle` with the hosted protocol's context, and collects its outputs.
-fn within<N: Hosts<S>, S: Node, T>(
+fn within<N: Embeds<S>, S: Node, T>(
     namespace: &Namespace,
     scratch: &mut Effects<S>,
     ctx: &mut Context<'_, N>,
     handle: impl FnOnce(&mut Context<'_, S>) -> T,
-) -> (T, Vec<HostedOutput<S>>) {
+) -> (T, Vec<EmbeddedOutput<S>>) {
     let result = handle(&mut Context {
         me: ctx.me,
         time: ctx.time,
@@ -204,11 +204,11 @@ fn within<N: Hosts<S>, S: Node, T>(
 }
 
 /// Wraps the hosted protocol's effects and appends them to those of the enclosing node.
-fn translate<S: Node, N: Hosts<S>>(
+fn translate<S: Node, N: Embeds<S>>(
     &Namespace { nest, instance, .. }: &Namespace,
     scratch: &mut Effects<S>,
     ctx: &mut Context<'_, N>,
-) -> Vec<HostedOutput<S>> {
+) -> Vec<EmbeddedOutput<S>> {
     let mut upward = Vec::new();
     let watched = ctx.shared.watches_inner;
     let Effects { list, payloads, timers, answers } = scratch;
@@ -234,11 +234,11 @@ fn translate<S: Node, N: Hosts<S>>(
                     let seen = Inner::Replied(nest, id, Box::new(answer.clone()));
                     outer.list.push(RawEffect::Inner(Box::new(seen)));
                 }
-                upward.push(HostedOutput::Replied(id, answer));
+                upward.push(EmbeddedOutput::Replied(id, answer));
                 continue;
             }
             RawEffect::Accepted { id, position } => {
-                upward.push(HostedOutput::Accepted(*id, *position));
+                upward.push(EmbeddedOutput::Accepted(*id, *position));
                 continue;
             }
             RawEffect::Deliver(_) => {
@@ -248,7 +248,7 @@ fn translate<S: Node, N: Hosts<S>>(
                     let seen = Inner::Delivered(nest, item.clone());
                     outer.list.push(RawEffect::Inner(Box::new(seen)));
                 }
-                upward.push(HostedOutput::Delivered(*item));
+                upward.push(EmbeddedOutput::Delivered(*item));
                 continue;
             }
             RawEffect::Inner(_)

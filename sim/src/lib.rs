@@ -93,7 +93,7 @@
 //!   holds.
 //! - An [`Invariant`] must always be true and checks each [`Observation`]. A [`Milestone`] is a
 //!   state that a run should reach. Both read the simulation through a [`View`].
-//! - A node may host another protocol: [`Hosted`], [`Hosts`], and [`lift`] for its invariants.
+//! - A node may host another protocol: [`Embedded`], [`Embeds`], and [`lift`] for its invariants.
 //! - [`Config`] has the settings of a run. A [`Tracer`] receives every event.
 //!
 //! # Out of scope
@@ -154,11 +154,11 @@ pub use disk::{
     CrashModel, Cursor, DiskError, DiskFault, DiskResult, DiskView, FailureMode, Rate, SpaceLimit,
 };
 pub use distribution::Distribution;
-pub use hosted::{Hosted, HostedOutput, Hosts, hosted_kinds};
+pub use hosted::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
 pub use id::{HoldId, NodeId, OpId};
 pub use invariant::{
-    Broken, Check, Invariant, Observation, Subject, Watch, broken, ensure, invariant,
-    state_invariant,
+    Invariant, InvariantError, InvariantResult, Observation, Subject, Watch, ensure, invariant,
+    state_invariant, violation,
 };
 pub use kernel::{
     ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel, Limit,
@@ -172,7 +172,7 @@ pub use network::{
 };
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service};
 pub use observer::{Observer, ObserverEvent};
-pub use rng::{Chance, Rng};
+pub use rng::{Probability, Rng};
 pub use seedbed_derive::Message;
 #[doc(hidden)]
 pub use seedbed_derive::MessageOfSeedbed;

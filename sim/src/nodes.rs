@@ -76,8 +76,8 @@ pub(crate) struct MessageInfo {
 /// A type-erased [`crate::Observation`].
 #[derive(Debug)]
 pub(crate) enum Event<'a> {
-    Left { from: NodeId, to: NodeId, payload: u32 },
-    Arrived { from: NodeId, to: NodeId, payload: u32 },
+    Sent { from: NodeId, to: NodeId, payload: u32 },
+    Received { from: NodeId, to: NodeId, payload: u32 },
     Replied { host: NodeId, op: OpId, answer: &'a Answer<Value> },
     Delivered { host: NodeId, item: &'a dyn Any },
     Inner { host: NodeId, inner: &'a Inner },

@@ -15,7 +15,7 @@ pub trait Observer {
 #[derive(Debug)]
 pub enum ObserverEvent<'a> {
     /// A message between two hosts leaves its sender.
-    Left {
+    Sent {
         /// The sender.
         from: NodeId,
         /// The receiver.

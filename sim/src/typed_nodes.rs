@@ -81,7 +81,8 @@ impl<N: Node> TypedNodes<N> {
     fn step_over(&mut self, host: NodeId, core: &mut Core) {
         if self.invariants.watched(Watch::HANDLED) {
             let node = self.hosts[host.index()].node.as_ref();
-            if let Some(node) = node.filter(|node| self.invariants.update_stamp(host, node.stamp()))
+            if let Some(node) =
+                node.filter(|node| self.invariants.update_stamp(host, node.state_fingerprint()))
             {
                 let seen = Observation::Handled { host, node };
                 show(&mut self.invariants, &seen, &self.hosts, core);
@@ -293,14 +294,14 @@ impl<N: Node> Nodes for TypedNodes<N> {
 
     fn observe(&mut self, event: Event<'_>, core: &mut Core) {
         match event {
-            Event::Left { from, to, payload } => {
+            Event::Sent { from, to, payload } => {
                 let message = self.effects.payloads.get(payload);
-                let seen = Observation::Left { from, to, message };
+                let seen = Observation::Sent { from, to, message };
                 show(&mut self.invariants, &seen, &self.hosts, core);
             }
-            Event::Arrived { from, to, payload } => {
+            Event::Received { from, to, payload } => {
                 let message = self.effects.payloads.get(payload);
-                let seen = Observation::Arrived { from, to, message };
+                let seen = Observation::Received { from, to, message };
                 show(&mut self.invariants, &seen, &self.hosts, core);
             }
             Event::Replied { host, op, answer } => {
@@ -348,7 +349,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         let other: &Self = other.as_any().downcast_ref().expect("a run of the same protocol");
         for (host, original) in self.hosts.iter_mut().zip(&other.hosts) {
             let Some(node) = &original.node else { continue };
-            let Some(copy) = node.copy() else { return false };
+            let Some(copy) = node.try_clone() else { return false };
             (host.node, host.timers) = (Some(copy), original.timers.clone());
         }
         self.effects.payloads = other.effects.payloads.clone();

@@ -8,7 +8,7 @@ mod ours;
 
 use cpu_time::ProcessTime;
 use seedbed_raft::raft::Raft;
-use seedbed_services::Protocol;
+use seedbed_common::Protocol;
 use seedbed_sim::{Config, Distribution, Node as SimNode, Sim, SimTime, Stop};
 
 use crate::bare::{Broadcast, Gossip, MS, Node, PingPong};

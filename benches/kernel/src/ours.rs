@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_sim::{
-    Check, Config, Context, Distribution, Invariant, Message, Never, Node, NodeId, Observation,
-    OpId, Sim, SimTime, View, Watch, broken,
+    InvariantResult, Config, Context, Distribution, Invariant, Message, Never, Node, NodeId, Observation,
+    OpId, Sim, SimTime, View, Watch, violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -124,11 +124,11 @@ impl Invariant<Player> for Monotone {
     fn watches(&self) -> Watch {
         Watch::HANDLED
     }
-    fn observe(&mut self, seen: &Observation<'_, Player>, _: &View<'_, Player>) -> Check {
+    fn observe(&mut self, seen: &Observation<'_, Player>, _: &View<'_, Player>) -> InvariantResult {
         if let Observation::Handled { host, node: Player::PingPong(count) } = seen {
             let known = &mut self.0[host.index()];
             if count < known {
-                return broken("the message count decreased");
+                return violation("the message count decreased");
             }
             *known = *count;
         }

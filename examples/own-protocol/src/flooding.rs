@@ -11,8 +11,8 @@
 //!
 //! Not implemented: pruning of redundant links, and garbage collection of old values.
 
+use seedbed::common::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
 use seedbed::prelude::*;
-use seedbed::protocols::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
 
 /// The file that holds the values a host knows, eight bytes each.
 const KNOWN: &str = "known";
@@ -132,7 +132,7 @@ impl Node for Flooding {
                 ctx.reply(id, BroadcastRet::Published);
             }
             // This protocol cannot remove values.
-            BroadcastOp::Withdraw(_) => ctx.refuse(id, None),
+            BroadcastOp::Withdraw(_) => ctx.try_elsewhere(id, None),
             BroadcastOp::Read => ctx.reply(id, BroadcastRet::Values(self.known.clone())),
         }
     }
@@ -253,8 +253,8 @@ impl Protocol for Flooding {
 /// message and the durable disk contents, because a buggy node's own state cannot be trusted.
 fn acked_is_durable() -> Box<dyn Invariant<Flooding>> {
     let about = "an acknowledged value is on the disk of the host that acknowledges it";
-    invariant::<Flooding>("acked-is-durable", about, Watch::LEFT, |seen, world| {
-        let Observation::Left { from, message: Gossip::Ack(value), .. } = *seen else {
+    invariant::<Flooding>("acked-is-durable", about, Watch::SENT, |seen, world| {
+        let Observation::Sent { from, message: Gossip::Ack(value), .. } = *seen else {
             return Ok(());
         };
         let durable = world.durable(from).read(KNOWN).unwrap_or_default();

@@ -6,8 +6,12 @@ mod service;
 use node::Replica;
 use seedbed::prelude::*;
 
+/// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> std::process::ExitCode {
-    seedbed::main(Registry::standard().with::<Replica>())
+    seedbed::main(Registry::new().with::<Replica>())
 }
 
 #[test]

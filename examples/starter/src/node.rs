@@ -74,7 +74,7 @@ impl Node for Replica {
             if self.params.bug == Some(Bug::StaleRead) && matches!(op, Op::Read) {
                 return ctx.reply(id, self.value);
             }
-            return ctx.refuse(id, Some(ctx.members()[0]));
+            return ctx.try_elsewhere(id, Some(ctx.members()[0]));
         }
         let before = self.value;
         match op {
@@ -142,8 +142,8 @@ impl Protocol for Replica {
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         let about = "a host acknowledges only versions that would survive its crash";
-        vec![invariant::<Self>("acked-is-durable", about, Watch::LEFT, |seen, world| {
-            let Observation::Left { from, message: &Msg::Ack { version }, .. } = *seen else {
+        vec![invariant::<Self>("acked-is-durable", about, Watch::SENT, |seen, world| {
+            let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
                 return Ok(());
             };
             let log: Vec<(u64, u64)> = journal::inspect(&world.durable(from), LOG);
@@ -160,8 +160,8 @@ impl Protocol for Replica {
 
     fn status(&self) -> Status {
         match self.is_primary {
-            true => Status { name: "primary".into(), epoch: None, rank: Rank::Leading },
-            false => Status { name: "backup".into(), epoch: None, rank: Rank::Idle },
+            true => Status { name: "primary".into(), epoch: None, kind: RoleKind::Leader },
+            false => Status { name: "backup".into(), epoch: None, kind: RoleKind::Follower },
         }
     }
 

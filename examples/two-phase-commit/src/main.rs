@@ -90,9 +90,9 @@ impl Node for Site {
                 ctx.broadcast(Msg::Prepare { txn });
                 ctx.set_timer(Timer::Abort { txn }, TIMEOUT);
             }
-            Op::Commit(_) => ctx.refuse(id, Some(ctx.members()[0])),
+            Op::Commit(_) => ctx.try_elsewhere(id, Some(ctx.members()[0])),
             // A prepared transaction blocks readers, because it may have committed.
-            Op::List if self.all(State::Prepared).next().is_some() => ctx.refuse(id, None),
+            Op::List if self.all(State::Prepared).next().is_some() => ctx.try_elsewhere(id, None),
             Op::List => ctx.reply(id, self.all(State::Committed).collect()),
         }
     }
@@ -178,14 +178,16 @@ impl Protocol for Site {
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
         let mut decisions = VecMap::new();
         let about = "all participants get the same decision";
-        vec![invariant::<Self>("agreement", about, Watch::LEFT, move |seen, _| {
-            let Observation::Left { to, message: &Msg::Decision { txn, state }, .. } = *seen else {
+        vec![invariant::<Self>("agreement", about, Watch::SENT, move |seen, _| {
+            let Observation::Sent { to, message: &Msg::Decision { txn, state }, .. } = *seen else {
                 return Ok(());
             };
             let first = *decisions.entry(txn).or_insert(state);
             ensure(first == state, || {
-                Broken::new(format!("transaction {txn} was {first:?}, but {to} is told {state:?}"))
-                    .item(txn)
+                InvariantError::new(format!(
+                    "transaction {txn} was {first:?}, but {to} is told {state:?}"
+                ))
+                .item(txn)
             })
         })]
     }
@@ -194,6 +196,10 @@ impl Protocol for Site {
         BUGS
     }
 }
+
+/// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     seedbed::main(Registry::new().with::<Site>())

@@ -10,16 +10,16 @@ pub enum Op {
 }
 
 // Both operations return committed transactions. `Commit` returns none if it aborts.
-operations!(pub Transactions = "transactions": Op => VecSet<u64>);
+service!(pub Transactions = "transactions": Op => VecSet<u64>);
 
-impl Tested for Transactions {
+impl TestableService for Transactions {
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::from_fn("transactions", "new transactions", Target::Leader, |client| {
             Op::Commit(client.unique())
         })]
     }
 
-    fn finals(members: &[NodeId]) -> Vec<(Op, Target)> {
+    fn final_operations(members: &[NodeId]) -> Vec<(Op, Target)> {
         members.iter().map(|host| (Op::List, Target::Host(*host))).collect()
     }
 
@@ -29,7 +29,8 @@ impl Tested for Transactions {
                 let Some(listed) = list.ret() else { continue };
                 for call in calls.iter().filter(|call| call.precedes(list)) {
                     let (Op::Commit(txn), Some(told)) = (&call.op, call.ret()) else { continue };
-                    let wrong = || Broken::new(format!("a host has a different outcome for {txn}"));
+                    let wrong =
+                        || InvariantError::new(format!("a host has a different outcome for {txn}"));
                     let is_kept = listed.contains(txn) == told.contains(txn);
                     ensure(is_kept, || wrong().item(call.id).item(list.id))?;
                 }

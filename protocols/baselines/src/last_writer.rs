@@ -16,12 +16,12 @@ use std::time::Duration;
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
-use seedbed_services::kv::{Keys, Text, VersionedValue};
-use seedbed_services::options::options;
-use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::units::Nanos;
-use seedbed_services::{FaultClass, Tolerance};
-use seedbed_services::{Kv, KvOp, KvRet};
+use seedbed_common::kv::{Keys, Text, VersionedValue};
+use seedbed_common::options::options;
+use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::units::Nanos;
+use seedbed_common::{FaultClass, Tolerance};
+use seedbed_common::{Kv, KvOp, KvRet};
 
 /// A replica of the last-writer-wins store.
 #[derive(Debug, Serialize)]
@@ -115,7 +115,7 @@ impl Node for LastWriterWins {
         let changed: Vec<Text> = op.changes().into_iter().cloned().collect();
         // A refused operation changed nothing, so it must not get a newer timestamp.
         if answer == KvRet::Done {
-            self.last_ns = ctx.now().nanos().max(self.last_ns.saturating_add(1));
+            self.last_ns = ctx.wall_clock().nanos().max(self.last_ns.saturating_add(1));
             let stamp = Timestamp { time_ns: self.last_ns, host: ctx.me() };
             self.stamps.extend(changed.iter().map(|key| (key.clone(), stamp)));
             let entries = changed.iter().map(|key| self.entry(key)).collect();
@@ -153,7 +153,7 @@ impl Protocol for LastWriterWins {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &LastWriterWinsParams, _: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &LastWriterWinsParams, _: FaultClass, _: &str) -> bool {
         false
     }
 

@@ -19,7 +19,7 @@ mod store;
 pub use last_writer::{LastWriterWins, LastWriterWinsParams};
 pub use primary::{PrimaryBackup, PrimaryBackupParams};
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

@@ -19,11 +19,11 @@ use seedbed_sim::{Answer, Context, Milestone, Node, NodeId, OpId, VecMap, View};
 use serde::{Deserialize, Serialize};
 
 use super::store::Store;
-use seedbed_services::options::options;
-use seedbed_services::protocol::{Protocol, Schema, Selector};
-use seedbed_services::units::Nanos;
-use seedbed_services::{FaultClass, Rank, Status, Tolerance};
-use seedbed_services::{Kv, KvOp, KvRet};
+use seedbed_common::options::options;
+use seedbed_common::protocol::{Protocol, Schema, Selector};
+use seedbed_common::units::Nanos;
+use seedbed_common::{FaultClass, RoleKind, Status, Tolerance};
+use seedbed_common::{Kv, KvOp, KvRet};
 
 /// A replica: the primary, a backup, or a host that is waiting for a snapshot.
 #[derive(Debug, Serialize)]
@@ -116,7 +116,7 @@ impl Node for PrimaryBackup {
             epoch: Epoch { number: 0, primary: Reverse(ctx.members()[0]) },
             store: is_new.then(Store::default),
             // Assume that peers are alive and have a store until they report otherwise.
-            heard: ctx.peers().map(|peer| (peer, (ctx.elapsed(), true))).collect(),
+            heard: ctx.peers().map(|peer| (peer, (ctx.monotonic_clock(), true))).collect(),
             held: VecMap::new(),
             waiting: VecDeque::new(),
             reads: VecMap::new(),
@@ -140,7 +140,7 @@ impl Node for PrimaryBackup {
         }
         let has_store =
             !matches!(message, BackupMessage::Alive(None) | BackupMessage::Have(_, None));
-        self.heard.insert(from, (ctx.elapsed(), has_store));
+        self.heard.insert(from, (ctx.monotonic_clock(), has_store));
         if let Some(epoch) = epoch.filter(|epoch| *epoch > self.epoch) {
             self.follow(ctx, epoch);
         }
@@ -211,7 +211,7 @@ impl Node for PrimaryBackup {
             return ctx.send(epoch.primary.0, BackupMessage::MayRead(epoch, id));
         }
         let Some(store) = self.store.as_mut().filter(|_| is_primary) else {
-            return ctx.refuse(id, Some(epoch.primary.0));
+            return ctx.try_elsewhere(id, Some(epoch.primary.0));
         };
         let answer = if op.is_read() {
             Answer::Done(store.keys.read(&op))
@@ -224,7 +224,7 @@ impl Node for PrimaryBackup {
             ctx.broadcast(BackupMessage::Change(epoch, store.applied, id, op));
             match answer {
                 // A retry may fail only because an earlier attempt succeeded and changed the key.
-                KvRet::Refused | KvRet::NoKey if !remembers => Answer::Once(answer),
+                KvRet::Refused | KvRet::NoKey if !remembers => Answer::DoneWithoutDedup(answer),
                 answer => Answer::Done(answer),
             }
         };
@@ -246,7 +246,7 @@ impl PrimaryBackup {
     fn is_alive(&self, ctx: &Context<'_, Self>, host: NodeId) -> bool {
         self.heard.get(&host).is_some_and(|(at, has_store)| {
             let forgot = host == self.epoch.primary.0 && !has_store;
-            ctx.elapsed() - *at < self.params.timeout.duration() && !forgot
+            ctx.monotonic_clock() - *at < self.params.timeout.duration() && !forgot
         })
     }
 
@@ -314,7 +314,7 @@ impl Protocol for PrimaryBackup {
     const ABOUT: &'static str = "baseline: primary-backup replication without quorums";
     const OPTIONS: fn() -> Schema = PrimaryBackupParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         self.store.iter().map(|store| store.applied).collect()
     }
 
@@ -338,11 +338,13 @@ impl Protocol for PrimaryBackup {
     fn status(&self) -> Status {
         // `heard` has an entry for every host but this one.
         let (name, rank) = match self.store {
-            None => ("recovering", Rank::Trying),
-            Some(_) if self.heard.contains_key(&self.epoch.primary.0) => ("backup", Rank::Idle),
-            Some(_) => ("primary", Rank::Leading),
+            None => ("recovering", RoleKind::Candidate),
+            Some(_) if self.heard.contains_key(&self.epoch.primary.0) => {
+                ("backup", RoleKind::Follower)
+            }
+            Some(_) => ("primary", RoleKind::Leader),
         };
-        Status { name: name.into(), epoch: Some(self.epoch.number), rank }
+        Status { name: name.into(), epoch: Some(self.epoch.number), kind: rank }
     }
 
     fn selectors() -> Vec<Selector<Self>> {
@@ -360,7 +362,7 @@ impl Protocol for PrimaryBackup {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &PrimaryBackupParams, _: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &PrimaryBackupParams, _: FaultClass, _: &str) -> bool {
         false
     }
 

@@ -3,8 +3,8 @@
 use seedbed_sim::OpId;
 use serde::{Deserialize, Serialize};
 
-use seedbed_services::kv::{Keys, Sessions};
-use seedbed_services::{KvOp, KvRet};
+use seedbed_common::kv::{Keys, Sessions};
+use seedbed_common::{KvOp, KvRet};
 
 /// The keys and client sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ pub mod chubby;
 pub mod colossus;
 pub mod locks;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 use seedbed_sim::{Context, Node, NodeId};
 
 /// The role of a host that runs every part for which the scenario has no dedicated host.
@@ -51,7 +51,7 @@ fn first_number<N: Node>(ctx: &Context<'_, N>) -> u64 {
 /// hosted protocol.
 macro_rules! hosts {
     ($node:ident, $inner:ident, $message:ident, $timer:ident) => {
-        impl seedbed_sim::Hosts<$inner> for $node {
+        impl seedbed_sim::Embeds<$inner> for $node {
             fn message(message: <$inner as Node>::Message) -> $message {
                 $message::$inner(message)
             }

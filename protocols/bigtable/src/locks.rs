@@ -6,17 +6,18 @@
 use std::time::Duration;
 
 use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, judge};
-use seedbed_services::units::{Chance, Nanos};
-use seedbed_services::{
-    Call, CheckKind, Content, HistoryRecord, Tested, WorkloadKind, WorkloadPlan, calls,
-    client_config, operations, options, translated,
+use seedbed_common::units::{Nanos, Probability};
+use seedbed_common::{
+    Call, CheckKind, Content, HistoryRecord, TestableService, WorkloadKind, WorkloadPlan, calls,
+    client_config, options, service, translated,
 };
 use seedbed_sim::{
-    Broken, Check, ClientView, Next, NodeId, Outcome, Rng, Target, Workload, broken,
+    ClientView, InvariantError, InvariantResult, Next, NodeId, Outcome, Rng, Target, Workload,
+    violation,
 };
 use serde::{Deserialize, Serialize};
 
-operations!(
+service!(
     /// The `locks` service.
     pub Locks = "locks": LocksOp => LocksRet, item = SessionEvent
 );
@@ -85,7 +86,7 @@ pub enum SessionEvent {
     Expired,
 }
 
-impl Tested for Locks {
+impl TestableService for Locks {
     const ABOUT: &'static str = "locks with fencing tokens, and small files";
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
@@ -98,7 +99,7 @@ impl Tested for Locks {
         })]
     }
 
-    fn finals(_: &[NodeId]) -> Vec<(LocksOp, Target)> {
+    fn final_operations(_: &[NodeId]) -> Vec<(LocksOp, Target)> {
         vec![(LocksOp::Read("file1".into()), Target::Leader)]
     }
 
@@ -122,13 +123,13 @@ options! {
         names: u32 = 2,
         /// The share of turns in which a client tries a lock, stores once and releases the lock.
         #[range("0%..100%", usual = "0%..100%")]
-        locking: Chance = Chance { parts: 1 << 31 },
+        locking: Probability = Probability { parts: 1 << 31 },
         /// The share of the lock attempts that use shared mode.
         #[range("0%..100%", usual = "0%..100%")]
-        shared: Chance = Chance::NEVER,
+        shared: Probability = Probability::NEVER,
         /// The share of the other turns that write, swap or delete a file. The rest read one.
         #[range("0%..100%", usual = "0%..100%")]
-        writes: Chance = Chance { parts: 1 << 30 },
+        writes: Probability = Probability { parts: 1 << 30 },
         /// The mean pause before each operation.
         #[range("1ns..1000h", usual = "10ms..1h")]
         pause: Nanos = Nanos::from_millis(100),
@@ -192,7 +193,7 @@ impl Workload<Locks> for LockClient {
 
 /// A session may lose a lock at any time, so only a successful release proves a hold. No
 /// conflicting acquisition may fall within it, whether that one is released or not.
-fn exclusion(calls: &[Call<Locks>]) -> Check {
+fn exclusion(calls: &[Call<Locks>]) -> InvariantResult {
     let is_shared = |call: &Call<Locks>| matches!(call.op, LocksOp::AcquireShared(_));
     for release in calls.iter().filter(|call| call.ret() == Some(&LocksRet::Done)) {
         let LocksOp::Release(lock, token) = &release.op else { continue };
@@ -210,13 +211,15 @@ fn exclusion(calls: &[Call<Locks>]) -> Check {
         });
         if let Some(other) = conflict {
             let text = format!("{} acquired `{lock}` while {} held it", other.id, held.id);
-            return broken(Broken::new(text).item(held.id).item(other.id).item(release.id));
+            return violation(
+                InvariantError::new(text).item(held.id).item(other.id).item(release.id),
+            );
         }
     }
     Ok(())
 }
 
-fn fencing(calls: &[Call<Locks>]) -> Check {
+fn fencing(calls: &[Call<Locks>]) -> InvariantResult {
     let stored = |call: &'_ Call<Locks>| match (&call.op, call.ret()?) {
         (LocksOp::Store(lock, token), LocksRet::Stored(place)) => {
             Some((call.id, lock.clone(), *token, *place))
@@ -229,7 +232,7 @@ fn fencing(calls: &[Call<Locks>]) -> Check {
         if let Some((first, _, higher, _)) = newer {
             let text =
                 format!("a write with token {token} has overwritten one with token {higher}");
-            return broken(Broken::new(text).item(first).item(id));
+            return violation(InvariantError::new(text).item(first).item(id));
         }
     }
     Ok(())

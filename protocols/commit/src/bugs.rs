@@ -1,6 +1,6 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_services::bugs;
+use seedbed_common::bugs;
 
 // The order matters: two-phase commit, the bugs that it shares with Paxos Commit, Paxos Commit,
 // and three-phase commit.
@@ -79,7 +79,7 @@ bugs! {
     }
 }
 
-type List = &'static [seedbed_services::Bug];
+type List = &'static [seedbed_common::Bug];
 
 pub(crate) const OF_TWO_PHASE: List = BUGS.split_at(Bug::AcceptorSkipsSync as usize).0;
 pub(crate) const OF_THREE_PHASE: List = BUGS.split_at(Bug::CommitsAfterRestart as usize).1;

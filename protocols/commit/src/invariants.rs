@@ -1,10 +1,10 @@
 //! The invariants of atomic commitment (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
 
-use seedbed_services::atomic_commit::{CommitEvent, CommitRet, Decision, Progress};
-use seedbed_services::journal::Tail;
-use seedbed_sim::Observation::{Crashed, Delivered, Left, Replied};
+use seedbed_common::atomic_commit::{CommitEvent, CommitRet, Decision, Progress};
+use seedbed_common::journal::Tail;
+use seedbed_sim::Observation::{Crashed, Delivered, Replied, Sent};
 use seedbed_sim::{
-    Answer, Broken, Invariant, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant,
+    Answer, Invariant, InvariantError, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant,
 };
 
 use crate::site::{CommitProtocol, Meaning, Site};
@@ -20,8 +20,8 @@ pub(crate) fn meaning<P: CommitProtocol>(message: &CommitMessage<P::Body>) -> Me
     if let Phase::Commit(body) = &message.phase { P::meaning(body) } else { Meaning::Setup }
 }
 
-fn violation(id: OpId, hosts: &[NodeId], text: String) -> Broken {
-    Broken::new(text).hosts(hosts).item(id)
+fn about_transaction(id: OpId, hosts: &[NodeId], text: String) -> InvariantError {
+    InvariantError::new(text).hosts(hosts).item(id)
 }
 
 /// The synced records of one host since its last crash.
@@ -50,11 +50,11 @@ impl Synced {
 fn write_ahead<P: CommitProtocol>() -> Boxed<P> {
     let mut disks: VecMap<NodeId, Synced> = VecMap::new();
     let about = "yes votes, commit decisions and acceptors' votes are on disk before they are sent";
-    invariant("write-ahead", about, Watch::LEFT.and(Watch::CRASHED), move |seen, world| {
+    invariant("write-ahead", about, Watch::SENT.and(Watch::CRASHED), move |seen, world| {
         if let Crashed { host } = seen {
             disks.remove(host);
         }
-        let Left { from, message, .. } = *seen else { return Ok(()) };
+        let Sent { from, message, .. } = *seen else { return Ok(()) };
         let (synced, meaning) = (disks.entry(from).or_default(), meaning::<P>(message));
         synced.tail.read(&world.durable(from), LOG).into_iter().for_each(|it| synced.add(it));
         let id = message.transaction.id;
@@ -65,7 +65,7 @@ fn write_ahead<P: CommitProtocol>() -> Boxed<P> {
             Meaning::Setup | Meaning::Acknowledgement | Meaning::Other => true,
         };
         ensure(is_durable, || {
-            violation(id, &[from], format!("{from} sent {message:?} before it was on disk"))
+            about_transaction(id, &[from], format!("{from} sent {message:?} before it was on disk"))
         })
     })
 }
@@ -73,8 +73,8 @@ fn write_ahead<P: CommitProtocol>() -> Boxed<P> {
 fn locks_held<P: CommitProtocol>() -> Boxed<P> {
     let (mut promised, mut decided) = (VecMap::new(), VecSet::new());
     let about = "after a yes vote, a participant keeps its lock until it knows the outcome";
-    invariant::<Site<P>>("locks-held", about, Watch::LEFT.and(Watch::DELIVERED), move |seen, _| {
-        if let Left { from, message, .. } = *seen
+    invariant::<Site<P>>("locks-held", about, Watch::SENT.and(Watch::DELIVERED), move |seen, _| {
+        if let Sent { from, message, .. } = *seen
             && meaning::<P>(message) == Meaning::Yes
         {
             promised.insert((from, message.transaction.key), message.transaction.id);
@@ -90,7 +90,7 @@ fn locks_held<P: CommitProtocol>() -> Boxed<P> {
         ensure(decided.contains(&(holder, host)), || {
             let text =
                 format!("{host} gave key {key} to {id} while it was in doubt about {holder}");
-            violation(holder, &[host], text).item(id)
+            about_transaction(holder, &[host], text).item(id)
         })
     })
 }
@@ -109,7 +109,11 @@ fn commit_needs_votes<P: CommitProtocol>() -> Boxed<P> {
             agreed.insert(host);
         }
         ensure(progress != Progress::Decided(Decision::Commit) || agreed.len() == *needed, || {
-            violation(id, &[host], format!("{host} committed {id}, but only {agreed:?} had agreed"))
+            about_transaction(
+                id,
+                &[host],
+                format!("{host} committed {id}, but only {agreed:?} had agreed"),
+            )
         })
     })
 }
@@ -140,7 +144,7 @@ fn agreement<P: CommitProtocol>() -> Boxed<P> {
             ensure(earlier == decision, || {
                 let text =
                     format!("{host} {verb} `{decision}`, but {other} {other_verb} `{earlier}`");
-                violation(id, &[host, other], format!("in {id}, {text}"))
+                about_transaction(id, &[host, other], format!("in {id}, {text}"))
             })
         },
     )

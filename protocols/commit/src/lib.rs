@@ -39,8 +39,8 @@ pub mod two_phase;
 
 use std::time::Duration;
 
-use seedbed_services::options::Options;
-use seedbed_services::{AnyProtocol, Measure, Protocol, Rank, Schema, Status, Tolerance, entry};
+use seedbed_common::options::Options;
+use seedbed_common::{AnyProtocol, Measure, Protocol, RoleKind, Schema, Status, Tolerance, entry};
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
@@ -93,16 +93,16 @@ impl<P: CommitProtocol> Protocol for Site<P> {
     fn status(&self) -> Status {
         self.protocol.coordinating().unwrap_or_else(|| {
             let (name, rank) = match self.active.iter().map(|it| it.stage).max() {
-                None | Some(Stage::Blocked) => ("idle", Rank::Idle),
-                Some(Stage::Working) => ("working", Rank::Idle),
-                Some(Stage::Prepared) => ("prepared", Rank::Trying),
-                Some(Stage::PreCommitted) => ("pre-committed", Rank::Trying),
+                None | Some(Stage::Blocked) => ("idle", RoleKind::Follower),
+                Some(Stage::Working) => ("working", RoleKind::Follower),
+                Some(Stage::Prepared) => ("prepared", RoleKind::Candidate),
+                Some(Stage::PreCommitted) => ("pre-committed", RoleKind::Candidate),
             };
-            Status { name: name.into(), epoch: None, rank }
+            Status { name: name.into(), epoch: None, kind: rank }
         })
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         P::BUGS
     }
 

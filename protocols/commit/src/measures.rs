@@ -1,8 +1,8 @@
 //! The cost of a commit, and the time for which locks are held.
 
-use seedbed_services::atomic_commit::{CommitEvent, Decision, Progress};
-use seedbed_services::{Measure, Totals};
-use seedbed_sim::Observation::{self, Arrived, Crashed, Delivered, Durable, Left};
+use seedbed_common::atomic_commit::{CommitEvent, Decision, Progress};
+use seedbed_common::{Measure, Totals};
+use seedbed_sim::Observation::{self, Crashed, Delivered, Durable, Received, Sent};
 use seedbed_sim::{Message, NodeId, OpId, SimTime, VecMap, VecSet, View, Watch};
 
 use crate::invariants::meaning;
@@ -130,8 +130,8 @@ impl<P: CommitProtocol> Measure<Site<P>> for Cost {
     }
 
     fn watches(&self) -> Watch {
-        Watch::LEFT
-            .and(Watch::ARRIVED)
+        Watch::SENT
+            .and(Watch::RECEIVED)
             .and(Watch::DELIVERED)
             .and(Watch::DURABLE)
             .and(Watch::CRASHED)
@@ -140,11 +140,11 @@ impl<P: CommitProtocol> Measure<Site<P>> for Cost {
     fn observe(&mut self, seen: &Observation<'_, Site<P>>, world: &View<'_, Site<P>>) {
         let tally = &mut self.1;
         match *seen {
-            Left { from, to, message } => {
+            Sent { from, to, message } => {
                 let key = (message.transaction.id, from, to, message.kind());
                 tally.count_sent(key, meaning::<P>(message));
             }
-            Arrived { from, to, message } => {
+            Received { from, to, message } => {
                 let id = message.transaction.id;
                 let arrived = tally.sent.get(&(id, from, to, message.kind())).copied();
                 let depth = tally.depth(id, to);

@@ -33,10 +33,10 @@
 
 use std::time::Duration;
 
+use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::units::Nanos;
+use seedbed_common::{RoleKind, Status, options, planted};
 use seedbed_paxos::{Acceptor, Ballot};
-use seedbed_services::atomic_commit::{Decision, Vote};
-use seedbed_services::units::Nanos;
-use seedbed_services::{Rank, Status, options, planted};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -101,7 +101,7 @@ impl CommitProtocol for PaxosCommit {
     type Params = PaxosCommitParams;
     const NAME: &'static str = "paxos-commit";
     const ABOUT: &'static str = "Paxos Commit, and its faster variant";
-    const BUGS: &'static [seedbed_services::Bug] = bugs::OF_PAXOS_COMMIT;
+    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_PAXOS_COMMIT;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[
         ("taken-over", "a leader has finished a transaction in a higher ballot"),
         ("preempted", "a leader has met a higher ballot"),
@@ -188,7 +188,7 @@ impl CommitProtocol for PaxosCommit {
 
     fn coordinating(&self) -> Option<Status> {
         self.ballots.first()?;
-        Some(Status { name: "leader".into(), epoch: None, rank: Rank::Leading })
+        Some(Status { name: "leader".into(), epoch: None, kind: RoleKind::Leader })
     }
 }
 

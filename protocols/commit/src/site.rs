@@ -4,11 +4,11 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use seedbed_services::atomic_commit::{
+use seedbed_common::atomic_commit::{
     AtomicCommit, CommitEvent, CommitOp, CommitRet, Decision, Progress, Vote,
 };
-use seedbed_services::options::Options;
-use seedbed_services::{Status, Tolerance, journal, planted};
+use seedbed_common::options::Options;
+use seedbed_common::{Status, Tolerance, journal, planted};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -35,7 +35,7 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     /// A one-line description.
     const ABOUT: &'static str;
     /// The planted bugs.
-    const BUGS: &'static [seedbed_services::Bug];
+    const BUGS: &'static [seedbed_common::Bug];
     /// The milestones beside the shared ones, each with a description.
     const MILESTONES: &'static [(&'static str, &'static str)];
 
@@ -175,10 +175,10 @@ impl<P: CommitProtocol> Node for Site<P> {
             CommitOp::Outcome(earlier) => match self.outcomes.get(&earlier) {
                 Some(Decision::Commit) => ctx.reply(id, CommitRet::Committed(Vec::new())),
                 Some(Decision::Abort) => ctx.reply(id, CommitRet::Aborted),
-                None => ctx.refuse(id, None),
+                None => ctx.try_elsewhere(id, None),
             },
             CommitOp::Idle if is_idle => ctx.reply(id, CommitRet::Idle),
-            CommitOp::Idle => ctx.refuse(id, None),
+            CommitOp::Idle => ctx.try_elsewhere(id, None),
         }
     }
 
@@ -288,7 +288,7 @@ impl<P: CommitProtocol> Site<P> {
     pub(crate) fn redirect(&mut self, ctx: &mut Ctx<'_, P>, transaction: &Transaction) {
         self.clients.remove(&transaction.id);
         ctx.cancel_timer(Timer::Work(transaction.id));
-        ctx.refuse(transaction.id, Some(transaction.coordinator));
+        ctx.try_elsewhere(transaction.id, Some(transaction.coordinator));
     }
 
     /// All transactions visit the participants in the same order, so they cannot deadlock.

@@ -30,9 +30,9 @@
 
 use std::time::Duration;
 
-use seedbed_services::atomic_commit::{Decision, Vote};
-use seedbed_services::units::Nanos;
-use seedbed_services::{Rank, Status, Tolerance, options, planted};
+use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::units::Nanos;
+use seedbed_common::{RoleKind, Status, Tolerance, options, planted};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -110,7 +110,7 @@ impl CommitProtocol for ThreePhase {
     type Params = ThreePhaseParams;
     const NAME: &'static str = "three-phase-commit";
     const ABOUT: &'static str = "three-phase commit, with its termination protocol";
-    const BUGS: &'static [seedbed_services::Bug] = bugs::OF_THREE_PHASE;
+    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_THREE_PHASE;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[
         ("backup-elected", "a participant has taken over from the coordinator"),
         ("total-failure", "all hosts have restarted without a decision"),
@@ -239,12 +239,12 @@ impl CommitProtocol for ThreePhase {
 
     fn coordinating(&self) -> Option<Status> {
         let (name, rank) = match self.polls.values().next_back()?.purpose {
-            Purpose::Votes => ("coordinator in phase 1", Rank::Leading),
-            Purpose::Election => ("candidate", Rank::Trying),
-            Purpose::Termination => ("backup coordinator", Rank::Leading),
-            Purpose::Acks => ("coordinator in phase 2", Rank::Leading),
+            Purpose::Votes => ("coordinator in phase 1", RoleKind::Leader),
+            Purpose::Election => ("candidate", RoleKind::Candidate),
+            Purpose::Termination => ("backup coordinator", RoleKind::Leader),
+            Purpose::Acks => ("coordinator in phase 2", RoleKind::Leader),
         };
-        Some(Status { name: name.into(), epoch: None, rank })
+        Some(Status { name: name.into(), epoch: None, kind: rank })
     }
 }
 

@@ -36,9 +36,9 @@
 
 use std::time::Duration;
 
-use seedbed_services::atomic_commit::{Decision, Vote};
-use seedbed_services::units::Nanos;
-use seedbed_services::{Rank, Status, options, planted};
+use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::units::Nanos;
+use seedbed_common::{RoleKind, Status, options, planted};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -123,7 +123,7 @@ impl CommitProtocol for TwoPhase {
     type Params = TwoPhaseParams;
     const NAME: &'static str = "two-phase-commit";
     const ABOUT: &'static str = "two-phase commit, with presumptions and cooperative termination";
-    const BUGS: &'static [seedbed_services::Bug] = bugs::OF_TWO_PHASE;
+    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_TWO_PHASE;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[
         ("outcome-presumed", "a coordinator has answered for a transaction that it does not know"),
         ("outcome-from-peer", "a participant in doubt has learned the outcome from another one"),
@@ -224,7 +224,7 @@ impl CommitProtocol for TwoPhase {
             EntryState::Voting => "coordinator in phase 1",
             EntryState::Decided(_) => "coordinator in phase 2",
         };
-        Some(Status { name: name.into(), epoch: None, rank: Rank::Leading })
+        Some(Status { name: name.into(), epoch: None, kind: RoleKind::Leader })
     }
 }
 

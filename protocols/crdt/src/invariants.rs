@@ -1,6 +1,8 @@
 //! Invariants of every replicated data type.
 
-use seedbed_sim::{Broken, Invariant, NodeId, Observation, VecMap, Watch, ensure, invariant};
+use seedbed_sim::{
+    Invariant, InvariantError, NodeId, Observation, VecMap, Watch, ensure, invariant,
+};
 
 use super::lattice::Crdt;
 use super::node::{Message, Replicated};
@@ -15,9 +17,9 @@ pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
     invariant::<Replicated<C>>(
         "merge-is-join",
         about,
-        Watch::ARRIVED.and(Watch::HANDLED),
+        Watch::RECEIVED.and(Watch::HANDLED),
         move |seen, world| match *seen {
-            Observation::Arrived {
+            Observation::Received {
                 to,
                 message:
                     Message::State { state: heard, .. } | Message::Changes { change: heard, .. },
@@ -40,7 +42,7 @@ pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
                     if join.len() < 100 {
                         message += &format!(": it is {found} instead of {join}");
                     }
-                    Broken::new(message).hosts(&[host])
+                    InvariantError::new(message).hosts(&[host])
                 })
             }
             _ => Ok(()),

@@ -6,8 +6,8 @@ use seedbed_sim::Service;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use seedbed_services::causality::Replica;
-use seedbed_services::service::Tested;
+pub use seedbed_common::causality::Replica;
+use seedbed_common::service::TestableService;
 
 /// A replicated data type: its states form a lattice, and [`Crdt::merge`] is the join.
 ///
@@ -18,7 +18,7 @@ pub trait Crdt:
     Clone + Debug + Default + PartialEq + Serialize + DeserializeOwned + 'static
 {
     /// The service offered to clients.
-    type Service: Tested;
+    type Service: TestableService;
     /// The protocol's name in scenario files.
     const NAME: &'static str;
     /// A one-line description.

@@ -56,8 +56,8 @@ pub use node::{Message, Replicated};
 pub use params::{Exchange, Params};
 pub use set::{GSet, OrSet};
 
-use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{AnyProtocol, FINAL_READ_TIME, FaultClass, entry, logarithm};
+use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::{AnyProtocol, FINAL_READ_TIME, FaultClass, entry, logarithm};
 
 /// The protocols of this package, for the registry.
 #[must_use]
@@ -77,7 +77,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
     const ABOUT: &'static str = C::ABOUT;
     const OPTIONS: fn() -> Schema = Params::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.buffered_deltas() as u64]
     }
 
@@ -94,12 +94,12 @@ impl<C: Crdt> Protocol for Replicated<C> {
         )]
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
     /// Correctness does not depend on clocks.
-    fn promises_beyond(_: &Params, fault_class: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &Params, fault_class: FaultClass, _: &str) -> bool {
         matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 

@@ -4,8 +4,8 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::lattice::{Crdt, Outcome, Replica};
-use seedbed_services::kv::{Applied, Keys, Text, VersionedValue};
-use seedbed_services::{Kv, KvOp};
+use seedbed_common::kv::{Applied, Keys, Text, VersionedValue};
+use seedbed_common::{Kv, KvOp};
 
 /// A last-writer-wins register with logical timestamps (Shapiro et al. 2011, specification 8). A
 /// write supersedes every write that its host has seen. One of two concurrent writes is lost.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::bugs::Bug;
 use super::lattice::{Crdt, Replica};
 use super::params::{Exchange, Params};
-use seedbed_services::journal;
+use seedbed_common::journal;
 
 /// The journal of updates that clients made at this host.
 const CHANGES: &str = "changes";
@@ -144,7 +144,7 @@ impl<C: Crdt> Node for Replicated<C> {
         };
         if let Some(change) = change {
             if journal::append(&mut ctx.disk(), CHANGES, &change).is_err() {
-                return ctx.refuse(id, None);
+                return ctx.try_elsewhere(id, None);
             }
             self.learn(ctx, ctx.me(), change);
             if self.params.bug != Some(Bug::AnswersBeforeDisk) {

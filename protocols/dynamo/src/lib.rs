@@ -15,7 +15,7 @@ pub mod cassandra;
 pub mod dynamo;
 pub mod replica;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

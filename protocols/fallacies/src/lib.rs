@@ -16,15 +16,15 @@ pub mod forged_raft;
 pub mod oral_messages;
 pub mod transfers;
 
-use seedbed_services::{AnyProtocol, Measure, Totals, entry};
+use seedbed_common::{AnyProtocol, Measure, Totals, entry};
 use seedbed_sim::{Context, Node, NodeId, Observation, View, Watch};
 
 /// The imports that the protocols of this package share.
 mod prelude {
     pub(crate) use std::time::Duration;
 
-    pub(crate) use seedbed_services::units::Nanos;
-    pub(crate) use seedbed_services::{Measure, Protocol, Schema, Tolerance, options};
+    pub(crate) use seedbed_common::units::Nanos;
+    pub(crate) use seedbed_common::{Measure, Protocol, Schema, Tolerance, options};
     pub(crate) use seedbed_sim::{
         Context, Invariant, Message, Node, NodeId, VecMap, VecSet, View, ensure, state_invariant,
     };

@@ -1,6 +1,6 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_services::bugs;
+use seedbed_common::bugs;
 
 // The order matters: only Ben-Or has the first bug.
 bugs! {

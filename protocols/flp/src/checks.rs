@@ -1,8 +1,8 @@
 //! The invariant and the measure that only protocols with rounds have.
 
-use seedbed_services::consensus::{Decided, violation};
-use seedbed_services::{Measure, Totals};
-use seedbed_sim::Observation::{self, Delivered, Left};
+use seedbed_common::consensus::{Decided, about_instance};
+use seedbed_common::{Measure, Totals};
+use seedbed_sim::Observation::{self, Delivered, Sent};
 use seedbed_sim::{Invariant, VecMap, View, Watch, ensure, invariant};
 
 use crate::RoundsMessage::Proposal;
@@ -11,15 +11,15 @@ use crate::{Rounds, Rules};
 pub(crate) fn one_proposal_per_round<R: Rules>() -> Box<dyn Invariant<Rounds<R>>> {
     let mut proposals = VecMap::new();
     let about = "all hosts that propose a value in a round propose the same one";
-    invariant("one-proposal-per-round", about, Watch::LEFT, move |seen, _| {
-        let Left { from, message: &Proposal { instance, round, value: Some(value) }, .. } = *seen
+    invariant("one-proposal-per-round", about, Watch::SENT, move |seen, _| {
+        let Sent { from, message: &Proposal { instance, round, value: Some(value) }, .. } = *seen
         else {
             return Ok(());
         };
         let (other, first) = *proposals.entry((instance, round)).or_insert((from, value));
         ensure(first == value, || {
             let text = format!("{from} proposed {value} and {other} {first} in round {round}");
-            violation(instance, &[from, other], text)
+            about_instance(instance, &[from, other], text)
         })
     })
 }

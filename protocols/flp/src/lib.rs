@@ -45,10 +45,10 @@ mod node;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use seedbed_services::consensus::agreement;
-use seedbed_services::units::Nanos;
-use seedbed_services::{
-    AnyProtocol, Measure, Protocol, Rank, Schema, Status, Tolerance, entry, options, planted,
+use seedbed_common::consensus::agreement;
+use seedbed_common::units::Nanos;
+use seedbed_common::{
+    AnyProtocol, Measure, Protocol, RoleKind, Schema, Status, Tolerance, entry, options, planted,
 };
 use seedbed_sim::{Invariant, Milestone, Rng, VecSet};
 use serde::Serialize;
@@ -69,7 +69,7 @@ pub trait Rules: Clone + Debug + Serialize + 'static {
     /// A one-line description.
     const ABOUT: &'static str;
     /// The planted bugs.
-    const BUGS: &'static [seedbed_services::Bug];
+    const BUGS: &'static [seedbed_common::Bug];
 
     /// The proposal that ends phase 1, or `None` while the host must wait.
     fn proposal(view: &RoundView<'_>) -> Option<Option<u64>>;
@@ -84,7 +84,7 @@ pub struct RotatingCoordinator;
 impl Rules for RotatingCoordinator {
     const NAME: &'static str = "rotating-coordinator";
     const ABOUT: &'static str = "deterministic consensus with a rotating coordinator and timeouts";
-    const BUGS: &'static [seedbed_services::Bug] = bugs::BUGS.split_at(1).1;
+    const BUGS: &'static [seedbed_common::Bug] = bugs::BUGS.split_at(1).1;
 
     fn proposal(view: &RoundView<'_>) -> Option<Option<u64>> {
         let coordinator = view.members[(view.round - 1) as usize % view.members.len()];
@@ -104,7 +104,7 @@ pub struct BenOr;
 impl Rules for BenOr {
     const NAME: &'static str = "ben-or";
     const ABOUT: &'static str = "Ben-Or's randomized consensus";
-    const BUGS: &'static [seedbed_services::Bug] = bugs::BUGS;
+    const BUGS: &'static [seedbed_common::Bug] = bugs::BUGS;
 
     fn proposal(view: &RoundView<'_>) -> Option<Option<u64>> {
         let values = view.reports.get(..view.quorum)?.iter().map(|(_, estimate)| *estimate);
@@ -173,15 +173,15 @@ impl<R: Rules> Protocol for Rounds<R> {
         let position =
             self.instances.values().next_back().map(|it| it.position).unwrap_or_default();
         let (name, rank) = match position {
-            _ if position.decision.is_some() => ("decided", Rank::Idle),
-            _ if position.round == 0 => ("idle", Rank::Idle),
-            _ if position.proposal.is_none() => ("reporter", Rank::Trying),
-            _ => ("proposer", Rank::Trying),
+            _ if position.decision.is_some() => ("decided", RoleKind::Follower),
+            _ if position.round == 0 => ("idle", RoleKind::Follower),
+            _ if position.proposal.is_none() => ("reporter", RoleKind::Candidate),
+            _ => ("proposer", RoleKind::Candidate),
         };
-        Status { name: name.into(), epoch: None, rank }
+        Status { name: name.into(), epoch: None, kind: rank }
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         R::BUGS
     }
 

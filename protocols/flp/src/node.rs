@@ -2,8 +2,8 @@
 
 use std::marker::PhantomData;
 
-use seedbed_services::consensus::{Consensus, Decided, Propose};
-use seedbed_services::{journal, planted};
+use seedbed_common::consensus::{Consensus, Decided, Propose};
+use seedbed_common::{journal, planted};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -109,7 +109,7 @@ impl<R: Rules> Node for Rounds<R> {
         self.on_timeout(ctx, instance).unwrap_or_else(|_| ctx.crash());
     }
 
-    fn copy(&self) -> Option<Self> {
+    fn try_clone(&self) -> Option<Self> {
         Some(self.clone())
     }
 }

@@ -6,7 +6,7 @@ pub mod plumtree;
 pub use epidemic::Epidemic;
 pub use plumtree::Plumtree;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

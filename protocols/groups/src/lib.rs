@@ -12,7 +12,7 @@ pub mod sharded;
 pub mod spanner;
 mod transaction;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

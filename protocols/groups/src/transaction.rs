@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_services::kv::Text;
-use seedbed_services::transactions::{Access, ReadValues};
+use seedbed_common::kv::Text;
+use seedbed_common::transactions::{Access, ReadValues};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! Bugs that `params.bug` plants, one at a time.
 
 pub(crate) mod hat {
-    seedbed_services::bugs! {
+    seedbed_common::bugs! {
         WritesNotBuffered = "writes-not-buffered" breaks "read-committed" {
             about: "A coordinator sends each write at once, before the transaction commits.",
             source: "Bailis et al., VLDB 2014, section 5.1.1, omitting the buffer",
@@ -22,7 +22,7 @@ pub(crate) mod hat {
 }
 
 pub(crate) mod ramp {
-    seedbed_services::bugs! {
+    seedbed_common::bugs! {
         CommitsAfterOneAck = "commits-after-one-ack" breaks "writes-kept" {
             about: "A writer commits before all partitions have prepared.",
             source: "RAMP, algorithm 1, omitting the wait between the rounds",

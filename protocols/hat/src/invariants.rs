@@ -1,10 +1,10 @@
 //! The invariant that both protocols share. Isolation levels cannot detect a lost write: a read of
 //! an older value satisfies them all.
 
-use seedbed_services::kv::Text;
+use seedbed_common::kv::Text;
 use seedbed_sim::{
-    Answer, Broken, Invariant, Node, NodeId, Observation, OpId, VecMap, VecSet, View, Watch,
-    ensure, invariant,
+    Answer, Invariant, InvariantError, Node, NodeId, Observation, OpId, VecMap, VecSet, View,
+    Watch, ensure, invariant,
 };
 
 use crate::Stamp;
@@ -24,17 +24,17 @@ pub(crate) fn writes_kept<N: StampedStore>() -> Box<dyn Invariant<N>> {
     let mut acknowledged = VecMap::<NodeId, VecMap<Text, Stamp>>::new();
     let mut restarted = VecSet::new();
     let about = "a host keeps each acknowledged write until a newer one replaces it";
-    let watches = Watch::LEFT.and(Watch::REPLIED).and(Watch::BOOTED).and(Watch::ARRIVED);
+    let watches = Watch::SENT.and(Watch::REPLIED).and(Watch::BOOTED).and(Watch::RECEIVED);
     invariant("writes-kept", about, watches, move |seen, world: &View<'_, N>| {
         let check = |host, key: &Text, stamp| {
             let node = world.node(host).filter(|_| !world.disk_has_lost_writes(host));
             ensure(node.is_none_or(|node| node.has_write(key, stamp)), || {
                 let message = format!("{host} lacks the acknowledged write {stamp:?} of {key}");
-                Broken::new(message).hosts(&[host])
+                InvariantError::new(message).hosts(&[host])
             })
         };
         match *seen {
-            Observation::Left { to, message, .. } => {
+            Observation::Sent { to, message, .. } => {
                 let Some((op, stamp, keys)) = N::writes_in(message) else { return Ok(()) };
                 sent.entry(op).or_default().extend(keys.into_iter().map(|key| ((to, key), stamp)));
             }
@@ -47,7 +47,7 @@ pub(crate) fn writes_kept<N: StampedStore>() -> Box<dyn Invariant<N>> {
             }
             // A boot may end in a crash, with an empty state. A message shows that the host is up.
             Observation::Booted { host, .. } => _ = restarted.insert(host),
-            Observation::Arrived { to, .. } if restarted.remove(&to) => {
+            Observation::Received { to, .. } if restarted.remove(&to) => {
                 for (key, stamp) in acknowledged.get(&to).into_iter().flatten() {
                     check(to, key, *stamp)?;
                 }

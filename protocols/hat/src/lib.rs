@@ -15,8 +15,8 @@ pub mod ramp;
 
 use std::fmt;
 
-use seedbed_services::kv::Text;
-use seedbed_services::{AnyProtocol, entry, journal};
+use seedbed_common::kv::Text;
+use seedbed_common::{AnyProtocol, entry, journal};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{Context, Node, NodeId};
 use serde::{Deserialize, Serialize};
@@ -54,7 +54,7 @@ impl StampClock {
     }
 
     fn next<N: Node>(&mut self, ctx: &Context<'_, N>) -> Stamp {
-        self.last_us = (ctx.now().nanos() / 1000).max(self.last_us + 1);
+        self.last_us = (ctx.wall_clock().nanos() / 1000).max(self.last_us + 1);
         Stamp { time_us: self.last_us, host: ctx.me(), incarnation: ctx.incarnation() }
     }
 }

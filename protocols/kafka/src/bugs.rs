@@ -1,6 +1,6 @@
 //! The planted bugs.
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     TruncatesToHighWatermark = "truncates-to-high-watermark" breaks "leader-completeness" {
         about: "A replica that restarts or gets a new leader truncates to its own high watermark.",
         source: "KIP-101, scenario 1",

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use seedbed_common::planted;
 use seedbed_groups::groups::GroupMachine;
-use seedbed_services::planted;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -281,7 +281,7 @@ impl Kafka {
         if epoch < known.epoch {
             return;
         }
-        self.controller.sessions.insert(broker, ctx.elapsed());
+        self.controller.sessions.insert(broker, ctx.monotonic_clock());
         if metadata_offset < metadata.offset {
             ctx.send(broker, metadata.changes_since(metadata_offset));
         }
@@ -332,10 +332,10 @@ impl Kafka {
     pub(crate) fn fence_silent_brokers(&mut self, ctx: &mut Ctx<'_>) {
         let Some(metadata) = self.groups.led(0) else { return };
         for (broker, state) in metadata.brokers.clone() {
-            let heard = self.controller.sessions.entry(broker).or_insert(ctx.elapsed());
+            let heard = self.controller.sessions.entry(broker).or_insert(ctx.monotonic_clock());
             let timeout = self.cluster.params.broker_session_timeout.duration();
-            if !state.is_fenced && ctx.elapsed() - *heard >= timeout {
-                *heard = ctx.elapsed();
+            if !state.is_fenced && ctx.monotonic_clock() - *heard >= timeout {
+                *heard = ctx.monotonic_clock();
                 ctx.reached("broker-fenced");
                 let state = BrokerState { is_fenced: true, ..state };
                 self.groups.propose(ctx, 0, &MetadataRecord::BrokerChange(broker, state));

@@ -5,10 +5,11 @@
 
 use std::collections::VecDeque;
 
+use seedbed_common::units::Nanos;
 use seedbed_groups::groups::raft_safety;
-use seedbed_services::units::Nanos;
 use seedbed_sim::{
-    Answer, Broken, Check, Invariant, NodeId, Observation, VecMap, View, Watch, ensure, invariant,
+    Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, View, Watch,
+    ensure, invariant,
 };
 
 use crate::broker::Replica;
@@ -19,8 +20,8 @@ use crate::wire::{Batch, Epoch, KafkaMessage, Partition, Payload, ProducerId};
 use crate::{Kafka, KafkaParams};
 
 type KafkaInvariant = Box<dyn Invariant<Kafka>>;
-type ReplicaCheck = Box<dyn FnMut(NodeId, &Replica, &View<'_, Kafka>) -> Check>;
-type BatchCheck = Box<dyn FnMut(Partition, &Batch) -> Check>;
+type ReplicaCheck = Box<dyn FnMut(NodeId, &Replica, &View<'_, Kafka>) -> InvariantResult>;
+type BatchCheck = Box<dyn FnMut(Partition, &Batch) -> InvariantResult>;
 
 /// An unclean election discards committed records, so most invariants do not hold with it.
 pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
@@ -53,7 +54,10 @@ fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck)
             };
             if is_due {
                 check(host, replica, world).map_err(|broken| {
-                    Box::new(Broken::new(format!("{partition}: {}", broken.message)).hosts(&[host]))
+                    Box::new(
+                        InvariantError::new(format!("{partition}: {}", broken.message))
+                            .hosts(&[host]),
+                    )
                 })?;
             }
         }
@@ -155,7 +159,7 @@ fn retention() -> KafkaInvariant {
                         "{partition}: {host} removed offset {offset} after {age}, but \
                          `log_retention` is {limit}"
                     );
-                    Broken::new(text).hosts(&[host])
+                    InvariantError::new(text).hosts(&[host])
                 })?;
             }
         }
@@ -201,7 +205,7 @@ fn candidate_completeness() -> KafkaInvariant {
 fn fencing() -> KafkaInvariant {
     let mut stale = None;
     let about = "a fetch with another leader epoch does not count as progress";
-    invariant::<Kafka>("fencing", about, Watch::ARRIVED.and(Watch::HANDLED), move |seen, world| {
+    invariant::<Kafka>("fencing", about, Watch::RECEIVED.and(Watch::HANDLED), move |seen, world| {
         let progress = |host, partition, follower| {
             let replica = world.node(host)?.replicas.get(&partition)?;
             Some((
@@ -209,7 +213,7 @@ fn fencing() -> KafkaInvariant {
                 *replica.leadership.as_ref()?.followers.get(&follower)?,
             ))
         };
-        if let Observation::Arrived { from, to, message: KafkaMessage::Fetch(at, fetch) } = *seen {
+        if let Observation::Received { from, to, message: KafkaMessage::Fetch(at, fetch) } = *seen {
             let before = progress(to, *at, from).filter(|(epoch, _)| *epoch != fetch.leader_epoch);
             stale = before.map(|before| (to, *at, from, fetch.leader_epoch, before));
         } else if let Some((host, partition, from, epoch, before)) = stale.take() {
@@ -219,7 +223,7 @@ fn fencing() -> KafkaInvariant {
                      with epoch {epoch}",
                     before.0
                 );
-                Broken::new(text).hosts(&[host, from])
+                InvariantError::new(text).hosts(&[host, from])
             })?;
         }
         Ok(())
@@ -307,7 +311,7 @@ fn at_least_once() -> KafkaInvariant {
                  below {end}",
                 part.from
             );
-            Broken::new(text).hosts(&[host]).item(op)
+            InvariantError::new(text).hosts(&[host]).item(op)
         })?;
         *end = part.next.max(*end);
         Ok(())

@@ -64,7 +64,7 @@ mod params;
 mod protocol;
 mod wire;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 pub use bugs::Bug;
 pub use node::Kafka;

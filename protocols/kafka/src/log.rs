@@ -1,6 +1,6 @@
 //! The log of one replica: batches on disk, and the state that follows from them.
 
-use seedbed_services::{journal, planted};
+use seedbed_common::{journal, planted};
 use seedbed_sim::{DiskHandle, DiskResult, NodeId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -95,7 +95,10 @@ impl Node for Kafka {
         if self.client_hosts.contains(&ctx.me()) {
             self.start_operation(ctx, id, op);
         } else {
-            ctx.refuse(id, Some(self.client_hosts[id.client.index() % self.client_hosts.len()]));
+            ctx.try_elsewhere(
+                id,
+                Some(self.client_hosts[id.client.index() % self.client_hosts.len()]),
+            );
         }
     }
 
@@ -179,7 +182,7 @@ impl Kafka {
             }
             KafkaTimer::Clean => {
                 ctx.set_timer(timer, params.log_retention_check_interval.duration());
-                let now = ctx.now().nanos();
+                let now = ctx.wall_clock().nanos();
                 for (partition, replica) in &mut self.replicas {
                     if let Some(number) = replica.log.clean(&mut ctx.disk(), now, params)? {
                         self.touched.insert(*partition);

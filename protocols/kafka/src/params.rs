@@ -1,9 +1,9 @@
 //! The options of Kafka. Their names and defaults are Kafka's, unless a comment says otherwise.
 
+use seedbed_common::units::Nanos;
+use seedbed_common::{Schema, options};
 use seedbed_groups::groups::GroupParams;
 use seedbed_raft::raft::RaftParams;
-use seedbed_services::units::Nanos;
-use seedbed_services::{Schema, options};
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use seedbed_raft::raft::{Raft, reported_milestones};
-use seedbed_services::{
-    FaultClass, Measure, OptionsError, Protocol, Rank, Schema, Selector, Status, Tolerance, Totals,
+use seedbed_common::{
+    FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    Totals,
 };
+use seedbed_raft::raft::{Raft, reported_milestones};
 use seedbed_sim::{Invariant, Milestone, NodeId, Observation, SimTime, VecSet, View, Watch};
 
 use crate::invariants::{self, newest_metadata};
@@ -90,11 +91,12 @@ impl Protocol for Kafka {
     fn status(&self) -> Status {
         let Some(replica) = self.replicas.get(&FIRST) else { return Status::default() };
         let leads = replica.leadership.is_some();
-        let (name, rank) = if leads { ("leader", Rank::Leading) } else { ("follower", Rank::Idle) };
-        Status { name: name.into(), epoch: Some(replica.state.leader_epoch.into()), rank }
+        let (name, rank) =
+            if leads { ("leader", RoleKind::Leader) } else { ("follower", RoleKind::Follower) };
+        Status { name: name.into(), epoch: Some(replica.state.leader_epoch.into()), kind: rank }
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         crate::bugs::BUGS
     }
 
@@ -119,7 +121,7 @@ impl Protocol for Kafka {
         Ok(())
     }
 
-    fn promises(params: &KafkaParams) -> Vec<&'static str> {
+    fn guarantees(params: &KafkaParams) -> Vec<&'static str> {
         let is_durable = params.acks == Acks::All && !params.unclean_leader_election_enable;
         let checks = [
             ("message-log", params.enable_idempotence && params.bumps_epochs()),
@@ -140,7 +142,7 @@ impl Protocol for Kafka {
     }
 
     /// Lost records can also block readers: a transaction whose marker is lost never ends.
-    fn promises_beyond(params: &KafkaParams, class: FaultClass, property: &str) -> bool {
+    fn holds_beyond_tolerance(params: &KafkaParams, class: FaultClass, property: &str) -> bool {
         class == FaultClass::Crashes
             && (params.always_syncs() || ["raft-safety", "fencing"].contains(&property))
     }
@@ -201,11 +203,11 @@ impl Measure<Kafka> for AckedAlone {
     }
 
     fn watches(&self) -> Watch {
-        Watch::LEFT
+        Watch::SENT
     }
 
     fn observe(&mut self, seen: &Observation<'_, Kafka>, world: &View<'_, Kafka>) {
-        if let Observation::Left { from, message, .. } = *seen
+        if let Observation::Sent { from, message, .. } = *seen
             && let KafkaMessage::Response { partition, result, .. } = message
             && let Ok(Reply::Produced { count, .. }) = *result
             && let Some(replica) = world.node(from).and_then(|node| node.replicas.get(partition))

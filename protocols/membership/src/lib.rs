@@ -6,7 +6,7 @@ pub mod swim;
 pub use heartbeat::Heartbeat;
 pub use swim::Swim;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -64,7 +64,7 @@ impl Memcache {
             MemcacheMessage::Set { key, row, lease } => return self.set(ctx, key, row, lease),
             MemcacheMessage::Add { tag, key, row, lease } => {
                 let (deleted, hold_off) = (self.cache.deleted.get(&key), self.params.hold_off);
-                if deleted.is_some_and(|at| ctx.elapsed() - *at < hold_off.duration()) {
+                if deleted.is_some_and(|at| ctx.monotonic_clock() - *at < hold_off.duration()) {
                     ctx.reached("held-off");
                     MemcacheMessage::NotStored(tag)
                 } else {
@@ -97,7 +97,7 @@ impl Memcache {
         key: Text,
         wants_lease: bool,
     ) -> MemcacheMessage {
-        let (cache, now, mut stale) = (&mut self.cache, ctx.elapsed(), None);
+        let (cache, now, mut stale) = (&mut self.cache, ctx.monotonic_clock(), None);
         if let Some(entry) = cache.entries.get_mut(&key) {
             entry.used = now;
             if !entry.is_deleted && entry.expires.is_none_or(|expires| now < expires) {
@@ -121,7 +121,7 @@ impl Memcache {
     }
 
     fn set(&mut self, ctx: &mut Ctx<'_>, key: Text, row: Row, token: Option<u64>) {
-        let (is_own, now) = (self.owns(ctx.me(), &key), ctx.elapsed());
+        let (is_own, now) = (self.owns(ctx.me(), &key), ctx.monotonic_clock());
         let (cache, needs_lease) = (&mut self.cache, self.params.leases);
         planted!(self, UnconditionalSet => let needs_lease = false);
         let held =
@@ -153,7 +153,7 @@ impl Memcache {
             cache.markers.remove(&(key.clone(), writer));
         }
         if self.params.cold {
-            cache.deleted.insert(key.clone(), ctx.elapsed());
+            cache.deleted.insert(key.clone(), ctx.monotonic_clock());
         }
         planted!(self, AbsentDeleteIgnored if !cache.entries.contains_key(&key) => return);
         if let Some(entry) = cache.entries.get_mut(&key) {

@@ -1,7 +1,7 @@
 //! A database: a log of writes, which also feeds the replicas and the deletes.
 
-use seedbed_services::kv::Keys;
-use seedbed_services::{KvOp, KvRet, journal, planted};
+use seedbed_common::kv::Keys;
+use seedbed_common::{KvOp, KvRet, journal, planted};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_sim::Observation::{Arrived, Crashed, Left};
-use seedbed_sim::{Broken, Invariant, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant};
+use seedbed_common::kv::Text;
+use seedbed_sim::Observation::{Crashed, Received, Sent};
+use seedbed_sim::{
+    Invariant, InvariantError, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant,
+};
 
 use crate::MemcacheParams;
 use crate::node::{Invalidation, Memcache, MemcacheMessage, Version};
@@ -18,27 +20,27 @@ fn no_stale_set() -> Box<dyn Invariant<Memcache>> {
     let mut deleted = VecMap::<(NodeId, Text), Version>::new();
     let mut marked = VecSet::<(NodeId, Text, OpId)>::new();
     let about = "after a delete, a cache server has no hit on an older value";
-    let watches = Watch::ARRIVED.and(Watch::LEFT).and(Watch::CRASHED);
+    let watches = Watch::RECEIVED.and(Watch::SENT).and(Watch::CRASHED);
     invariant::<Memcache>("no-stale-set", about, watches, move |seen, world| {
         let mut note = |host, change: &Invalidation| {
             let version = deleted.entry((host, change.key.clone())).or_default();
             *version = change.version.max(*version);
         };
         match *seen {
-            Arrived { to, message: MemcacheMessage::Invalidate(_, changes), .. } => {
+            Received { to, message: MemcacheMessage::Invalidate(_, changes), .. } => {
                 changes.iter().for_each(|change| note(to, change));
             }
-            Arrived { to, message: MemcacheMessage::SetMarker { key, writer, .. }, .. } => {
+            Received { to, message: MemcacheMessage::SetMarker { key, writer, .. }, .. } => {
                 marked.insert((to, key.clone(), *writer));
             }
             // In a replica region, a writer's delete is safe only together with its marker.
-            Arrived { to, message: MemcacheMessage::Delete(_, change), .. } => {
+            Received { to, message: MemcacheMessage::Delete(_, change), .. } => {
                 let is_master = world.node(to).is_some_and(|it| it.cluster.database == it.master);
                 if is_master || marked.remove(&(to, change.key.clone(), change.writer)) {
                     note(to, change);
                 }
             }
-            Left { from, message: MemcacheMessage::Hit { key, row, .. }, .. } => {
+            Sent { from, message: MemcacheMessage::Hit { key, row, .. }, .. } => {
                 let version = deleted.get(&(from, key.clone())).copied().unwrap_or(0);
                 let is_cold = world.node(from).is_some_and(|node| node.params.cold);
                 return ensure(row.version >= version || is_cold, || {
@@ -47,7 +49,7 @@ fn no_stale_set() -> Box<dyn Invariant<Memcache>> {
                         "{from} serves {key} from version {old} after its delete for \
                          version {version}"
                     );
-                    Broken::new(text).hosts(&[from]).item(key)
+                    InvariantError::new(text).hosts(&[from]).item(key)
                 });
             }
             Crashed { host } => {
@@ -65,14 +67,14 @@ fn one_lease_per_interval(interval: Duration) -> Box<dyn Invariant<Memcache>> {
     let about = "a cache server grants at most one lease for a key in `lease_interval`";
     // A slow host replies later than it decides.
     let mut asked = VecMap::<NodeId, Duration>::new();
-    let watches = Watch::ARRIVED.and(Watch::LEFT).and(Watch::CRASHED);
+    let watches = Watch::RECEIVED.and(Watch::SENT).and(Watch::CRASHED);
     invariant::<Memcache>("one-lease-per-interval", about, watches, move |seen, world| {
         if let Crashed { host } = *seen {
             granted.retain(|(server, _), _| *server != host);
-        } else if let Arrived { to, message: MemcacheMessage::Get { .. }, .. } = *seen {
-            asked.insert(to, world.elapsed(to));
+        } else if let Received { to, message: MemcacheMessage::Get { .. }, .. } = *seen {
+            asked.insert(to, world.monotonic_clock(to));
         }
-        let Left { from, message: MemcacheMessage::Miss { key, lease: Some(_), .. }, .. } = *seen
+        let Sent { from, message: MemcacheMessage::Miss { key, lease: Some(_), .. }, .. } = *seen
         else {
             return Ok(());
         };
@@ -81,7 +83,7 @@ fn one_lease_per_interval(interval: Duration) -> Box<dyn Invariant<Memcache>> {
         let is_own = world.node(from).is_some_and(|node| node.owns(from, key));
         ensure(now - before >= interval || !is_own, || {
             let text = format!("{from} grants two leases for {key} within {:?}", now - before);
-            Broken::new(text).hosts(&[from]).item(key)
+            InvariantError::new(text).hosts(&[from]).item(key)
         })
     })
 }

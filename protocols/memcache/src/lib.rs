@@ -43,8 +43,8 @@ mod web;
 
 use std::time::Duration;
 
-use seedbed_services::units::Nanos;
-use seedbed_services::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
+use seedbed_common::units::Nanos;
+use seedbed_common::{AnyProtocol, Measure, Protocol, Schema, Tolerance, entry, options};
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +56,7 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
     vec![entry::<Memcache>()]
 }
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     UnconditionalSet = "unconditional-set" breaks "no-stale-set" {
         about: "A cache server stores a value without checking its lease.",
         source: "redisson#7111",
@@ -176,7 +176,7 @@ impl Protocol for Memcache {
         measures::all()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         BUGS
     }
 
@@ -185,7 +185,7 @@ impl Protocol for Memcache {
         missing.map_or(Ok(()), |role| Err(format!("no host has the role `{role}`: add one")))
     }
 
-    fn promises(params: &MemcacheParams) -> Vec<&'static str> {
+    fn guarantees(params: &MemcacheParams) -> Vec<&'static str> {
         Vec::from_iter(params.leases.then_some("eventual-convergence"))
     }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::{Measure, Totals};
+use seedbed_common::kv::Text;
+use seedbed_common::{Measure, Totals};
 use seedbed_sim::{NodeId, Observation, SimTime, VecMap, View, Watch};
 
 use crate::node::{Memcache, MemcacheMessage};
@@ -60,11 +60,11 @@ impl Measure<Memcache> for LoadMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::ARRIVED
+        Watch::RECEIVED
     }
 
     fn observe(&mut self, seen: &Observation<'_, Memcache>, world: &View<'_, Memcache>) {
-        let Observation::Arrived { to, message, .. } = *seen else { return };
+        let Observation::Received { to, message, .. } = *seen else { return };
         match message {
             MemcacheMessage::Query(_, key) => {
                 self.load.queries.push(world.now());

@@ -1,7 +1,7 @@
 //! A host, and the messages between the roles.
 
-use seedbed_services::kv::Text;
-use seedbed_services::{Kv, KvOp, KvRet, journal};
+use seedbed_common::kv::Text;
+use seedbed_common::{Kv, KvOp, KvRet, journal};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{Context, Message, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -175,7 +175,7 @@ impl Node for Memcache {
         if webs.is_empty() {
             webs.extend(ctx.members().iter().filter(|host| ctx.role_of(**host) == "web"));
         }
-        ctx.refuse(id, webs.get(id.client.index() % webs.len().max(1)).copied());
+        ctx.try_elsewhere(id, webs.get(id.client.index() % webs.len().max(1)).copied());
     }
 
     fn on_message(&mut self, ctx: &mut Ctx<'_>, from: NodeId, message: MemcacheMessage) {

@@ -1,7 +1,7 @@
 //! The acceptor, and its recovery from a lost disk.
 
+use seedbed_common::planted;
 use seedbed_paxos::Ballot;
-use seedbed_services::planted;
 use seedbed_sim::{DiskResult, NodeId};
 
 use crate::ReadPath;

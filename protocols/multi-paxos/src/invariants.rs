@@ -1,10 +1,10 @@
 //! The invariants of Multi-Paxos: those of Paxos in every slot, and two of its own.
 
+use seedbed_common::journal::Tail;
 use seedbed_paxos::Ballot;
 use seedbed_paxos::safety::{self, Claim, Fact, Synod, Value};
-use seedbed_services::journal::Tail;
-use seedbed_sim::Observation::{self, Crashed, Handled, Left};
-use seedbed_sim::{Broken, Invariant, NodeId, VecMap, View, Watch, ensure, invariant};
+use seedbed_sim::Observation::{self, Crashed, Handled, Sent};
+use seedbed_sim::{Invariant, InvariantError, NodeId, VecMap, View, Watch, ensure, invariant};
 
 use crate::Params;
 use crate::machine::{Op, Replica, StateMachine};
@@ -26,7 +26,7 @@ impl<M: StateMachine> Synod for MultiPaxos<M> {
     const HAS_SLOTS: bool = true;
 
     fn fact<'a>(seen: &Observation<'_, Self>, world: &View<'a, Self>) -> Option<Fact<'a>> {
-        let Left { from: host, message, .. } = *seen else { return None };
+        let Sent { from: host, message, .. } = *seen else { return None };
         let (instance, claim) = match *message {
             P1b { ballot, .. } => (0, Claim::Promised(ballot)),
             P2a { ballot, slot, ref command } => {
@@ -70,11 +70,11 @@ impl Synced {
 fn acceptor_durable<M: StateMachine>() -> Boxed<M> {
     let mut disks: VecMap<NodeId, Synced> = VecMap::new();
     let about = "ballots, promises and votes are on disk before they are sent";
-    invariant("acceptor-durable", about, Watch::LEFT.and(Watch::CRASHED), move |seen, world| {
+    invariant("acceptor-durable", about, Watch::SENT.and(Watch::CRASHED), move |seen, world| {
         if let Crashed { host } = seen {
             disks.remove(host);
         }
-        let Left { from, message: message @ (P1a { .. } | P1b { .. } | P2b { .. }), .. } = *seen
+        let Sent { from, message: message @ (P1a { .. } | P1b { .. } | P2b { .. }), .. } = *seen
         else {
             return Ok(());
         };
@@ -87,7 +87,8 @@ fn acceptor_durable<M: StateMachine>() -> Boxed<M> {
             _ => true,
         };
         ensure(is_durable, || {
-            Broken::new(format!("{from} sent {message:?} before it was on disk")).hosts(&[from])
+            InvariantError::new(format!("{from} sent {message:?} before it was on disk"))
+                .hosts(&[from])
         })
     })
 }
@@ -120,9 +121,9 @@ fn state_from_log<M: StateMachine>(window: u64) -> Boxed<M> {
         ensure(digest == Some(node.replica.machine.digest()), || {
             let text = format!("the state of {host} differs from the log's result at slot {slot}");
             let hosts: Vec<NodeId> = [host].into_iter().chain(first.flatten()).collect();
-            let broken = Broken::new(text).hosts(&hosts).item(format!("slot {slot}"));
+            let broken = InvariantError::new(text).hosts(&hosts).item(format!("slot {slot}"));
             let id = node.decisions.get(&slot).and_then(|command| command.id());
-            id.into_iter().fold(broken, Broken::item)
+            id.into_iter().fold(broken, InvariantError::item)
         })
     })
 }

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use seedbed_common::planted;
 use seedbed_paxos::Ballot;
-use seedbed_services::planted;
 use seedbed_sim::{Answer, DiskResult, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -290,8 +290,11 @@ impl<M: StateMachine> MultiPaxos<M> {
         if !own.is_adopted {
             return;
         }
-        let sent =
-            if self.params.reads == ReadPath::Lease { ctx.elapsed() } else { Duration::ZERO };
+        let sent = if self.params.reads == ReadPath::Lease {
+            ctx.monotonic_clock()
+        } else {
+            Duration::ZERO
+        };
         self.send_to_others(ctx, &Heartbeat { ballot, applied: self.replica.applied, sent });
     }
 
@@ -310,7 +313,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             return false;
         };
         let next = self.replica.applied + 1;
-        let is_granted = |host| host == ctx.me() || own.leases.get(&host) > Some(&ctx.elapsed());
+        let is_granted =
+            |host| host == ctx.me() || own.leases.get(&host) > Some(&ctx.monotonic_clock());
         let is_current = next > own.inherited && own.has_promises(&self.replica, next, None);
         planted!(self, ReadsBeforeReplay => let is_current = true);
         own.is_adopted && is_current && self.replica.is_majority(next, &is_granted)

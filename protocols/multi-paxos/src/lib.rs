@@ -70,10 +70,10 @@ mod storage;
 
 use std::time::Duration;
 
-use seedbed_services::units::{Nanos, Size};
-use seedbed_services::{
-    AnyProtocol, Measure, OptionsError, Protocol, Rank, Schema, Selector, Status, Tolerance, entry,
-    leader as shared, options,
+use seedbed_common::units::{Nanos, Size};
+use seedbed_common::{
+    AnyProtocol, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    entry, leader as shared, options,
 };
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
@@ -176,25 +176,25 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         shared::selectors()
     }
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.promised.round, self.replica.applied, self.votes.len() as u64]
     }
 
     fn status(&self) -> Status {
         let (name, ballot, rank) = match &self.leadership {
-            Some(own) if own.is_adopted => ("leader", own.ballot, Rank::Leading),
-            Some(own) => ("scout", own.ballot, Rank::Trying),
-            None if self.recovery.is_some() => ("recovering", self.promised, Rank::Idle),
-            None => ("follower", self.promised, Rank::Idle),
+            Some(own) if own.is_adopted => ("leader", own.ballot, RoleKind::Leader),
+            Some(own) => ("scout", own.ballot, RoleKind::Candidate),
+            None if self.recovery.is_some() => ("recovering", self.promised, RoleKind::Follower),
+            None => ("follower", self.promised, RoleKind::Follower),
         };
-        Status { name: name.into(), epoch: Some(ballot.round), rank }
+        Status { name: name.into(), epoch: Some(ballot.round), kind: rank }
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         M::BUGS
     }
 
-    fn promises(_: &Params) -> Vec<&'static str> {
+    fn guarantees(_: &Params) -> Vec<&'static str> {
         vec![M::PROMISE]
     }
 

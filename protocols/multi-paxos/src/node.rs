@@ -1,7 +1,7 @@
 //! One host: its state, its handlers, and its failure detector.
 
+use seedbed_common::planted;
 use seedbed_paxos::Ballot;
-use seedbed_services::planted;
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -1,6 +1,6 @@
 //! The replica: it takes client requests, learns decisions, and applies them in slot order.
 
-use seedbed_services::planted;
+use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, OpId};
 
 use crate::bugs::{self, Bug};
@@ -36,7 +36,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 self.wait_for(id);
                 ctx.send(leader, Propose { command: Command::Request(id, op) });
             }
-            (None, hint) => ctx.refuse(id, hint),
+            (None, hint) => ctx.try_elsewhere(id, hint),
         }
         self.lead(ctx)
     }

@@ -1,6 +1,6 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_services::bugs;
+use seedbed_common::bugs;
 use seedbed_sim::{Context, OpId, VecSet};
 
 use crate::Paxos;

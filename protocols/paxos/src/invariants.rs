@@ -1,8 +1,8 @@
 //! The invariants of Paxos. They read messages and synced disks, never a node's memory.
 
-use seedbed_services::consensus::{Decided, agreement, violation};
-use seedbed_services::journal::Tail;
-use seedbed_sim::Observation::{self, Crashed, Delivered, Left};
+use seedbed_common::consensus::{Decided, about_instance, agreement};
+use seedbed_common::journal::Tail;
+use seedbed_sim::Observation::{self, Crashed, Delivered, Sent};
 use seedbed_sim::{Invariant, NodeId, VecMap, View, Watch, ensure, invariant};
 
 use crate::Paxos;
@@ -21,13 +21,13 @@ impl Synod for Paxos {
 
     fn fact<'a>(seen: &Observation<'_, Self>, world: &View<'a, Self>) -> Option<Fact<'a>> {
         let (host, instance, claim) = match *seen {
-            Left { from, message: &Promise { instance, ballot, .. }, .. } => {
+            Sent { from, message: &Promise { instance, ballot, .. }, .. } => {
                 (from, instance, Claim::Promised(ballot))
             }
-            Left { from, message: &Accept { instance, ballot, value }, .. } => {
+            Sent { from, message: &Accept { instance, ballot, value }, .. } => {
                 (from, instance, Claim::Proposed(ballot, Value::Number(value), world.members()))
             }
-            Left { from, message: &Accepted { instance, ballot, .. }, .. } => {
+            Sent { from, message: &Accepted { instance, ballot, .. }, .. } => {
                 (from, instance, Claim::Voted(ballot))
             }
             Delivered { host, item: &Decided { instance, value } } => {
@@ -42,12 +42,12 @@ impl Synod for Paxos {
 fn acceptor_durable() -> Boxed {
     let mut disks: VecMap<NodeId, (Tail, VecMap<u64, DurableState>)> = VecMap::new();
     let about = "ballots, promises and votes are on disk before they are sent";
-    let watches = Watch::LEFT.and(Watch::CRASHED);
+    let watches = Watch::SENT.and(Watch::CRASHED);
     invariant::<Paxos>("acceptor-durable", about, watches, move |seen, world| {
         if let Crashed { host } = seen {
             disks.remove(host);
         }
-        let Left { from, message, .. } = *seen else { return Ok(()) };
+        let Sent { from, message, .. } = *seen else { return Ok(()) };
         let (tail, states) = disks.entry(from).or_default();
         for (instance, state) in tail.read(&world.durable(from), JOURNAL) {
             states.insert(instance, state);
@@ -68,7 +68,7 @@ fn acceptor_durable() -> Boxed {
         };
         ensure(is_durable, || {
             let text = format!("{from} sent `{kind}` for ballot {ballot:?} before it was on disk");
-            violation(instance, &[from], text)
+            about_instance(instance, &[from], text)
         })
     })
 }

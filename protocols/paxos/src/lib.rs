@@ -55,8 +55,8 @@ mod invariants;
 mod node;
 pub mod safety;
 
-use seedbed_services::units::Nanos;
-use seedbed_services::{AnyProtocol, Protocol, Schema, Status, Tolerance, entry, options};
+use seedbed_common::units::Nanos;
+use seedbed_common::{AnyProtocol, Protocol, Schema, Status, Tolerance, entry, options};
 use seedbed_sim::{Invariant, Milestone};
 
 pub use acceptor::{Acceptor, Ballot};
@@ -104,7 +104,7 @@ impl Protocol for Paxos {
         self.proposer_status()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 

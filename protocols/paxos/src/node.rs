@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::consensus::{Consensus, Decided, Propose};
-use seedbed_services::{Rank, Status, journal, planted};
+use seedbed_common::consensus::{Consensus, Decided, Propose};
+use seedbed_common::{RoleKind, Status, journal, planted};
 use seedbed_sim::{Context, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -92,7 +92,7 @@ impl Node for Paxos {
         }
     }
 
-    fn copy(&self) -> Option<Self> {
+    fn try_clone(&self) -> Option<Self> {
         Some(self.clone())
     }
 
@@ -223,11 +223,11 @@ impl Paxos {
     /// The phase of the proposer in the newest instance.
     pub(crate) fn proposer_status(&self) -> Status {
         let (name, rank) = match self.proposers.values().last().map(|it| &it.phase) {
-            Some(Phase::Preparing(_)) => ("proposer in phase 1", Rank::Trying),
-            Some(Phase::Accepting(_)) => ("proposer in phase 2", Rank::Leading),
-            Some(Phase::Waiting) | None => ("acceptor", Rank::Idle),
+            Some(Phase::Preparing(_)) => ("proposer in phase 1", RoleKind::Candidate),
+            Some(Phase::Accepting(_)) => ("proposer in phase 2", RoleKind::Leader),
+            Some(Phase::Waiting) | None => ("acceptor", RoleKind::Follower),
         };
-        Status { name: name.into(), epoch: None, rank }
+        Status { name: name.into(), epoch: None, kind: rank }
     }
 }
 

@@ -6,8 +6,8 @@
 use std::fmt;
 
 use seedbed_sim::{
-    Broken, Check, Invariant, Node, NodeId, Observation, OpId, VecMap, View, Watch, ensure,
-    invariant,
+    Invariant, InvariantError, InvariantResult, Node, NodeId, Observation, OpId, VecMap, View,
+    Watch, ensure, invariant,
 };
 
 use crate::Ballot;
@@ -66,7 +66,7 @@ pub trait Synod: Node {
 
 /// Returns the invariants, early warnings first.
 pub fn invariants<N: Synod>() -> Vec<Box<dyn Invariant<N>>> {
-    let watches = Watch::LEFT.and(Watch::DELIVERED);
+    let watches = Watch::SENT.and(Watch::DELIVERED);
     let wrap = |(name, about, mut check): Rule| {
         invariant(name, about, watches, move |seen, world| {
             let Some(fact) = N::fact(seen, world) else { return Ok(()) };
@@ -76,16 +76,18 @@ pub fn invariants<N: Synod>() -> Vec<Box<dyn Invariant<N>>> {
     rules(N::HAS_SLOTS).into_iter().map(wrap).collect()
 }
 
-fn locate(broken: Broken, fact: &Fact<'_>, has_slots: bool) -> Box<Broken> {
+fn locate(broken: InvariantError, fact: &Fact<'_>, has_slots: bool) -> Box<InvariantError> {
     let hosts = [&[fact.host][..], &broken.subject.hosts].concat();
     let place = format!("{} {}", if has_slots { "slot" } else { "instance" }, fact.instance);
     Box::new(match fact.claim {
         Claim::Promised(_) if has_slots => broken.hosts(&hosts),
-        _ => Broken::new(format!("in {place}, {}", broken.message)).hosts(&hosts).item(place),
+        _ => {
+            InvariantError::new(format!("in {place}, {}", broken.message)).hosts(&hosts).item(place)
+        }
     })
 }
 
-type Rule = (&'static str, &'static str, Box<dyn FnMut(&Fact<'_>) -> Check>);
+type Rule = (&'static str, &'static str, Box<dyn FnMut(&Fact<'_>) -> InvariantResult>);
 
 fn rules(has_slots: bool) -> [Rule; 5] {
     [
@@ -205,10 +207,10 @@ fn safe_proposal(mut promises: Promises) -> Rule {
         ensure(support > acceptors.len() / 2, || {
             let text = format!("{host} proposed {value} in ballot {ballot:?}, but");
             match conflict {
-                Some((other, value)) => {
-                    Broken::new(format!("{text} it had to adopt {value} from ballot {other:?}"))
-                        .hosts(&[other.host])
-                }
+                Some((other, value)) => InvariantError::new(format!(
+                    "{text} it had to adopt {value} from ballot {other:?}"
+                ))
+                .hosts(&[other.host]),
                 None => format!("{text} no majority had promised that ballot").into(),
             }
         })
@@ -227,7 +229,7 @@ fn one_value_chosen() -> Rule {
         let Some((second, other)) = chosen.find(|(_, it)| it.value != value) else { return Ok(()) };
         let text =
             format!("ballot {first:?} chose {value} and ballot {second:?} chose {}", other.value);
-        Err(Box::new(Broken::new(text).hosts(&[second.host, first.host])))
+        Err(Box::new(InvariantError::new(text).hosts(&[second.host, first.host])))
     };
     let about = "at most one value gets the votes of a majority in any ballot";
     ("one-value-chosen", about, Box::new(check))

@@ -3,7 +3,7 @@
 pub mod kv;
 pub mod raft;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

@@ -1,8 +1,8 @@
 //! The store's state machine executes each request once, even if the log has duplicates.
 
+use seedbed_common::kv::Keys;
+use seedbed_common::{KvOp, KvRet};
 use seedbed_raft::kv::{Machine, Request};
-use seedbed_services::kv::Keys;
-use seedbed_services::{KvOp, KvRet};
 use seedbed_sim::{NodeId, OpId};
 
 const MINUTE: u64 = 60_000_000_000;

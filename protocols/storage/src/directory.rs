@@ -21,12 +21,12 @@ use seedbed_sim::{Context, DiskError, DiskResult, Node, NodeId, OpId, VecMap, Vi
 use serde::{Deserialize, Serialize};
 
 use crate::extents::{self, Extents};
-use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT, Listed};
-use seedbed_services::journal;
-use seedbed_services::options::options;
-use seedbed_services::protocol::{HostInfo, InitialFile, Protocol, Schema};
-use seedbed_services::units::Nanos;
-use seedbed_services::{Content, InputFile};
+use seedbed_common::files::{self, FileOp, FileRet, FileSystem, Files, INPUT, Listed};
+use seedbed_common::journal;
+use seedbed_common::options::options;
+use seedbed_common::protocol::{HostInfo, InitialFile, Protocol, Schema};
+use seedbed_common::units::Nanos;
+use seedbed_common::{Content, InputFile};
 
 /// The path prefix of the files on the server's disk.
 const FILES: &str = "files/";
@@ -343,7 +343,7 @@ impl Protocol for Directory {
     const OPTIONS: fn() -> Schema = DirectoryParams::schema;
     const TAKES_INPUTS: bool = true;
 
-    fn deliver(
+    fn place_inputs(
         _: &DirectoryParams,
         inputs: &[InputFile],
         hosts: &[HostInfo<'_>],

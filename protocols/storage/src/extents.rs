@@ -32,7 +32,7 @@ use seedbed_sim::digest::Digest;
 use seedbed_sim::{DiskHandle, DiskResult, DiskView};
 use serde::Serialize;
 
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 /// The largest payload that one checksum covers.
 const BLOCK_BYTES: u64 = 64 * 1024;

@@ -5,7 +5,7 @@ mod extents;
 pub mod gfs;
 pub mod mapreduce;
 
-use seedbed_services::{AnyProtocol, entry};
+use seedbed_common::{AnyProtocol, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]

@@ -95,7 +95,7 @@ fn facts(run: &PageRun) -> String {
     }
     format!(
         "<div class=\"facts\"><dl><dt>Violated</dt><dd><b>{}</b> at {}</dd>\
-         <dt>Hosts</dt><dd>{}</dd></dl>\n\
+         <dt>Embeds</dt><dd>{}</dd></dl>\n\
          <dl><dt>Faults<br>needed</dt><dd class=\"faults\">{}</dd></dl>\n<dl>{commands}</dl></div>",
         escape_xml(output.record.property.as_deref().unwrap_or_default()),
         seconds(story.time_ns),

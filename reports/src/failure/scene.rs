@@ -4,7 +4,7 @@
 //! longest first.
 
 use seedbed_scenarios::explain::{EventGraph, Explanation, Fate, Message, Story, Trigger};
-use seedbed_scenarios::run::{Rank, Status};
+use seedbed_scenarios::run::{RoleKind, Status};
 use seedbed_scenarios::text::abridge;
 
 use super::timeline::Timeline;
@@ -310,10 +310,10 @@ fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
         status = event.status.as_deref().unwrap_or(status);
         let role = graph.lanes[lane].role.as_deref().unwrap_or_default();
         let name = if status.name.is_empty() { role } else { &status.name };
-        let (class, name) = outage.unwrap_or(match status.rank {
-            Rank::Idle => ("idle", name),
-            Rank::Trying => ("trying", name),
-            Rank::Leading => ("leading", name),
+        let (class, name) = outage.unwrap_or(match status.kind {
+            RoleKind::Follower => ("idle", name),
+            RoleKind::Candidate => ("trying", name),
+            RoleKind::Leader => ("leading", name),
         });
         let initial: String = name.chars().take(1).flat_map(char::to_uppercase).collect();
         let labels = match status.epoch.filter(|_| outage.is_none()) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_protocols::Bug;
+use seedbed_common::Bug;
 use seedbed_scenarios::Registry;
 
 /// The protocol or protocol family of one page.

@@ -2,7 +2,7 @@
 
 use super::graph::{Event, EventGraph, Fate, FaultSpan, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
-use crate::run::Rank;
+use crate::run::RoleKind;
 use crate::text::{abridge, seconds};
 
 /// The maximum number of characters of a message or value in a sentence.
@@ -157,7 +157,7 @@ impl EventGraph {
                 parts[0] += &format!(" as {status}")
             }
             // A node that becomes candidate or leader usually reports that in a note.
-            (Some(status), _) if status.rank != Rank::Idle && !event.notes.is_empty() => {}
+            (Some(status), _) if status.kind != RoleKind::Follower && !event.notes.is_empty() => {}
             (Some(status), _) => parts.push(format!("becomes {status}")),
             (None, _) => {}
         }

@@ -4,7 +4,7 @@ use super::fields::mentions;
 use super::graph::Trigger;
 use super::select::{Selection, Weight};
 use super::topic::is_alike;
-use crate::run::Rank;
+use crate::run::RoleKind;
 use crate::text::seconds;
 
 /// The maximum number of events in a chain of direct causes.
@@ -18,7 +18,7 @@ impl Selection<'_> {
     pub(super) fn rise(&mut self, lane: usize) {
         let graph = self.graph;
         let Some((risen, status)) = graph.status(lane, self.last) else { return };
-        let is_leading = status.rank == Rank::Leading;
+        let is_leading = status.kind == RoleKind::Leader;
         self.propose(if is_leading { Weight::Essential } else { Weight::Background }, risen);
         let before = graph.events[risen].previous.and_then(|it| graph.status(lane, it));
         // Show the details of an election only if the violating event changed a status.
@@ -233,7 +233,7 @@ impl Selection<'_> {
             let event = &graph.events[index];
             let Some(note) = event.own_notes().last() else { continue };
             // Other rules cover elections.
-            let is_rise = event.status.as_ref().is_some_and(|it| it.rank != Rank::Idle);
+            let is_rise = event.status.as_ref().is_some_and(|it| it.kind != RoleKind::Follower);
             let is_topical = self.topic.is_in(note);
             let mut alike = told.iter().filter(|it| is_alike(it.1, note));
             if !is_rise && told.len() < 3 && !alike.any(|it| !is_topical || self.topic.is_in(it.1))
@@ -242,7 +242,7 @@ impl Selection<'_> {
                 self.propose(Weight::Helpful, index);
             }
             // Decisions from before a restart or a won election no longer apply.
-            let has_won = event.status.as_ref().is_some_and(|it| it.rank == Rank::Leading);
+            let has_won = event.status.as_ref().is_some_and(|it| it.kind == RoleKind::Leader);
             if has_won || event.trigger == Trigger::Restart {
                 break;
             }

@@ -13,7 +13,7 @@ use super::topic::{Topic, is_alike};
 use super::waits::{reply, stuck_operation, waits};
 use super::{Step, Story};
 
-use crate::run::{Rank, RunRecord, ViolationPoint};
+use crate::run::{RoleKind, RunRecord, ViolationPoint};
 use crate::text::{abridge, count_of, seconds};
 
 /// The maximum number of steps.
@@ -299,7 +299,7 @@ impl Selection<'_> {
         let is_local = graph.received(answer).is_some_and(|request| request.operation.is_some());
         let others = (0..graph.lanes.len()).filter(|other| *other != lane && own.epoch.is_some());
         let rival = others.filter_map(|other| graph.status(other, answer)).find(|(_, it)| {
-            it.rank == Rank::Leading
+            it.kind == RoleKind::Leader
                 && (it.epoch > own.epoch || (is_local && it.epoch == own.epoch))
         });
         let manner = if is_local { " at once" } else { "" };
@@ -371,9 +371,9 @@ impl Selection<'_> {
             } else if let Some((event, status)) =
                 graph.status(lane, self.last).filter(|it| it.1.epoch.is_some())
             {
-                leaders.push(status.rank == Rank::Leading);
-                match status.rank {
-                    Rank::Leading => self.propose(Weight::Essential, event),
+                leaders.push(status.kind == RoleKind::Leader);
+                match status.kind {
+                    RoleKind::Leader => self.propose(Weight::Essential, event),
                     _ if waiting.contains(&lane) => self.propose(Weight::Background, event),
                     _ => {}
                 }

@@ -3,12 +3,14 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_interface::{
+    AnyParams, AnyProtocol, AnyRun, ClientPlan, HostInfo, OptionsError, Setup,
+};
 use seedbed_sim::clock::Uncertainty;
 use seedbed_sim::{
-    Buggify, Chance, Config, Cpu, CrashModel, DiskConfig, HostConfig, NetworkConfig, NodeId,
+    Buggify, Config, Cpu, CrashModel, DiskConfig, HostConfig, NetworkConfig, NodeId, Probability,
     SimTime,
 };
-use seedbed_terms::{AnyParams, AnyProtocol, AnyRun, ClientPlan, HostInfo, OptionsError, Setup};
 use serde_json::Value;
 
 use super::network::build_network;
@@ -136,7 +138,7 @@ fn deliver_inputs(
     let members = topology.with_roles().into_iter();
     let members: Vec<HostInfo<'_>> =
         members.map(|(host, role)| HostInfo { host, role, zone: zone_of(host) }).collect();
-    for (host, path, bytes) in params.deliver(&scenario.given.files, &members) {
+    for (host, path, bytes) in params.place_inputs(&scenario.given.files, &members) {
         hosts[host.index()].files.push((path, bytes));
     }
 }
@@ -231,8 +233,8 @@ pub(crate) fn cpu(speed: Option<Speed>, step: Option<Nanos>) -> Cpu {
     Cpu { speed_ppm: speed.unwrap_or(Speed::FULL).ppm, step: step.map_or(Duration::ZERO, duration) }
 }
 
-pub(crate) fn chance(chance: format::Chance) -> Chance {
-    Chance::from_ratio(chance.parts, 1 << 32)
+pub(crate) fn chance(chance: format::Probability) -> Probability {
+    Probability::from_ratio(chance.parts, 1 << 32)
 }
 
 pub(crate) fn duration(time: Nanos) -> Duration {

@@ -34,7 +34,8 @@ impl FailedRun<'_> {
     /// Describes each condition that applies. A second, indented line may give details.
     pub(super) fn conditions(&self) -> Vec<String> {
         let words = self.world.protocol.vocabulary();
-        let own = [words.measures, words.milestones, self.world.service.readings()].concat();
+        let own =
+            [words.measures, words.milestones, self.world.service.history_measures()].concat();
         // The message of a missed bound or milestone has only its name.
         let about = measure_names().iter().chain(&own).find(|(name, _)| *name == self.property);
         let mut lines = Vec::from_iter(about.map(|(name, about)| format!("`{name}`: {about}")));

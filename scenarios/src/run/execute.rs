@@ -5,11 +5,11 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 
+use seedbed_interface::{AnyParams, AnyProtocol, CLIENTS_FINISHED, Verdict as Judged};
 use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, NodeId, SimTime, VecMap, VecSet, Violation,
     panic_message,
 };
-use seedbed_terms::{AnyParams, AnyProtocol, CLIENTS_FINISHED, Verdict as Judged};
 use serde_json::Value;
 
 use super::build::build;
@@ -162,7 +162,7 @@ fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
         Contract::Beyond => scenario
             .fault_classes()
             .into_iter()
-            .all(|fault_class| params.promises_beyond(fault_class, property)),
+            .all(|fault_class| params.holds_beyond_tolerance(fault_class, property)),
     };
     is_expected || is_promised
 }

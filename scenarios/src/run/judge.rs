@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_interface::{ClientHistory, Verdict};
 use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, NodeId, OpId, SimTime, Subject, VecMap,
 };
-use seedbed_terms::{ClientHistory, Verdict};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ use crate::text::{format_measure, is_time_measure};
 /// The measure that counts committed operations. Only runs with a script have it.
 pub const OPERATIONS_COMMITTED: &str = "operations_committed";
 
-/// The check that stands for those in `Protocol::promises`.
+/// The check that stands for those in `Protocol::guarantees`.
 pub const PROMISED: &str = "promised";
 
 const OPERATIONS_INFO: &str = "operations_info";

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use seedbed_interface::AnyService;
 use seedbed_sim::{Kernel, NodeId, Observer, ObserverEvent, VecMap, VecSet};
-use seedbed_terms::AnyService;
 use serde_json::Value;
 
 use crate::format::{Scenario, Step};
@@ -162,7 +162,7 @@ impl Observer for LedgerObserver {
     fn observe(&mut self, seen: &ObserverEvent<'_>) -> Option<(&'static str, String)> {
         let mut ledger = self.ledger.borrow_mut();
         let (host, item) = match seen {
-            ObserverEvent::Left { from, to, kind, size } => {
+            ObserverEvent::Sent { from, to, kind, size } => {
                 if self.counts_traffic {
                     let sent = ledger.sent.entry((*from, *to, *kind)).or_default();
                     sent.messages += 1;

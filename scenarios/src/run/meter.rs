@@ -3,10 +3,10 @@
 //! The run pauses at the end of each bin, between events, and the meter reads the kernel's
 //! counters. So series cost nothing unless they are requested, and they never change a run.
 
+use seedbed_interface::{AnyRun, ClientHistory};
 use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
 };
-use seedbed_terms::{AnyRun, ClientHistory};
 
 use super::director::Span;
 use super::judge::{latencies, open_operations, quantile};

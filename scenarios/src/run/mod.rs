@@ -33,7 +33,7 @@ pub(crate) use received::add_received;
 pub use received::{KindSet, Received};
 pub use record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict};
 pub use recording::{Change, FaultInterval, FaultSource, Recording, TraceLevel, TraceLine};
-pub use seedbed_terms::{CLIENTS_FINISHED, Rank, Status};
+pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use situations::Situation;
 

@@ -1,6 +1,6 @@
 //! The trace of a run, and its per-event digests for `replay`.
 
-use seedbed_terms::Status;
+use seedbed_interface::Status;
 use serde::Serialize;
 
 /// The amount of detail that a run records.

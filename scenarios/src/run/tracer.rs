@@ -5,8 +5,8 @@ use std::cell::RefCell;
 use std::ops::Range;
 use std::rc::Rc;
 
+use seedbed_interface::{AnyProtocol, Status};
 use seedbed_sim::{NodeId, TraceEntry, TraceEvent, Tracer, VecMap};
-use seedbed_terms::{AnyProtocol, Status};
 use serde_json::Value;
 
 use super::RunOptions;

@@ -5,11 +5,11 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_interface::{AnyProtocol, AnyRun, AnyService, CleanupOps};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, NodeId,
     NodeSet, SimTime, Stop,
 };
-use seedbed_terms::{AnyProtocol, AnyRun, AnyService, CleanupOps};
 use serde_json::Value;
 
 use super::build::{RunSetup, read_params};
@@ -88,7 +88,7 @@ impl World {
         World {
             run,
             service: protocol.service(),
-            promises: built.params.promises(),
+            promises: built.params.guarantees(),
             convergence: built.params.convergence_bound(built.topology.members.len()),
             meter: None,
             sampler: None,
@@ -134,7 +134,7 @@ impl World {
             let selected = self.selected();
             let standing = |host: &NodeId| HostState {
                 role: self.role_among(*host, &selected),
-                counters: self.run.standing(*host),
+                counters: self.run.progress(*host),
             };
             let hosts: Vec<HostState> = self.members().iter().map(standing).collect();
             if let Some(sampler) = &mut self.sampler {
@@ -192,7 +192,7 @@ impl World {
         let mut asked = hosts.to_vec();
         asked.retain(|host| !self.has_left(*host) && !self.disk(*host).has_bit_rot());
         let cleanup = self.cleanup.iter().flat_map(|of_workload| of_workload(&asked)).collect();
-        let (wait, finals) = (self.convergence, self.service.finals(&asked));
+        let (wait, finals) = (self.convergence, self.service.final_operations(&asked));
         self.run.kernel_mut().finish_clients(cleanup, wait, finals);
     }
 
@@ -216,8 +216,10 @@ impl World {
     /// The latest reply to a submission, if any.
     pub(crate) fn reply(&self, number: u64) -> Option<Reply> {
         Some(match self.submission(number).answer.as_ref()? {
-            Answer::Done(ret) | Answer::Once(ret) => Reply::Returned(self.service.ret_json(ret)),
-            Answer::Refused { hint } => Reply::Refused(*hint),
+            Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
+                Reply::Returned(self.service.ret_json(ret))
+            }
+            Answer::TryElsewhere { hint } => Reply::Refused(*hint),
             Answer::Rejected => Reply::Refused(None),
             Answer::Unknown => Reply::Lost,
         })

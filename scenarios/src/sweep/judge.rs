@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally};
-use crate::format::{Chance, Check, Expect, Measure, Scenario, Statistic};
+use crate::format::{Check, Expect, Measure, Probability, Scenario, Statistic};
 use crate::run::RUN_PANICKED;
 use crate::run::judge::describe_miss;
 use crate::text::count_of;
@@ -21,7 +21,7 @@ pub struct Criteria {
     /// The expected result.
     pub expect: Expect,
     /// Milestones that must be reached in a share of the seeds.
-    pub sometimes: VecMap<String, Chance>,
+    pub sometimes: VecMap<String, Probability>,
     /// Milestones and message kinds that the scenario need not reach.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable: Vec<String>,

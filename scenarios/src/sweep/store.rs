@@ -230,7 +230,7 @@ impl Row {
         let point = serde_json::from_value(point).map_err(|error| format!("point: {error}"))?;
         let signature =
             serde_json::from_value(signature).map_err(|error| format!("signature: {error}"))?;
-        let record = seedbed_terms::decode(&value).map_err(|error| error.to_string())?;
+        let record = seedbed_interface::decode(&value).map_err(|error| error.to_string())?;
         Ok(Row { record, point, signature })
     }
 }

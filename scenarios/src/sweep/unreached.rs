@@ -1,7 +1,7 @@
 //! The milestones and message kinds that no run of a sweep has reached.
 
+use seedbed_interface::Vocabulary;
 use seedbed_sim::VecMap;
-use seedbed_terms::Vocabulary;
 use serde::{Deserialize, Serialize};
 
 use super::judge::{Finding, Judgement};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use seedbed_protocols::Tolerance;
+use seedbed_common::Tolerance;
 use seedbed_scenarios::format::{
     Callback, Catalog, Entry, Nanos, ProtocolEntry, Rate, ServiceEntry, options_of,
 };

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::{
-    Chance, Fault, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Scenario, Selector,
+    Fault, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Probability, Scenario, Selector,
     Step, load, load_from, load_text, schema,
 };
 use seedbed_sim::{VecMap, VecSet};
@@ -61,7 +61,7 @@ fn the_sample_parses_to_the_expected_values() {
     let scenario = load_sample(&[]).scenario;
     let uniform = Latency::Uniform(Nanos::from_millis(1), Nanos::from_millis(10));
     assert_eq!(scenario.network.latency, Some(uniform));
-    assert_eq!(scenario.network.loss, Chance::parse("1%").ok());
+    assert_eq!(scenario.network.loss, Probability::parse("1%").ok());
     let leader = |offset| Selector::Protocol { name: "leader".to_owned(), offset };
     let Fault::Partition(partition) = &scenario.faults[1] else { panic!("not a partition") };
     assert_eq!(partition.isolate.as_ref().map(|targets| &targets.0), Some(&vec![leader(1)]));
@@ -91,7 +91,7 @@ fn settings_replace_fields() {
     ]);
     let Scenario { nodes, network, boot_spread, limits, about, .. } = &loaded.scenario;
     assert_eq!(nodes.count(), 7);
-    assert_eq!(network.loss, Chance::parse("2%").ok());
+    assert_eq!(network.loss, Probability::parse("2%").ok());
     assert_eq!(*boot_spread, Nanos::ZERO);
     assert_eq!(limits.events, 5);
     assert_eq!(about, "one = two");

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use seedbed_scenarios::format::{
-    Bandwidth, Chance, Comparison, Drift, Nanos, Rate, Selector, SignedNanos, Size,
+    Bandwidth, Comparison, Drift, Nanos, Probability, Rate, Selector, SignedNanos, Size,
 };
 
 #[test]
@@ -24,14 +24,14 @@ fn durations_are_exact() {
 
 #[test]
 fn chances_lie_between_zero_and_one() {
-    assert_eq!(Chance::parse("100%"), Ok(Chance::ALWAYS));
-    assert_eq!(Chance::parse("0%"), Ok(Chance::NEVER));
-    assert_eq!(Chance::parse("50%").map(|chance| chance.parts), Ok(1 << 31));
-    assert_eq!(Chance::parse("1%"), Chance::parse("0.01"));
+    assert_eq!(Probability::parse("100%"), Ok(Probability::ALWAYS));
+    assert_eq!(Probability::parse("0%"), Ok(Probability::NEVER));
+    assert_eq!(Probability::parse("50%").map(|chance| chance.parts), Ok(1 << 31));
+    assert_eq!(Probability::parse("1%"), Probability::parse("0.01"));
     for wrong in ["101%", "1.5", "-1%", "%", "", "NaN", "inf", "1e-3", "5 %%"] {
-        assert!(Chance::parse(wrong).is_err(), "{wrong} was accepted");
+        assert!(Probability::parse(wrong).is_err(), "{wrong} was accepted");
     }
-    let above = Chance::from_ratio(5.0).expect_err("5 is above 1");
+    let above = Probability::from_ratio(5.0).expect_err("5 is above 1");
     assert!(above.contains("did you mean \"5%\"?"), "{above}");
 }
 
@@ -98,8 +98,8 @@ proptest! {
     fn values_round_trip(number: u64, parts in 0..=(1_u64 << 32), signed: i64) {
         let time = Nanos(number);
         prop_assert_eq!(Nanos::parse(&time.to_string()), Ok(time));
-        let chance = Chance { parts };
-        prop_assert_eq!(Chance::parse(&chance.to_string()), Ok(chance));
+        let chance = Probability { parts };
+        prop_assert_eq!(Probability::parse(&chance.to_string()), Ok(chance));
         let size = Size(number);
         prop_assert_eq!(Size::parse(&size.to_string()), Ok(size));
         let offset = SignedNanos(signed.max(-i64::MAX));
@@ -110,7 +110,7 @@ proptest! {
 
     #[test]
     fn parsers_never_panic(text in ".{0,20}") {
-        let _ = (Nanos::parse(&text), SignedNanos::parse(&text), Chance::parse(&text));
+        let _ = (Nanos::parse(&text), SignedNanos::parse(&text), Probability::parse(&text));
         let _ = (Size::parse(&text), Rate::parse(&text), Drift::parse(&text));
         let _ = (Selector::parse(&text), Comparison::parse(&text));
     }

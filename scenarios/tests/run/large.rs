@@ -21,7 +21,7 @@ fn run(mut scenario: Value) -> Result<RunOutput, String> {
     for (key, value) in defaults.as_object().unwrap() {
         scenario.as_object_mut().unwrap().entry(key).or_insert(value.clone());
     }
-    let registry = Registry::new().with(seedbed_protocols::entry::<Epidemic>());
+    let registry = Registry::new().with(seedbed_common::entry::<Epidemic>());
     let loaded =
         load_text(Path::new("large.json"), &scenario.to_string(), &[], &registry.catalog())
             .map_err(|errors| errors.list().iter().map(ToString::to_string).collect::<String>())?;

@@ -165,7 +165,7 @@ fn the_stream_broken_milestone_requires_streams() {
         .to_string()
     };
     let catalog = seedbed_scenarios::Registry::new()
-        .with(seedbed_protocols::entry::<super::tick::Tick>())
+        .with(seedbed_common::entry::<super::tick::Tick>())
         .catalog();
     let load = |transport: &str| {
         load_text(std::path::Path::new("x.json"), &text(transport), &[], &catalog).is_ok()

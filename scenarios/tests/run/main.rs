@@ -55,7 +55,7 @@ fn plan(overrides: Value) -> RunPlan {
     if fields.get("end").is_some_and(Value::is_null) {
         fields.remove("end");
     }
-    let registry = Registry::new().with(seedbed_protocols::entry::<Tick>());
+    let registry = Registry::new().with(seedbed_common::entry::<Tick>());
     let text = scenario.to_string();
     match load_text(Path::new("test.json"), &text, &[], &registry.catalog()) {
         Ok(loaded) => registry.plans(&loaded.scenario).expect("a plan").remove(0),

@@ -89,7 +89,7 @@ fn links_have_priorities_until_the_heal() {
 /// random fault at 505 ms is `duplicate` or `pause`.
 #[test]
 fn causality_finds_the_point_of_no_return() {
-    let runner = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
+    let runner = RegistryRunner::new(Registry::new().with(seedbed_common::entry::<Tick>()));
     let scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 2, "boot_spread": "0",
         "network": { "latency": "1ms" }, "contract": "beyond", "params": { "calm": 405 },
@@ -123,7 +123,7 @@ fn causality_finds_the_point_of_no_return() {
 /// A failure file records all reseeds of a run, regardless of their origin.
 #[test]
 fn a_failure_with_reseeds_reproduces() {
-    let runner = RegistryRunner::new(Registry::new().with(seedbed_protocols::entry::<Tick>()));
+    let runner = RegistryRunner::new(Registry::new().with(seedbed_common::entry::<Tick>()));
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 2,
         "network": { "latency": { "uniform": ["1ms", "9ms"] } }, "contract": "beyond",

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use seedbed_protocols::{
-    CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, Tested, Tolerance,
-    WorkloadKind, WorkloadPlan, checkable, parse_options,
+use seedbed_common::{
+    CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, TestableService,
+    Tolerance, WorkloadKind, WorkloadPlan, checkable, parse_options,
 };
 use seedbed_sim::{
     ClientConfig, ClientView, Context, Invariant, Message, Milestone, Next, Node, NodeId, OpId,
@@ -82,7 +82,7 @@ impl Service for Numbers {
     const RETRY: Retry = Retry::SameOperation;
 }
 
-impl Tested for Numbers {
+impl TestableService for Numbers {
     const ABOUT: &'static str = "a sequence of numbers";
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
@@ -100,7 +100,7 @@ impl Tested for Numbers {
         }]
     }
 
-    fn finals(_: &[NodeId]) -> Vec<(u64, Target)> {
+    fn final_operations(_: &[NodeId]) -> Vec<(u64, Target)> {
         vec![(7777, Target::Leader)]
     }
 
@@ -193,7 +193,7 @@ impl Node for Tick {
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, number: u64) {
         if self.me != NodeId::host(0) {
-            return ctx.refuse(id, Some(NodeId::host(0)));
+            return ctx.try_elsewhere(id, Some(NodeId::host(0)));
         }
         self.last += 1;
         let index = self.last;
@@ -220,8 +220,8 @@ impl Protocol for Tick {
     const NAME: &'static str = "tick";
     const ABOUT: &'static str = "hosts that tick";
 
-    fn status(&self) -> seedbed_terms::Status {
-        seedbed_terms::Status { epoch: self.params.term, ..Default::default() }
+    fn status(&self) -> seedbed_interface::Status {
+        seedbed_interface::Status { epoch: self.params.term, ..Default::default() }
     }
 
     fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
@@ -259,11 +259,11 @@ impl Protocol for Tick {
         Tolerance { crashes: params.tolerates, ..Tolerance::default() }
     }
 
-    fn core(params: &Params, _: &[(NodeId, &str)], _: &mut Rng) -> Option<Vec<NodeId>> {
+    fn liveness_core(params: &Params, _: &[(NodeId, &str)], _: &mut Rng) -> Option<Vec<NodeId>> {
         Some(params.core.iter().map(|number| NodeId::host(number - 1)).collect())
     }
 
-    fn promises_beyond(params: &Params, fault_class: FaultClass, property: &str) -> bool {
+    fn holds_beyond_tolerance(params: &Params, fault_class: FaultClass, property: &str) -> bool {
         fault_class != FaultClass::Crashes || !params.unpromised.iter().any(|name| name == property)
     }
 

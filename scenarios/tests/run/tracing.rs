@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use seedbed_scenarios::format::load_text;
-use seedbed_scenarios::run::{Rank, RunOptions, RunOutput, TraceLevel, TraceLine};
+use seedbed_scenarios::run::{RoleKind, RunOptions, RunOutput, TraceLevel, TraceLine};
 use serde_json::{Value, json};
 
 use super::{lines, plan, run, traced};
@@ -227,7 +227,7 @@ fn a_status_is_recorded_at_each_boot_and_each_change() {
             "handled" if line.text.starts_with("Persisted") => {
                 let status = known.as_ref().expect("a status");
                 let term = format!("term: {},", status.epoch.expect("a term"));
-                assert_eq!(status.rank == Rank::Leading, line.text.contains(&term), "{line:?}");
+                assert_eq!(status.kind == RoleKind::Leader, line.text.contains(&term), "{line:?}");
                 loopbacks += 1;
             }
             _ => {}

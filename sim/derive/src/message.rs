@@ -82,7 +82,7 @@ fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
         })
     };
     let listed = inner().map(|Inner { message, directory, .. }| match directory {
-        Some(directory) => quote!(kinds.extend(#sim::hosted_kinds::<#message>(#directory));),
+        Some(directory) => quote!(kinds.extend(#sim::embedded_kinds::<#message>(#directory));),
         None => quote!(kinds.extend(<#message as #sim::Message>::kinds());),
     });
     let size = match size {

@@ -339,19 +339,19 @@ impl Kernel {
         };
         let attempts = &mut self.clients[number as usize].attempts;
         match answer {
-            Answer::Refused { .. } | Answer::Rejected => attempts.refused += 1,
-            Answer::Unknown | Answer::Once(_) => attempts.undecided += 1,
+            Answer::TryElsewhere { .. } | Answer::Rejected => attempts.refused += 1,
+            Answer::Unknown | Answer::DoneWithoutDedup(_) => attempts.undecided += 1,
             Answer::Done(_) => {}
         }
         match answer {
-            Answer::Once(_) | Answer::Rejected if doubtful => {
+            Answer::DoneWithoutDedup(_) | Answer::Rejected if doubtful => {
                 self.end(number, Outcome::Info);
             }
-            Answer::Done(ret) | Answer::Once(ret) => {
+            Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
                 self.clients[number as usize].believed_leader = Some(from);
                 self.end(number, Outcome::Ok(ret));
             }
-            Answer::Refused { hint } => self.refused(number, from, hint),
+            Answer::TryElsewhere { hint } => self.refused(number, from, hint),
             Answer::Rejected => self.end(number, Outcome::Fail),
             Answer::Unknown => self.on_unknown_outcome(number, from),
         }

@@ -12,7 +12,7 @@ use crate::digest::Digest;
 use crate::disk::{CrashModel, SyncId};
 use crate::effects::RawEffect;
 use crate::id::{HoldId, NodeId};
-use crate::invariant::{Broken, NamedViolation, Watch};
+use crate::invariant::{InvariantError, NamedViolation, Watch};
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
 use crate::kernel::{Limit, Stop, Violation, limits};
@@ -20,7 +20,7 @@ use crate::network::{Links, Network, Shaping};
 use crate::observer::{Observer, ObserverEvent};
 use crate::queue::{Key, Queue};
 use crate::receipts::Receipts;
-use crate::rng::{Chance, Purpose};
+use crate::rng::{Probability, Purpose};
 use crate::shared::Shared;
 use crate::slab::Slab;
 use crate::time::SimTime;
@@ -332,7 +332,9 @@ impl Core {
         self.observers.retain_mut(|observer| {
             let violation = observer.observe(seen);
             let goes_on = violation.is_none();
-            found.extend(violation.map(|(property, message)| (property, Broken::new(message))));
+            found.extend(
+                violation.map(|(property, message)| (property, InvariantError::new(message))),
+            );
             goes_on
         });
         if !found.is_empty() {
@@ -350,7 +352,7 @@ impl Core {
     /// Records violations of the current event. `run` reports them before it handles another event.
     #[cold]
     pub(crate) fn violated(&mut self, found: Vec<NamedViolation>) {
-        for (property, Broken { message, subject, .. }) in found {
+        for (property, InvariantError { message, subject, .. }) in found {
             self.trace(None, TraceEvent::Violation { property }, &message);
             if self.violations.is_empty() || self.keep_going {
                 self.pending_stops.push(Stop::Violation);
@@ -518,7 +520,7 @@ impl Core {
         links.samples().any(|(from, to)| {
             // Streams never duplicate messages.
             if self.network.is_stream(from, to) {
-                let single = Shaping { duplicate: Chance::NEVER, ..shaping.clone() };
+                let single = Shaping { duplicate: Probability::NEVER, ..shaping.clone() };
                 return single.touches(from, to, members);
             }
             shaping.touches(from, to, members)

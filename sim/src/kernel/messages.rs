@@ -237,8 +237,8 @@ impl Kernel {
 
     #[inline]
     fn observe_left(&mut self, from: NodeId, to: NodeId, payload: u32) {
-        if self.core.observed.contains(Watch::LEFT) {
-            self.nodes.observe(Event::Left { from, to, payload }, &mut self.core);
+        if self.core.observed.contains(Watch::SENT) {
+            self.nodes.observe(Event::Sent { from, to, payload }, &mut self.core);
         }
     }
 
@@ -353,7 +353,7 @@ impl Kernel {
         let InFlight { from, to, kind, size, .. } = *self.core.messages.get(slot);
         self.note_sent(from, kind);
         if kind < CLIENT_REPLY_KIND {
-            self.core.show(&ObserverEvent::Left { from, to, kind, size });
+            self.core.show(&ObserverEvent::Sent { from, to, kind, size });
         }
         if route.fate != Delivery::SlowPath {
             self.trace_sent(slot, delivery_name(route.fate));

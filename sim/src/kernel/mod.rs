@@ -32,7 +32,7 @@ use crate::client::{AnyWorkload, ClientConfig, OperationCounts, Record};
 use crate::config::Config;
 use crate::counters::MessageCounts;
 use crate::id::{HoldId, NodeId};
-use crate::invariant::{Broken, Subject};
+use crate::invariant::{InvariantError, Subject};
 use crate::node::Retry;
 use crate::nodes::Nodes;
 use crate::observer::Observer;
@@ -347,7 +347,7 @@ impl Kernel {
         self.core.pending_stops.clear();
         self.core.violated(vec![(
             NODE_PANICKED,
-            Broken::new(format!("a handler of {host} panicked: {text}")).hosts(&[host]),
+            InvariantError::new(format!("a handler of {host} panicked: {text}")).hosts(&[host]),
         )]);
         self.core.pending_stops.clear();
         // The step is incomplete, so the run must not continue.

@@ -129,11 +129,13 @@ impl Kernel {
         submitted.so_far.answer = Some(answer.clone());
         let is_doubtful = submitted.is_doubtful;
         match answer {
-            Answer::Once(_) if is_doubtful => self.end_submission(number, Outcome::Info),
-            Answer::Done(ret) | Answer::Once(ret) => {
+            Answer::DoneWithoutDedup(_) if is_doubtful => {
+                self.end_submission(number, Outcome::Info)
+            }
+            Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
                 self.end_submission(number, Outcome::Ok(ret));
             }
-            Answer::Refused { .. } | Answer::Rejected | Answer::Unknown => {}
+            Answer::TryElsewhere { .. } | Answer::Rejected | Answer::Unknown => {}
         }
     }
 

@@ -123,7 +123,7 @@ impl Kernel {
     #[cold]
     pub(super) fn note_scheduled_reply(&mut self, payload: u32) {
         let message = self.core.client_messages.get(payload);
-        if let Body::Reply(Answer::Done(ret) | Answer::Once(ret)) = &message.body {
+        if let Body::Reply(Answer::Done(ret) | Answer::DoneWithoutDedup(ret)) = &message.body {
             let reply = (message.id.number.wrapping_sub(1), ret.measure().0);
             self.scheduled().replies.push(reply);
         }
@@ -256,7 +256,7 @@ impl Kernel {
 
     /// Copies the hosts and the messages in flight from another scheduled run of the same
     /// configuration. Invariants, clients and random streams are not copied. Returns false if the
-    /// protocol does not implement [`Node::copy`](crate::Node::copy), or if this run has stopped.
+    /// protocol does not implement [`Node::try_clone`](crate::Node::try_clone), or if this run has stopped.
     pub fn copy_from(&mut self, other: &Kernel) -> bool {
         if self.scheduled().has_stopped || !self.nodes.copy_from(&*other.nodes) {
             return false;

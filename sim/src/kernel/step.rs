@@ -62,8 +62,8 @@ impl Kernel {
         if self.core.tracer.is_some() {
             self.trace_handled(slot);
         }
-        if self.core.observed.contains(Watch::ARRIVED) {
-            self.nodes.observe(Event::Arrived { from, to, payload }, &mut self.core);
+        if self.core.observed.contains(Watch::RECEIVED) {
+            self.nodes.observe(Event::Received { from, to, payload }, &mut self.core);
         }
         self.core.messages.remove(slot);
         let link = u64::from(from.number()) << 32 | u64::from(to.number());

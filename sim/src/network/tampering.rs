@@ -1,7 +1,7 @@
 //! Message corruption and misdirection.
 
 use crate::id::NodeId;
-use crate::rng::{Chance, mix, scale};
+use crate::rng::{Probability, mix, scale};
 use crate::vec_map::VecSet;
 
 /// Lanes for [`mix`], which derives independent values from a message's word.
@@ -28,7 +28,7 @@ pub(crate) struct Tampering {
 impl Tampering {
     pub(crate) const NONE: Tampering = Tampering { corrupted: false, misdirected: false };
 
-    pub(super) fn sample(corrupt: Chance, misdirect: Chance, word: u64) -> Tampering {
+    pub(super) fn sample(corrupt: Probability, misdirect: Probability, word: u64) -> Tampering {
         Tampering {
             corrupted: corrupt.hits(mix(word, lanes::CORRUPT) as u32),
             misdirected: misdirect.hits(mix(word, lanes::MISDIRECT) as u32),

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{Buggify, Chance};
+use seedbed_sim::{Buggify, Probability};
 
 use crate::puppet::{N1, N2, World, ms};
 
@@ -39,8 +39,10 @@ fn count(buggify: Buggify, seed: u64) -> ([[u64; 8]; 2], BTreeMap<&'static str, 
 #[test]
 fn sites_are_enabled_and_fire_at_the_configured_rates() {
     for (on, fires) in [(1, 1), (2, 3), (4, 1)] {
-        let buggify =
-            Buggify { on: Chance::from_ratio(on, 4), fires: Chance::from_ratio(fires, 4) };
+        let buggify = Buggify {
+            on: Probability::from_ratio(on, 4),
+            fires: Probability::from_ratio(fires, 4),
+        };
         let (mut sites_on, mut yes) = (0_u64, 0_u64);
         let seeds = 60;
         for seed in 0..seeds {
@@ -84,7 +86,7 @@ fn buggify_never_fires_when_off_and_does_not_use_the_host_rng() {
         world.until(5);
         words.take()
     };
-    let all = Buggify { on: Chance::ALWAYS, fires: Chance::ALWAYS };
+    let all = Buggify { on: Probability::ALWAYS, fires: Probability::ALWAYS };
     let words = drawn(all);
     assert_eq!(words, drawn(Buggify::OFF));
     assert_eq!([words[0].0, words[1].0], [N1, N2]);

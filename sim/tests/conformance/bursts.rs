@@ -1,18 +1,18 @@
 //! Correlated loss: the loss rate stays the same, but losses come in bursts.
 
-use seedbed_sim::{Chance, Fault, LinkConfig, Shaping};
+use seedbed_sim::{Fault, LinkConfig, Probability, Shaping};
 
 use crate::puppet::{N1, N2, spread};
 use crate::wire::{Report, assert_share, transmit};
 
 const COUNT: u64 = 100_000;
 
-fn percent(share: u64) -> Chance {
-    Chance::from_ratio(share, 100)
+fn percent(share: u64) -> Probability {
+    Probability::from_ratio(share, 100)
 }
 
 /// Runs twice: with the loss as a link setting, and as a fault.
-fn lossy(loss: Chance, correlation: Chance) -> [Report; 2] {
+fn lossy(loss: Probability, correlation: Probability) -> [Report; 2] {
     let own = |link: &mut LinkConfig| {
         (link.loss, link.loss_correlation) = (loss, correlation);
     };
@@ -76,7 +76,7 @@ fn correlation_does_not_change_latencies() {
     };
     let plain = transmit(1000, |it| it.network.everywhere.latency = spread(), []);
     let mut sets = Vec::new();
-    for report in [play(Chance::NEVER), play(percent(60))] {
+    for report in [play(Probability::NEVER), play(percent(60))] {
         let pairs = report.outcomes.iter().zip(&plain.outcomes);
         let (lost, kept): (Vec<_>, Vec<_>) =
             pairs.enumerate().partition(|(_, pair)| pair.0.fate == "lost");

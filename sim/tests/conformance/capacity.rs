@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_sim::{
-    Capacity, Chance, ClientConfig, Config, Distribution, Fault, HoldId, LinkConfig, NodeId,
-    PortsConfig, Shaping,
+    Capacity, ClientConfig, Config, Distribution, Fault, HoldId, LinkConfig, NodeId, PortsConfig,
+    Probability, Shaping,
 };
 
 use crate::talker::{Asker, Heard, MILLISECOND, N1, N2, N3, World, at, ms};
@@ -128,7 +128,7 @@ fn a_limit_does_not_change_other_links_or_sampled_latencies() {
 #[test]
 fn lost_and_cut_messages_use_bandwidth() {
     let mut world = World::new(2, |config| {
-        config.network.everywhere.loss = Chance::from_ratio(1, 2);
+        config.network.everywhere.loss = Probability::from_ratio(1, 2);
         limit(config, megabit());
     });
     world.say(0, LINK, 0, 1_000, 125);
@@ -151,7 +151,7 @@ fn lost_and_cut_messages_use_bandwidth() {
 fn a_duplicate_uses_bandwidth_and_queue_space() {
     let twice = |queue: Option<u64>| {
         let mut world = World::new(2, |config| {
-            config.network.everywhere.duplicate = Chance::ALWAYS;
+            config.network.everywhere.duplicate = Probability::ALWAYS;
             limit(config, Capacity { queue, ..megabit() });
         });
         world.say(0, LINK, 0, 10, 125);
@@ -173,14 +173,14 @@ fn corrupted_and_misdirected_messages_use_bandwidth() {
         config.network.checksum = true;
         limit(config, megabit());
     });
-    let harm = Shaping { corrupt: Chance::from_ratio(1, 2), ..Shaping::default() };
+    let harm = Shaping { corrupt: Probability::from_ratio(1, 2), ..Shaping::default() };
     let hold = world.inject(0, Fault::Shape(vec![LINK].into(), harm));
     world.say(0, LINK, 0, 200, 125).release(1, hold);
     let seen = arrivals(&mut world, 1_000);
     assert!((70..130).contains(&seen.len()), "{}", seen.len());
     assert!(seen.iter().all(|(value, nanos)| *nanos == (value + 2) * MILLISECOND));
     world.assert_fates();
-    let astray = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
+    let astray = Shaping { misdirect: Probability::ALWAYS, ..Shaping::default() };
     world.inject(2_000, Fault::Shape(vec![LINK].into(), astray));
     world.say(2_000, LINK, 0, 3, 125);
     let told = ["2002ms n3 has 0", "2003ms n3 has 1", "2004ms n3 has 2"];
@@ -274,7 +274,7 @@ fn a_throttle_must_tighten_and_ends_with_heal() {
 fn a_throttle_changes_the_digest_but_not_which_messages_are_lost() {
     let run = |rate: Option<u64>| {
         let mut world = World::new(2, |_| {});
-        let salt = Shaping { salt: 9, loss: Chance::from_ratio(1, 3), ..Shaping::default() };
+        let salt = Shaping { salt: 9, loss: Probability::from_ratio(1, 3), ..Shaping::default() };
         world.inject(0, Fault::Shape(vec![LINK].into(), salt));
         if let Some(rate) = rate {
             throttle(&mut world, 0, rate, 1_000_000);

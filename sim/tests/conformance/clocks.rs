@@ -22,11 +22,13 @@ fn readers() -> (World, Readings) {
     let out = readings.clone();
     let world = World::new(2, move |_, ctx, event| match event {
         Event::Asked { op: 0, .. } => {
-            let reading = (ctx.now().nanos(), ctx.elapsed().as_nanos());
+            let reading = (ctx.wall_clock().nanos(), ctx.monotonic_clock().as_nanos());
             out.borrow_mut().push(reading);
         }
         Event::Asked { op, .. } => ctx.set_timer(op as u8, ms(op)),
-        Event::Timer(_) => out.borrow_mut().push((ctx.now().nanos(), ctx.elapsed().as_nanos())),
+        Event::Timer(_) => {
+            out.borrow_mut().push((ctx.wall_clock().nanos(), ctx.monotonic_clock().as_nanos()))
+        }
         Event::Boot | Event::Word { .. } => {}
     });
     (world, readings)

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::{Chance, Fault, LinkConfig, Observation, Shaping, Watch, codec};
+use seedbed_sim::{Fault, LinkConfig, Observation, Probability, Shaping, Watch, codec};
 
 use crate::puppet::{C1, Event, N1, N2, N3, Puppet, Word, World, spread};
 use crate::spy::spy;
@@ -11,12 +11,12 @@ use crate::wire::{Report, assert_share, transmit};
 
 const COUNT: u64 = 20_000;
 
-fn fifth() -> Chance {
-    Chance::from_ratio(1, 5)
+fn fifth() -> Probability {
+    Probability::from_ratio(1, 5)
 }
 
 fn always(link: &mut LinkConfig) {
-    link.corrupt = Chance::ALWAYS;
+    link.corrupt = Probability::ALWAYS;
 }
 
 /// Runs twice: with corruption as a link setting, and as a fault.
@@ -57,15 +57,15 @@ fn corruption_flips_at_most_eight_bits() {
         |it| always(&mut it.network.everywhere),
         move |_, ctx, event| match event {
             Event::Asked { op, .. } => ctx.send(N2, Word { kind: 1, value: op << 40 | 7 }),
-            Event::Word { value, .. } => into.borrow_mut().push((ctx.elapsed(), value)),
+            Event::Word { value, .. } => into.borrow_mut().push((ctx.monotonic_clock(), value)),
             Event::Boot | Event::Timer(_) => {}
         },
     );
     world.sim.set_invariants(vec![spy(
         "sent",
-        Watch::LEFT,
+        Watch::SENT,
         move |seen: &Observation<'_, Puppet>, _| {
-            if let Observation::Left { message, .. } = seen {
+            if let Observation::Sent { message, .. } = seen {
                 out.borrow_mut().push(Word::clone(message));
             }
             Ok(())
@@ -121,7 +121,7 @@ fn corruption_changes_the_digest() {
         wire.world.until(100);
         (wire.world.sim.messages(), wire.world.sim.digest())
     };
-    let (plain, changed) = (digest(Chance::NEVER), digest(Chance::from_ratio(1, 2)));
+    let (plain, changed) = (digest(Probability::NEVER), digest(Probability::from_ratio(1, 2)));
     assert!(changed.0.corrupted > changed.0.undecodable, "some corrupted messages must arrive");
     assert_ne!(plain.1, changed.1);
 }
@@ -155,7 +155,7 @@ fn corruption_does_not_change_latencies() {
 #[test]
 fn client_messages_are_never_corrupted() {
     let mut world = World::new(3, |_, _, _| {});
-    let corrupt = Shaping { corrupt: Chance::ALWAYS, ..Shaping::default() };
+    let corrupt = Shaping { corrupt: Probability::ALWAYS, ..Shaping::default() };
     let sim = world.stop_at(5);
     assert_eq!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, C1)].into(), corrupt.clone())), None);
     assert!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, N3)].into(), corrupt)).is_some());

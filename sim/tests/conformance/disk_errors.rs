@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use seedbed_sim::disk::DiskFault;
 use seedbed_sim::{
-    Config, Context, DiskConfig, DiskError, Distribution, FailureMode, Fault, Hosted, Hosts,
+    Config, Context, DiskConfig, DiskError, Distribution, Embedded, Embeds, FailureMode, Fault,
     LinkConfig, Message, Node, NodeId, Observation, OpId, Rate, Service, Sim, Stop,
 };
 use serde::{Deserialize, Serialize};
@@ -223,11 +223,11 @@ impl Node for Retrier {
 /// Hosts `S` under `in/`, and also writes a file of its own.
 #[derive(Serialize)]
 struct Outer<S: Node = Retrier> {
-    inner: Hosted<S>,
+    inner: Embedded<S>,
     delivered: usize,
 }
 
-impl<S: Node<Service = Numbers, Message = Notice, Timer = (), Params = ()>> Hosts<S> for Outer<S> {
+impl<S: Node<Service = Numbers, Message = Notice, Timer = (), Params = ()>> Embeds<S> for Outer<S> {
     fn message(message: Notice) -> Notice {
         message
     }
@@ -246,7 +246,7 @@ impl<S: Node<Service = Numbers, Message = Notice, Timer = (), Params = ()>> Node
     type Params = ();
 
     fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
-        Outer { inner: Hosted::boot(ctx, "in", &()).0, delivered: 0 }
+        Outer { inner: Embedded::boot(ctx, "in", &()).0, delivered: 0 }
     }
 
     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Notice) {}
@@ -323,7 +323,7 @@ impl seedbed_sim::Invariant<Retrier> for Counter {
         &mut self,
         seen: &Observation<'_, Retrier>,
         _: &seedbed_sim::View<'_, Retrier>,
-    ) -> seedbed_sim::Check {
+    ) -> seedbed_sim::InvariantResult {
         if let Observation::Handled { host: N1, .. } = seen {
             *self.0.borrow_mut() += 1;
         }

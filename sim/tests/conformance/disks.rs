@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
-use seedbed_sim::{Chance, Distribution, FailureMode, Fault, HoldId, NodeId, Rate, SpaceLimit};
+use seedbed_sim::{
+    Distribution, FailureMode, Fault, HoldId, NodeId, Probability, Rate, SpaceLimit,
+};
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, obey, word};
 
@@ -224,7 +226,7 @@ fn writes_are_lost_at_the_configured_rate_on_the_target_host_only() {
             Event::Word { .. } | Event::Asked { .. } => {}
         },
     );
-    let chance = Rate::of(Chance::from_ratio(1, 5));
+    let chance = Rate::of(Probability::from_ratio(1, 5));
     let lost = hold(&mut world, 1, N1, FailureMode::LostWrites(chance));
     world.until(201);
     // Of 20,000 writes, 4,000 should be lost. Three standard deviations are 170.
@@ -268,7 +270,7 @@ fn no_op_disk_faults_are_rejected() {
     world.until(5);
     let before = world.print();
     let nothing = [
-        FailureMode::LostWrites(Rate::of(Chance::NEVER)),
+        FailureMode::LostWrites(Rate::of(Probability::NEVER)),
         FailureMode::FailedSyncs(Rate::next(0)),
         FailureMode::Slow { percent: 100, by: Duration::ZERO },
         FailureMode::BitRot { within: Vec::new(), places: 3 },
@@ -305,7 +307,7 @@ fn a_heal_ends_disk_faults() {
 fn disk_faults_are_in_the_digest() {
     let run = |salt| {
         let mut world = World::tuned(2, |_| {}, writer());
-        let half = Rate::of(Chance::from_ratio(1, 2));
+        let half = Rate::of(Probability::from_ratio(1, 2));
         let fault = Fault::Disk(N1, DiskFault::new(FailureMode::LostWrites(half), salt));
         assert!(world.stop_at(3).inject(fault).is_some());
         for millis in 0..20 {

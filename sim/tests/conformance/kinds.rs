@@ -1,7 +1,7 @@
 //! Faults that affect only some message kinds.
 
 use seedbed_sim::{
-    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Chance, Distribution, Fault, HoldId, LinkFilter,
+    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Distribution, Fault, HoldId, LinkFilter, Probability,
     Shaping,
 };
 
@@ -30,15 +30,15 @@ fn affected(outcome: &Outcome) -> bool {
 fn each_fault_can_be_restricted_to_message_kinds() {
     let late = || Distribution::Constant(7 * MS);
     let faults = [
-        shape(|it: &mut Shaping| it.loss = Chance::ALWAYS),
-        shape(|it: &mut Shaping| it.duplicate = Chance::ALWAYS),
+        shape(|it: &mut Shaping| it.loss = Probability::ALWAYS),
+        shape(|it: &mut Shaping| it.duplicate = Probability::ALWAYS),
         shape(|it: &mut Shaping| {
-            it.reorder = Chance::ALWAYS;
+            it.reorder = Probability::ALWAYS;
             it.reorder_delay = Some(late());
         }),
         shape(|it: &mut Shaping| it.delay = late()),
-        shape(|it: &mut Shaping| it.corrupt = Chance::ALWAYS),
-        shape(|it: &mut Shaping| it.misdirect = Chance::ALWAYS),
+        shape(|it: &mut Shaping| it.corrupt = Probability::ALWAYS),
+        shape(|it: &mut Shaping| it.misdirect = Probability::ALWAYS),
         Fault::CutKinds(vec![(N1, N2)].into(), vec![1]),
     ];
     for fault in faults {
@@ -101,7 +101,7 @@ fn links_of_cut_kinds_can_be_freed_or_healed() {
 #[test]
 fn faults_that_can_match_no_message_are_rejected() {
     let mut world = World::new(3, |_, _, _| {});
-    let lossy = |kinds| Shaping { loss: Chance::ALWAYS, kinds, ..Shaping::default() };
+    let lossy = |kinds| Shaping { loss: Probability::ALWAYS, kinds, ..Shaping::default() };
     let sim = world.stop_at(5);
     let mut shapes =
         |link, kinds| sim.inject(Fault::Shape(vec![link].into(), lossy(kinds))).is_some();

@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 use seedbed_sim::{
-    Capacity, Chance, Distribution, Fault, NodeId, Shaping, StreamConfig, Transport,
+    Capacity, Distribution, Fault, NodeId, Probability, Shaping, StreamConfig, Transport,
 };
 
 use crate::talker::{Heard, N1, N2, World, ms};
@@ -40,7 +40,7 @@ fn fault(act: Act) -> Option<(Fault, u64)> {
         Act::Cut { forth, millis } => (Fault::Cut(link(forth).into()), millis),
         Act::Clog { forth, millis } => (Fault::Clog(link(forth).into()), millis),
         Act::Lossy { millis } => {
-            let half = Shaping { loss: Chance::from_ratio(1, 2), ..Shaping::default() };
+            let half = Shaping { loss: Probability::from_ratio(1, 2), ..Shaping::default() };
             (Fault::Shape(vec![(N1, N2), (N2, N1)].into(), half), millis)
         }
         Act::Throttle { millis } => {
@@ -88,7 +88,7 @@ fn world() -> World {
             Transport::Stream(StreamConfig { dead_link: ms(1_000), ..StreamConfig::default() });
         config.network.everywhere.latency =
             Distribution::Uniform { min: 1_000_000, max: 200_000_000 };
-        config.network.everywhere.loss = Chance::from_ratio(1, 50);
+        config.network.everywhere.loss = Probability::from_ratio(1, 50);
     })
 }
 

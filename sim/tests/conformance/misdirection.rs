@@ -1,6 +1,6 @@
 //! Messages delivered to the wrong host.
 
-use seedbed_sim::{Chance, Config, Fault, LinkConfig, NodeId, Shaping};
+use seedbed_sim::{Config, Fault, LinkConfig, NodeId, Probability, Shaping};
 
 use crate::puppet::{C1, N1, N2, N3, World, obey, spread, word};
 use crate::wire::{Report, Wire, assert_share, transmit};
@@ -8,8 +8,8 @@ use crate::wire::{Report, Wire, assert_share, transmit};
 const COUNT: u64 = 20_000;
 const N4: NodeId = NodeId::host(3);
 
-fn fifth() -> Chance {
-    Chance::from_ratio(1, 5)
+fn fifth() -> Probability {
+    Probability::from_ratio(1, 5)
 }
 
 fn misdirecting(hosts: u32) -> [Report; 2] {
@@ -41,7 +41,7 @@ fn messages_are_misdirected_at_the_configured_rate() {
 fn a_misdirected_message_keeps_its_sender() {
     let mut world = World::tuned(
         3,
-        |it| it.network.everywhere.misdirect = Chance::ALWAYS,
+        |it| it.network.everywhere.misdirect = Probability::ALWAYS,
         obey(|ctx, _, order| ctx.send(N2, word(order))),
     );
     world.order_at(10, N1, 1).order_at(20, N3, 2);
@@ -50,12 +50,12 @@ fn a_misdirected_message_keeps_its_sender() {
 
 #[test]
 fn misdirection_has_no_effect_with_two_hosts() {
-    let mut wire = Wire::new(2, |it| it.network.everywhere.misdirect = Chance::ALWAYS);
+    let mut wire = Wire::new(2, |it| it.network.everywhere.misdirect = Probability::ALWAYS);
     wire.send(10, 10);
     let report = wire.finish();
     assert_eq!((report.counts.misdirected, report.counts.delivered), (0, 10));
     let mut world = World::new(2, |_, _, _| {});
-    let shaping = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
+    let shaping = Shaping { misdirect: Probability::ALWAYS, ..Shaping::default() };
     assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(N1, N2)].into(), shaping)), None);
 }
 
@@ -63,7 +63,7 @@ fn misdirection_has_no_effect_with_two_hosts() {
 #[test]
 fn cuts_and_clogs_block_misdirected_messages() {
     let play = |fault| {
-        let mut wire = Wire::new(3, |it| it.network.everywhere.misdirect = Chance::ALWAYS);
+        let mut wire = Wire::new(3, |it| it.network.everywhere.misdirect = Probability::ALWAYS);
         let hold = wire.world.sim.inject(fault).unwrap();
         wire.send(10, 10);
         wire.world.until(50);
@@ -108,7 +108,7 @@ fn misdirection_does_not_change_latencies() {
 #[test]
 fn client_messages_are_never_misdirected() {
     let mut world = World::new(3, |_, _, _| {});
-    let shaping = Shaping { misdirect: Chance::ALWAYS, ..Shaping::default() };
+    let shaping = Shaping { misdirect: Probability::ALWAYS, ..Shaping::default() };
     assert_eq!(
         world.stop_at(5).inject(Fault::Shape(vec![(C1, N1), (N1, C1)].into(), shaping)),
         None

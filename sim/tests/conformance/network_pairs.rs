@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_sim::{
-    Capacity, Chance, Distribution, Fault, Message, MessageAction, MessageRule, Shaping,
+    Capacity, Distribution, Fault, Message, MessageAction, MessageRule, Probability, Shaping,
 };
 
 use crate::puppet::{N1, N2, spread, word};
@@ -78,12 +78,12 @@ fn faults(kind: Kind) -> Vec<Fault> {
 
 fn fault(kind: Kind) -> Fault {
     let links = vec![(N1, N2)];
-    let chance = Chance::from_ratio(1, 4);
+    let chance = Probability::from_ratio(1, 4);
     let mut shaping = Shaping { salt: kind as u64 + 1, ..Shaping::default() };
     match kind {
         Kind::Loss => shaping.loss = chance,
         Kind::Bursts => {
-            (shaping.loss, shaping.loss_correlation) = (chance, Chance::from_ratio(1, 2));
+            (shaping.loss, shaping.loss_correlation) = (chance, Probability::from_ratio(1, 2));
         }
         Kind::Duplicate => shaping.duplicate = chance,
         Kind::Reorder => {

@@ -1,6 +1,6 @@
 //! The rate and delay of reordered messages.
 
-use seedbed_sim::{Chance, Distribution, Fault, LinkConfig, Shaping};
+use seedbed_sim::{Distribution, Fault, LinkConfig, Probability, Shaping};
 
 use crate::puppet::{N1, N2, spread};
 use crate::wire::{Report, assert_share, transmit};
@@ -14,7 +14,7 @@ fn plain() -> Report {
 
 /// Returns the extra delay of each message, in send order. Runs twice: with reordering as a link
 /// setting, and as a fault.
-fn held(reorder: Chance, by: Option<Distribution>) -> [Vec<u64>; 2] {
+fn held(reorder: Probability, by: Option<Distribution>) -> [Vec<u64>; 2] {
     let own = |link: &mut LinkConfig| {
         (link.latency, link.reorder, link.reorder_delay) = (spread(), reorder, by.clone());
     };
@@ -33,7 +33,7 @@ fn held(reorder: Chance, by: Option<Distribution>) -> [Vec<u64>; 2] {
 #[test]
 fn the_default_reorder_delay_is_uniform_up_to_eight_mean_latencies() {
     let longest = 8 * spread().mean_ns();
-    for held in held(Chance::from_ratio(1, 4), None) {
+    for held in held(Probability::from_ratio(1, 4), None) {
         let late: Vec<_> = held.into_iter().filter(|by| *by > 0).collect();
         assert_share(late.len() as u64, COUNT, 0.25, 1.0);
         assert!(late.iter().all(|by| *by <= longest));
@@ -51,7 +51,8 @@ fn the_reorder_delay_follows_the_configured_distribution() {
     // These deciles roughly follow the product of two uniform variables.
     let product = [0, 18, 48, 91, 147, 222, 321, 455, 642, 928, 1999];
     let table: Vec<u64> = product.iter().map(|by| (200 + by) * MS).collect();
-    for held in held(Chance::from_ratio(2, 3), Some(Distribution::Empirical(table.clone().into())))
+    for held in
+        held(Probability::from_ratio(2, 3), Some(Distribution::Empirical(table.clone().into())))
     {
         let late: Vec<_> = held.into_iter().filter(|by| *by > 0).collect();
         assert_share(late.len() as u64, COUNT, 2.0 / 3.0, 1.0);

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Capacity, Chance, Distribution, Fault, HoldId, LinkConfig, MessageAction, MessageRule, NodeId,
-    STREAM_BROKEN, Shaping, StreamConfig, Transport,
+    Capacity, Distribution, Fault, HoldId, LinkConfig, MessageAction, MessageRule, NodeId,
+    Probability, STREAM_BROKEN, Shaping, StreamConfig, Transport,
 };
 
 use crate::talker::{Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms};
@@ -19,7 +19,7 @@ fn both_ways() -> Vec<(NodeId, NodeId)> {
 #[test]
 fn a_lost_message_is_retransmitted_and_blocks_later_messages() {
     let mut world = World::of_streams(3, |_| {});
-    let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let hold = world.inject(0, Fault::Shape(vec![LINK].into(), always));
     world.say(10, LINK, 1, 1, 10).say(11, (N2, N1), 7, 1, 10).say(11, (N1, N3), 8, 1, 10);
     // The transmissions at 10, 210 and 610 ms are lost.
@@ -35,7 +35,7 @@ fn a_lost_message_is_retransmitted_and_blocks_later_messages() {
 #[test]
 fn the_retransmission_timeout_doubles_after_each_loss() {
     let mut world = World::of_streams(2, |config| {
-        config.network.everywhere.loss = Chance::from_ratio(1, 2);
+        config.network.everywhere.loss = Probability::from_ratio(1, 2);
     });
     for value in 0..40 {
         world.say(value * 20_000, LINK, value, 1, 10);
@@ -54,7 +54,7 @@ fn the_retransmission_timeout_doubles_after_each_loss() {
 /// When a `CutKinds` or `Shape` fault ends, the stream retransmits at once.
 #[test]
 fn a_heal_ends_the_retransmission_backoff() {
-    let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let told = |fault: &Fault, heal: fn(&mut World, HoldId)| {
         let mut world = World::of_streams(2, |_| {});
         let hold = world.inject(0, fault.clone());
@@ -74,7 +74,7 @@ fn a_heal_ends_the_retransmission_backoff() {
 
 #[test]
 fn ending_one_of_two_faults_does_not_postpone_the_break() {
-    let always = || Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let always = || Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let mut world = World::of_streams(2, |_| {});
     world.inject(0, Fault::Shape(vec![LINK].into(), always()));
     let other = world.inject(0, Fault::Shape(vec![LINK].into(), always()));
@@ -136,14 +136,14 @@ fn a_stream_keeps_order_with_the_same_sampled_latencies() {
 fn a_stream_masks_message_faults() {
     let mut world = World::of_streams(3, |config| {
         let it = &mut config.network.everywhere;
-        it.loss = Chance::from_ratio(1, 20);
-        it.corrupt = Chance::from_ratio(1, 40);
-        it.misdirect = Chance::from_ratio(1, 40);
-        it.duplicate = Chance::from_ratio(1, 2);
-        it.reorder = Chance::from_ratio(1, 2);
+        it.loss = Probability::from_ratio(1, 20);
+        it.corrupt = Probability::from_ratio(1, 40);
+        it.misdirect = Probability::from_ratio(1, 40);
+        it.duplicate = Probability::from_ratio(1, 2);
+        it.reorder = Probability::from_ratio(1, 2);
         it.jitter = ms(30);
     });
-    let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
+    let double = Shaping { duplicate: Probability::ALWAYS, ..Shaping::default() };
     assert_eq!(world.sim.inject(Fault::Shape(both_ways().into(), double)), None);
     let nth = |nth, action| MessageRule { from: vec![], to: vec![], kind: None, nth, action };
     let doubled = world.inject(0, Fault::Message(nth(1, MessageAction::Duplicate)));
@@ -237,7 +237,7 @@ fn a_stream_opened_during_a_cut_gets_the_full_timeout() {
 #[test]
 fn a_link_that_loses_everything_breaks_the_stream() {
     let mut world = World::of_streams(2, |_| {});
-    let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     world.inject(0, Fault::Shape(vec![LINK].into(), always));
     world.say(5, LINK, 0, 2, 10);
     assert_eq!(world.log_lines(30_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);

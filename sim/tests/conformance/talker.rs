@@ -94,7 +94,7 @@ pub struct Talker {
 
 impl Talker {
     fn note(&self, ctx: &Context<'_, Self>, heard: Heard) {
-        let now = ctx.elapsed().as_nanos() as u64;
+        let now = ctx.monotonic_clock().as_nanos() as u64;
         self.params.log.borrow_mut().push((now, ctx.me(), heard));
     }
 }

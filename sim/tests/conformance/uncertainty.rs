@@ -39,8 +39,8 @@ fn readings(drift_ppm: i64, seed: u64, injected: Option<(u64, ClockFault)>) -> V
         },
         move |_, ctx, event| {
             if let crate::puppet::Event::Asked { op, .. } = event {
-                let (early, late) = ctx.now_interval();
-                let middle = ctx.now().nanos();
+                let (early, late) = ctx.wall_clock_interval();
+                let middle = ctx.wall_clock().nanos();
                 assert_eq!(late.nanos() - middle, middle - early.nanos());
                 let off_ns = middle - op as i64 * 1_000_000;
                 out.borrow_mut().push(Seen { half_ns: late.nanos() - middle, off_ns });
@@ -130,7 +130,7 @@ fn a_frozen_clock_keeps_its_interval() {
         1,
         |config| config.hosts[0].clock_uncertainty = Some(SPANNER),
         move |_, ctx, _| {
-            let (early, late) = ctx.now_interval();
+            let (early, late) = ctx.wall_clock_interval();
             out.borrow_mut().push((early.nanos(), late.nanos()));
         },
     );

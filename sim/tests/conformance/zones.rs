@@ -1,6 +1,6 @@
 //! Link settings derived from zones.
 
-use seedbed_sim::{Chance, Distribution, LinkConfig, NodeId, ZonesConfig};
+use seedbed_sim::{Distribution, LinkConfig, NodeId, Probability, ZonesConfig};
 
 use crate::puppet::{Event, N1, World, word};
 
@@ -71,8 +71,8 @@ fn link_settings_override_zone_settings() {
 #[test]
 fn zones_support_loss_and_misdirection() {
     let mut zones = two_zones();
-    zones.pairs[0].2.loss = Chance::ALWAYS;
-    zones.pairs[1].2.misdirect = Chance::ALWAYS;
+    zones.pairs[0].2.loss = Probability::ALWAYS;
+    zones.pairs[1].2.misdirect = Probability::ALWAYS;
     let times = times(4, zones, Vec::new());
     assert_eq!(times[0][2], 0, "the message from n1 to n3 must be lost");
     // n3's messages to n1 and n2 are misdirected. Its message to n4 is not.

@@ -1,6 +1,6 @@
 //! The effects of disk faults, while they are active and after their release.
 
-use seedbed_sim::Chance;
+use seedbed_sim::Probability;
 use seedbed_sim::disk::{DiskFault, FailureMode, Rate, SECTOR_BYTES, SpaceLimit};
 
 use super::*;
@@ -270,7 +270,7 @@ fn a_sticky_read_error_lasts_until_an_overwrite_or_release() {
 #[test]
 fn transient_read_errors_occur_at_the_configured_rate() {
     let mut disk = with_durable("a", b"fine");
-    let half = Rate::of(Chance::from_ratio(1, 2));
+    let half = Rate::of(Probability::from_ratio(1, 2));
     hold(&mut disk, 1, FailureMode::ReadErrors { rate: half, sticky: false });
     let failed = (0..10_000).filter(|_| disk.read("a").is_err()).count();
     // Three standard deviations for 10,000 trials with probability 1/2.
@@ -469,14 +469,14 @@ fn slow_and_stuck_faults_apply_until_released() {
 fn the_draws_of_a_fault_do_not_depend_on_other_faults() {
     let run = |other: bool| {
         let mut disk = with_durable("a", b"");
-        let third = Rate::of(Chance::from_ratio(1, 3));
+        let third = Rate::of(Probability::from_ratio(1, 3));
         if other {
             hold(&mut disk, 9, FailureMode::ReadErrors { rate: third, sticky: false });
             hold(&mut disk, 8, FailureMode::LostWrites(Rate { times_max: Some(0), ..third }));
             hold(
                 &mut disk,
                 7,
-                FailureMode::MisdirectedWrites(Rate::of(Chance::from_ratio(1, 1 << 30))),
+                FailureMode::MisdirectedWrites(Rate::of(Probability::from_ratio(1, 1 << 30))),
             );
         }
         hold(&mut disk, 1, FailureMode::LostWrites(third));

@@ -256,7 +256,7 @@ fn refusal_redirects_the_client() {
     let mut world = client_world::<Once>(ClientConfig::default(), workload, |ctx, id, _| {
         match ctx.me() == N3 {
             true => ctx.reply(id, 3),
-            false => ctx.refuse(id, (ctx.me() == N1).then_some(N3)),
+            false => ctx.try_elsewhere(id, (ctx.me() == N1).then_some(N3)),
         }
     });
     let seen = world.seen(200);
@@ -268,8 +268,9 @@ fn refusal_redirects_the_client() {
 #[test]
 fn operation_fails_if_every_attempt_is_refused() {
     let config = ClientConfig { timeout: ms(100), ..ClientConfig::default() };
-    let mut world =
-        client_world::<Once>(config, once(Target::Leader), |ctx, id, _| ctx.refuse(id, None));
+    let mut world = client_world::<Once>(config, once(Target::Leader), |ctx, id, _| {
+        ctx.try_elsewhere(id, None)
+    });
     let seen = world.seen(500);
     assert_eq!(seen.len(), 9, "expected one attempt every 12 ms: {seen:?}");
     for host in [N1, N2, N3] {
@@ -287,7 +288,7 @@ fn operation_never_fails_after_an_unanswered_attempt() {
     let first = Rc::new(RefCell::new(true));
     let mut world = client_world::<Again>(config.clone(), once(Target::Any), move |ctx, id, _| {
         if !first.replace(false) {
-            ctx.refuse(id, None);
+            ctx.try_elsewhere(id, None);
         }
     });
     let seen = world.seen(500);
@@ -297,7 +298,7 @@ fn operation_never_fails_after_an_unanswered_attempt() {
     let first = Rc::new(RefCell::new(true));
     let mut world = client_world::<Again>(config, once(Target::Host(N1)), move |ctx, id, _| {
         if !first.replace(false) {
-            ctx.refuse(id, None);
+            ctx.try_elsewhere(id, None);
         }
     });
     world.until(500);
@@ -326,7 +327,7 @@ fn timed_out_attempt_is_retried_if_the_service_allows_it() {
 fn refusal_by_a_fixed_target_fails_the_operation() {
     let mut world =
         client_world::<Once>(ClientConfig::default(), once(Target::Host(N2)), |ctx, id, _| {
-            ctx.refuse(id, Some(N1));
+            ctx.try_elsewhere(id, Some(N1));
         });
     assert_eq!(world.seen(500), ["11ms n2 asked 1 by c1#1"]);
     assert_eq!(history(&world)[1], "12ms c1#1 as 0 fail");
@@ -388,13 +389,13 @@ fn final_operations_are_repeated_until_they_are_ok() {
     let config =
         ClientConfig { timeout: ms(100), attempt_timeout: ms(80), ..ClientConfig::default() };
     let mut world = client_world::<Once>(config, ask, |ctx, id, op| {
-        let up = ctx.elapsed() > ms(500);
+        let up = ctx.monotonic_clock() > ms(500);
         if op == 7 && up {
             ctx.reply(id, op);
         } else if op == 8 {
-            match ctx.elapsed() > ms(600) {
+            match ctx.monotonic_clock() > ms(600) {
                 true => ctx.reply(id, op),
-                false => ctx.refuse(id, None),
+                false => ctx.try_elsewhere(id, None),
             }
         }
     });
@@ -437,7 +438,7 @@ fn submitted_operation_bypasses_the_network() {
             ctx.accepted(id, op * 10);
             if op > 1 {
                 ctx.set_timer(1, ms(3));
-                ctx.refuse(id, Some(N2));
+                ctx.try_elsewhere(id, Some(N2));
             }
         }
     });
@@ -449,7 +450,7 @@ fn submitted_operation_bypasses_the_network() {
     assert_eq!(world.sim.submission(one).accepted, Some(10));
     assert_eq!(world.sim.submission(one).answer, None);
     assert_eq!(world.sim.submission(two).accepted, Some(20));
-    assert_eq!(world.sim.submission(two).answer, Some(Answer::Refused { hint: Some(N2) }));
+    assert_eq!(world.sim.submission(two).answer, Some(Answer::TryElsewhere { hint: Some(N2) }));
     assert_eq!(world.sim.messages().sent, 0);
     assert!(world.sim.history().is_empty());
     world.sim.inject(Fault::Crash(N1, None)).unwrap();
@@ -512,7 +513,7 @@ fn clients_contact_only_the_healed_core() {
             }
             *count.borrow_mut() += 1;
             if *count.borrow() < 4 {
-                ctx.refuse(id, None);
+                ctx.try_elsewhere(id, None);
             } else {
                 ctx.reply(id, op);
             }

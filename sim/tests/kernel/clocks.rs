@@ -60,7 +60,8 @@ fn read_at(millis: u64, tune: impl Fn(&mut seedbed_sim::HostConfig)) -> Reading 
         |config| tune(&mut config.hosts[0]),
         move |_, ctx, event| {
             if let Event::Asked { .. } = event {
-                *out.borrow_mut() = Some((ctx.now(), ctx.now_interval(), ctx.elapsed()));
+                *out.borrow_mut() =
+                    Some((ctx.wall_clock(), ctx.wall_clock_interval(), ctx.monotonic_clock()));
             }
         },
     );

@@ -60,7 +60,7 @@ impl Node for SampleNode {
         ctx.disk().append("boots", op.as_bytes()).unwrap();
         ctx.accepted(id, 5);
         ctx.sync();
-        ctx.reply(id, ctx.elapsed().as_millis() as u64);
+        ctx.reply(id, ctx.monotonic_clock().as_millis() as u64);
     }
 }
 
@@ -125,8 +125,8 @@ fn harness_supports_roles_and_clock_drift() {
     harness.clocks_mut().set_rate(now, Drift::from_ppm(1_000_000), false);
     harness.advance(Duration::from_millis(5));
     harness.step(|_, ctx| {
-        assert_eq!(ctx.elapsed(), Duration::from_millis(10));
-        assert_eq!(ctx.now(), LocalTime::from_nanos(10_000_000));
+        assert_eq!(ctx.monotonic_clock(), Duration::from_millis(10));
+        assert_eq!(ctx.wall_clock(), LocalTime::from_nanos(10_000_000));
         assert_eq!(ctx.incarnation(), 1);
         assert_eq!(ctx.role_of(OTHER), "worker");
         assert_eq!(ctx.members().len(), 3);

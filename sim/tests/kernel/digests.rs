@@ -1,8 +1,8 @@
 //! Digests: identical runs have the same digest, and any difference changes it.
 
 use seedbed_sim::{
-    Chance, ClientConfig, CrashModel, Distribution, Fault, MessageAction, MessageRule, Shaping,
-    Stop, TraceEntry, Tracer,
+    ClientConfig, CrashModel, Distribution, Fault, MessageAction, MessageRule, Probability,
+    Shaping, Stop, TraceEntry, Tracer,
 };
 
 use crate::asker::RandomWorkload;
@@ -69,8 +69,8 @@ fn mixed(variation: Variation) -> (u64, u64) {
     config.clients = 1;
     config.boot_spread = ms(10);
     config.network.everywhere.latency = crate::puppet::spread();
-    config.network.everywhere.loss = Chance::from_ratio(1, 10);
-    config.network.everywhere.duplicate = Chance::from_ratio(1, 10);
+    config.network.everywhere.loss = Probability::from_ratio(1, 10);
+    config.network.everywhere.duplicate = Probability::from_ratio(1, 10);
     config.hosts[1].clock_drift_ppm = 200;
     config.hosts[2].clock_offset_ns = -5_000;
     let mut world = World::of((config, params));
@@ -163,7 +163,7 @@ fn bit_without_effect_changes_the_digest() {
 #[test]
 fn every_setting_of_a_fault_changes_the_digest() {
     let shape = |change: &dyn Fn(&mut Shaping)| {
-        let rare = Chance::from_ratio(1, 1 << 32);
+        let rare = Probability::from_ratio(1, 1 << 32);
         let mut shaping = Shaping { loss: rare, ..Shaping::default() };
         change(&mut shaping);
         Fault::Shape(vec![(N1, N2)].into(), shaping)
@@ -174,11 +174,11 @@ fn every_setting_of_a_fault_changes_the_digest() {
         change(&mut rule);
         Fault::Message(rule)
     };
-    let rare = Chance::from_ratio(1, 1 << 32);
+    let rare = Probability::from_ratio(1, 1 << 32);
     let faults = [
         shape(&|_| {}),
         shape(&|it| it.salt = 1),
-        shape(&|it| it.loss = Chance::ALWAYS),
+        shape(&|it| it.loss = Probability::ALWAYS),
         shape(&|it| it.loss_correlation = rare),
         shape(&|it| it.reorder_delay = Some(Distribution::Constant(1))),
         shape(&|it| it.corrupt = rare),

@@ -1,8 +1,8 @@
 //! Injecting, releasing and healing faults.
 
 use seedbed_sim::{
-    Chance, CrashModel, Distribution, Fault, HoldId, LinkFilter, MessageAction, MessageRule,
-    NodeId, Shaping, UNSYNCED_DATA_LOST,
+    CrashModel, Distribution, Fault, HoldId, LinkFilter, MessageAction, MessageRule, NodeId,
+    Probability, Shaping, UNSYNCED_DATA_LOST,
 };
 
 use crate::puppet::{N1, N2, N3, Word, World, obey, word};
@@ -92,7 +92,7 @@ fn link_recovers_when_its_last_cut_is_released() {
 #[test]
 fn heal_ends_every_hold() {
     let mut world = senders();
-    let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
     let holds = [
@@ -121,7 +121,7 @@ fn heal_ends_every_hold() {
 #[test]
 fn release_frees_only_the_targets_of_that_hold() {
     let mut world = senders();
-    let lossy = || Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let lossy = || Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
     let shape = inject(&mut world, 5, Fault::Shape(vec![(N3, N1)].into(), lossy()));
     let other = inject(&mut world, 5, Fault::Shape(vec![(N2, N1)].into(), lossy()));
@@ -224,7 +224,7 @@ fn rule_loses_delays_or_duplicates_one_message() {
 #[test]
 fn clog_queues_duplicates() {
     let mut world = senders();
-    let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
+    let double = Shaping { duplicate: Probability::ALWAYS, ..Shaping::default() };
     inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), double));
     let hold = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)].into()));
     world.order_at(10, N1, 1);
@@ -272,8 +272,8 @@ fn shaping_delays_messages_sent_while_it_is_active() {
 fn duplication_on_client_links_has_no_effect() {
     let mut world = senders();
     let client = NodeId::client(0);
-    let double = Shaping { duplicate: Chance::ALWAYS, ..Shaping::default() };
-    let both = Shaping { loss: Chance::ALWAYS, ..double.clone() };
+    let double = Shaping { duplicate: Probability::ALWAYS, ..Shaping::default() };
+    let both = Shaping { loss: Probability::ALWAYS, ..double.clone() };
     let sim = world.stop_at(5);
     assert_eq!(
         sim.inject(Fault::Shape(vec![(client, N1), (N1, client)].into(), double.clone())),
@@ -294,7 +294,7 @@ fn heal_core_keeps_faults_outside_the_core() {
         let pairs = all.iter().flat_map(|from| all.iter().map(move |to| (*from, *to)));
         pairs.filter(|(from, to)| from != to).collect()
     };
-    let always = Shaping { loss: Chance::ALWAYS, ..Shaping::default() };
+    let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
     inject(&mut world, 5, Fault::Cut(every_link().into()));

@@ -4,14 +4,14 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Answer, CrashModel, Cursor, Fault, NODE_PANICKED, Observation, Stop, View, Watch, broken,
+    Answer, CrashModel, Cursor, Fault, NODE_PANICKED, Observation, Stop, View, Watch, violation,
 };
 
 use crate::puppet::{Event, N1, N2, Puppet, STAMPED, World, at, ms, obey, word};
 use crate::spy::spy;
 
 fn all() -> Watch {
-    [Watch::LEFT, Watch::REPLIED, Watch::DELIVERED, Watch::DURABLE, Watch::BOOTED, Watch::CRASHED]
+    [Watch::SENT, Watch::REPLIED, Watch::DELIVERED, Watch::DURABLE, Watch::BOOTED, Watch::CRASHED]
         .into_iter()
         .fold(Watch::HANDLED, Watch::and)
 }
@@ -19,7 +19,7 @@ fn all() -> Watch {
 fn describe(seen: &Observation<'_, Puppet>, world: &View<'_, Puppet>) -> String {
     let what = match seen {
         Observation::Handled { host, node } => format!("{host} handled: {}", node.state),
-        Observation::Left { from, to, message } => format!("{from} to {to}: {}", message.value),
+        Observation::Sent { from, to, message } => format!("{from} to {to}: {}", message.value),
         Observation::Replied { host, answer: Answer::Done(ret), .. } => {
             format!("{host} replied {ret}")
         }
@@ -168,16 +168,16 @@ fn violations_of_one_event_are_reported_in_declaration_order() {
     });
     let on = |name, watch, number: u64| {
         spy::<Puppet>(name, watch, move |seen, world| match seen {
-            Observation::Handled { host: N1, .. } if world.now() >= at(5) => broken("handled"),
-            Observation::Left { message, .. } if message.value == number => broken("left"),
+            Observation::Handled { host: N1, .. } if world.now() >= at(5) => violation("handled"),
+            Observation::Sent { message, .. } if message.value == number => violation("left"),
             _ => Ok(()),
         })
     };
     world.sim.set_invariants(vec![
-        on("late", Watch::LEFT, 1),
-        on("never", Watch::LEFT, 2),
+        on("late", Watch::SENT, 1),
+        on("never", Watch::SENT, 2),
         on("early", Watch::HANDLED, 0),
-        on("early-too", Watch::HANDLED.and(Watch::LEFT), 1),
+        on("early-too", Watch::HANDLED.and(Watch::SENT), 1),
     ]);
     world.order_at(5, N1, 1);
     assert_eq!(world.sim.run(at(50)), Stop::Violation);
@@ -193,12 +193,12 @@ fn violations_of_one_event_are_reported_in_declaration_order() {
 fn keep_going_reports_each_property_once() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N2, word(order)));
     world.sim.set_invariants(vec![
-        spy::<Puppet>("odd", Watch::LEFT, |seen, _| match seen {
-            Observation::Left { message, .. } if message.value % 2 == 1 => broken("odd"),
+        spy::<Puppet>("odd", Watch::SENT, |seen, _| match seen {
+            Observation::Sent { message, .. } if message.value % 2 == 1 => violation("odd"),
             _ => Ok(()),
         }),
-        spy::<Puppet>("large", Watch::LEFT, |seen, _| match seen {
-            Observation::Left { message, .. } if message.value > 2 => broken("large"),
+        spy::<Puppet>("large", Watch::SENT, |seen, _| match seen {
+            Observation::Sent { message, .. } if message.value > 2 => violation("large"),
             _ => Ok(()),
         }),
     ]);
@@ -271,8 +271,8 @@ fn arrivals_are_observed_before_the_handler_runs() {
     });
     let observed = Rc::new(RefCell::new(Vec::new()));
     let out = observed.clone();
-    let watcher = spy::<Puppet>("watcher", Watch::ARRIVED, move |seen, world| {
-        if let Observation::Arrived { from, to, message } = seen {
+    let watcher = spy::<Puppet>("watcher", Watch::RECEIVED, move |seen, world| {
+        if let Observation::Received { from, to, message } = seen {
             let before = world.node(*to).unwrap().state;
             out.borrow_mut().push((*from, *to, message.value, before));
         }

@@ -12,7 +12,7 @@ enum Inner {
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[message(size = Outer::wire_size)]
 enum Outer<M> {
-    Hosted(#[message(hosted = "raft")] M),
+    Embedded(#[message(hosted = "raft")] M),
     Ping,
     #[message(kind = "answer")]
     Yes,
@@ -44,7 +44,7 @@ fn kinds_are_named_after_variants_and_nested_kinds_come_last() {
     assert_eq!(name(Outer::Ping), "ping");
     assert_eq!(name(Outer::Yes), "answer");
     assert_eq!(name(Outer::No(1)), "answer");
-    assert_eq!(name(Outer::Hosted(Inner::Vote(1))), "raft/vote");
+    assert_eq!(name(Outer::Embedded(Inner::Vote(1))), "raft/vote");
     let inner = Inner::AppendEntries { term: 1 };
     assert_eq!(name(Outer::View { inner, number: 2 }), "append-entries");
     assert_eq!((KeepAlive::kinds(), KeepAlive.kind()), (vec!["keep-alive".into()], 0));

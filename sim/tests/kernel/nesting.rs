@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use seedbed_sim::rng::{Purpose, Streams, hash_name, mix};
 use seedbed_sim::{
-    Answer, Config, Context, Distribution, Fault, Hosted, HostedOutput, Hosts, Item, LinkConfig,
-    Message, Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop, StreamConfig,
-    Transport, Watch, broken, lift,
+    Answer, Config, Context, Distribution, Embedded, EmbeddedOutput, Embeds, Fault, Item,
+    LinkConfig, Message, Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop,
+    StreamConfig, Transport, Watch, lift, violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +94,7 @@ impl Node for Journal {
 /// Hosts another protocol, and has its own messages, timer and file.
 #[derive(Serialize)]
 struct Store<S: Node> {
-    inner: Hosted<S>,
+    inner: Embedded<S>,
     #[serde(skip)]
     log: EventLog,
 }
@@ -114,7 +114,7 @@ enum StoreTimer<T> {
 trait Numbered: Node<Service = Numbers, Params = EventLog> {}
 impl<N: Node<Service = Numbers, Params = EventLog>> Numbered for N {}
 
-impl<S: Numbered> Hosts<S> for Store<S> {
+impl<S: Numbered> Embeds<S> for Store<S> {
     fn message(message: S::Message) -> StoreMessage<S::Message> {
         StoreMessage::Inner(message)
     }
@@ -132,20 +132,20 @@ impl<S: Numbered> Hosts<S> for Store<S> {
 }
 
 impl<S: Numbered> Store<S> {
-    fn take(&self, ctx: &mut Context<'_, Self>, upward: Vec<HostedOutput<S>>) {
+    fn take(&self, ctx: &mut Context<'_, Self>, upward: Vec<EmbeddedOutput<S>>) {
         for item in upward {
             let me = ctx.me();
             match item {
-                HostedOutput::Delivered(number) => {
+                EmbeddedOutput::Delivered(number) => {
                     self.log.borrow_mut().push(format!("{me} got {number}"));
                     ctx.deliver(number + 100);
                 }
-                HostedOutput::Replied(id, Answer::Done(ret)) => {
+                EmbeddedOutput::Replied(id, Answer::Done(ret)) => {
                     self.log.borrow_mut().push(format!("{me} may answer {ret}"));
                     ctx.reply(id, ret + 100);
                 }
-                HostedOutput::Replied(id, answer) => ctx.answer(id, answer),
-                HostedOutput::Accepted(id, position) => ctx.accepted(id, position + 100),
+                EmbeddedOutput::Replied(id, answer) => ctx.answer(id, answer),
+                EmbeddedOutput::Accepted(id, position) => ctx.accepted(id, position + 100),
             }
         }
     }
@@ -158,7 +158,7 @@ impl<S: Numbered> Node for Store<S> {
     type Params = EventLog;
 
     fn boot(ctx: &mut Context<'_, Self>, log: &EventLog) -> Self {
-        let (inner, upward) = Hosted::boot(ctx, "in", log);
+        let (inner, upward) = Embedded::boot(ctx, "in", log);
         assert!(upward.is_empty());
         Store { inner, log: log.clone() }
     }
@@ -218,7 +218,7 @@ fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Sim<N>, EventLog)
     (Sim::new(config, log.clone()), log)
 }
 
-fn declare<N: Hosts<Journal>>(sim: &mut Sim<N>, project: fn(&N) -> &Journal) {
+fn declare<N: Embeds<Journal>>(sim: &mut Sim<N>, project: fn(&N) -> &Journal) {
     let settled = Milestone::<Journal>::reported("settled", "a timer has fired");
     let written =
         Milestone::<Journal>::anywhere("written", "a number is written", |world, at, node| {
@@ -344,7 +344,7 @@ where
     match seen {
         Observation::Delivered { host, item } => format!("{host} delivered {item}"),
         Observation::Replied { host, answer, .. } => format!("{host} replied {answer:?}"),
-        Observation::Left { from, message, .. } => format!("{from} said {message:?}"),
+        Observation::Sent { from, message, .. } => format!("{from} said {message:?}"),
         Observation::Handled { .. }
         | Observation::Durable { .. }
         | Observation::Booted { .. }
@@ -369,7 +369,7 @@ where
 #[test]
 fn lifted_invariant_observes_only_its_protocol() {
     let (mut sim, _) = world::<Store<Store<Journal>>>(2);
-    let outputs = Watch::DELIVERED.and(Watch::REPLIED).and(Watch::LEFT);
+    let outputs = Watch::DELIVERED.and(Watch::REPLIED).and(Watch::SENT);
     let [deep, middle, outer, replies] = [(); 4].map(|()| Seen::default());
     let middle_of: fn(&Store<Store<Journal>>) -> &Store<Journal> = |store| &store.inner;
     let deep_of: fn(&Store<Journal>) -> &Journal = |store| &store.inner;
@@ -421,7 +421,7 @@ fn lifted_violations_are_reported_in_declaration_order() {
     declare(&mut sim, inner);
     let never = |name: &'static str, number: u64| {
         spy::<Journal>(name, Watch::DELIVERED, move |seen, _| match seen {
-            Observation::Delivered { item, .. } if **item == number => broken(name),
+            Observation::Delivered { item, .. } if **item == number => violation(name),
             _ => Ok(()),
         })
     };

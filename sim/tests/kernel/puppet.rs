@@ -76,7 +76,7 @@ pub struct PuppetParams<S: Numbers> {
     log: Log,
 }
 
-/// If this bit is set in a puppet's state, `Node::stamp` returns that state. Invariants then skip
+/// If this bit is set in a puppet's state, `Node::state_fingerprint` returns that state. Invariants then skip
 /// steps that leave the state unchanged.
 pub const STAMPED: u64 = 1 << 63;
 
@@ -96,7 +96,7 @@ impl<S: Numbers> Serialize for Puppet<S> {
 impl<S: Numbers> Puppet<S> {
     fn act(&mut self, ctx: &mut Context<'_, Self>, event: Event) {
         let params = self.params.clone();
-        params.log.add(ctx.elapsed(), ctx.me(), event);
+        params.log.add(ctx.monotonic_clock(), ctx.me(), event);
         (params.act)(&mut self.state, ctx, event);
     }
 }
@@ -125,7 +125,7 @@ impl<S: Numbers> Node for Puppet<S> {
         self.act(ctx, Event::Asked { id, op });
     }
 
-    fn stamp(&self) -> Option<u64> {
+    fn state_fingerprint(&self) -> Option<u64> {
         (self.state & STAMPED != 0).then_some(self.state)
     }
 }

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Buggify, Chance, ClientConfig, Condition, Limit, Limits, Milestone, SimTime, Stop, TraceEntry,
-    TraceEvent, Tracer,
+    Buggify, ClientConfig, Condition, Limit, Limits, Milestone, Probability, SimTime, Stop,
+    TraceEntry, TraceEvent, Tracer,
 };
 
 use crate::asker::RandomWorkload;
@@ -164,7 +164,7 @@ fn run_with_reseed(other: Option<u64>) -> [Vec<String>; 2] {
     });
     setup.0.clients = 1;
     setup.0.network.everywhere.latency = spread();
-    setup.0.buggify = Buggify { on: Chance::ALWAYS, fires: Chance::from_ratio(1, 2) };
+    setup.0.buggify = Buggify { on: Probability::ALWAYS, fires: Probability::from_ratio(1, 2) };
     let mut world = World::of(setup);
     world.sim.add_client(Box::new(RandomWorkload), ClientConfig::default(), at(0));
     let sim = world.stop_at(100);

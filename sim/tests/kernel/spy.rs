@@ -1,8 +1,8 @@
 //! An invariant defined by a closure.
 
-use seedbed_sim::{Check, Invariant, Node, Observation, View, Watch};
+use seedbed_sim::{Invariant, InvariantResult, Node, Observation, View, Watch};
 
-type Observer<N> = dyn FnMut(&Observation<'_, N>, &View<'_, N>) -> Check;
+type Observer<N> = dyn FnMut(&Observation<'_, N>, &View<'_, N>) -> InvariantResult;
 
 pub struct Spy<N: Node> {
     name: &'static str,
@@ -13,7 +13,7 @@ pub struct Spy<N: Node> {
 pub fn spy<N: Node>(
     name: &'static str,
     watch: Watch,
-    observer: impl FnMut(&Observation<'_, N>, &View<'_, N>) -> Check + 'static,
+    observer: impl FnMut(&Observation<'_, N>, &View<'_, N>) -> InvariantResult + 'static,
 ) -> Box<dyn Invariant<N>> {
     Box::new(Spy { name, watch, observer: Box::new(observer) })
 }
@@ -31,7 +31,7 @@ impl<N: Node> Invariant<N> for Spy<N> {
         self.watch
     }
 
-    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> Check {
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult {
         (self.observer)(seen, world)
     }
 }

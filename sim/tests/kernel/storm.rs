@@ -2,8 +2,8 @@
 
 use proptest::prelude::*;
 use seedbed_sim::{
-    CLIENT_REPLY_KIND, Chance, ClientConfig, ClientView, CrashModel, Distribution, Fault,
-    MessageAction, MessageCounts, MessageRule, Next, NodeId, OpId, Outcome, Shaping, Target,
+    CLIENT_REPLY_KIND, ClientConfig, ClientView, CrashModel, Distribution, Fault, MessageAction,
+    MessageCounts, MessageRule, Next, NodeId, OpId, Outcome, Probability, Shaping, Target,
     Workload,
 };
 
@@ -46,7 +46,7 @@ fn act_randomly(ctx: &mut seedbed_sim::Context<'_, Puppet<Again>>, asked: Option
     }
     if let Some(id) = asked {
         match ctx.rng().below(4) {
-            0 => ctx.refuse(id, Some(NodeId::host(1))),
+            0 => ctx.try_elsewhere(id, Some(NodeId::host(1))),
             1 => {}
             _ => ctx.reply(id, 1),
         }
@@ -74,11 +74,11 @@ fn storm(seed: u64) -> World<Again> {
     config.boot_spread = ms(10);
     let link = &mut config.network.everywhere;
     link.latency = Distribution::Uniform { min: 100_000, max: 5_000_000 };
-    link.loss = Chance::from_ratio(1, 20);
-    link.duplicate = Chance::from_ratio(1, 10);
-    link.reorder = Chance::from_ratio(1, 10);
-    link.corrupt = Chance::from_ratio(1, 20);
-    link.misdirect = Chance::from_ratio(1, 20);
+    link.loss = Probability::from_ratio(1, 20);
+    link.duplicate = Probability::from_ratio(1, 10);
+    link.reorder = Probability::from_ratio(1, 10);
+    link.corrupt = Probability::from_ratio(1, 20);
+    link.misdirect = Probability::from_ratio(1, 20);
     let mut world = World::of((config, params));
     for number in 0..2 {
         let client = ClientConfig {
@@ -159,12 +159,12 @@ fn fault_of(action: &Action) -> Option<Fault> {
         Action::Shape(from, to) => {
             let shaping = Shaping {
                 salt: u64::from(from) << 32 | u64::from(to),
-                loss: Chance::from_ratio(1, 3),
-                duplicate: Chance::from_ratio(1, 3),
-                reorder: Chance::from_ratio(1, 3),
+                loss: Probability::from_ratio(1, 3),
+                duplicate: Probability::from_ratio(1, 3),
+                reorder: Probability::from_ratio(1, 3),
                 delay: Distribution::Constant(2_000_000),
-                corrupt: Chance::from_ratio(1, 5),
-                misdirect: Chance::from_ratio(1, 5),
+                corrupt: Probability::from_ratio(1, 5),
+                misdirect: Probability::from_ratio(1, 5),
                 ..Shaping::default()
             };
             Fault::Shape(vec![(endpoint(from), endpoint(to))].into(), shaping)

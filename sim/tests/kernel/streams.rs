@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Chance, Fault, LinkConfig, Shaping};
+use seedbed_sim::{Fault, LinkConfig, Probability, Shaping};
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, spread, word};
 
@@ -27,7 +27,7 @@ fn arrivals(
         move |_, ctx, event| match event {
             Event::Asked { .. } => (0..200).for_each(|value| ctx.send(N2, word(value))),
             Event::Word { value, .. } => {
-                let after = ctx.elapsed() - ms(10);
+                let after = ctx.monotonic_clock() - ms(10);
                 out.borrow_mut().push((value, after.as_nanos() as u64));
             }
             Event::Boot | Event::Timer(_) => {}
@@ -46,8 +46,8 @@ fn plain() -> Vec<Arrival> {
     arrivals(|_| {}, None)
 }
 
-fn half() -> Chance {
-    Chance::from_ratio(1, 2)
+fn half() -> Probability {
+    Probability::from_ratio(1, 2)
 }
 
 #[test]
@@ -76,7 +76,11 @@ fn gated_sends_and_broadcasts_draw_in_send_order() {
             }
             Event::Word { value, .. } => {
                 let me = ctx.me().index() as u64;
-                out.borrow_mut().push((value, me, ctx.elapsed().as_nanos() as u64 - 20_000_000));
+                out.borrow_mut().push((
+                    value,
+                    me,
+                    ctx.monotonic_clock().as_nanos() as u64 - 20_000_000,
+                ));
             }
             Event::Boot | Event::Timer(_) => {}
         },

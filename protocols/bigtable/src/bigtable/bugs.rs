@@ -1,6 +1,6 @@
 //! Published bugs that `params.bug` plants, one at a time.
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     ServesWithoutLease = "serves-without-lease" breaks "one-server" {
         about: "A tablet server serves until it is told that its session has expired.",
         source: "the paper, section 5.2, omitting the check of the lock",

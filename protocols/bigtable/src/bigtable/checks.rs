@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::measure::{Measure, Reading, tallied};
+use seedbed_common::kv::Text;
+use seedbed_common::measure::{Measure, Reading, tallied};
 use seedbed_sim::{
-    Broken, Invariant, NodeId, Observation, SimTime, VecMap, View, Watch, ensure, state_invariant,
+    Invariant, InvariantError, NodeId, Observation, SimTime, VecMap, View, Watch, ensure,
+    state_invariant,
 };
 
 use super::Bigtable;
@@ -26,7 +27,7 @@ pub(super) fn one_server() -> Box<dyn Invariant<Bigtable>> {
                             "{host} serves {key:?}, whose tablet {} has loaded",
                             owner.client
                         );
-                        Broken::new(text).hosts(&[host, owner.client])
+                        InvariantError::new(text).hosts(&[host, owner.client])
                     })?;
                 }
                 _ => {}
@@ -54,7 +55,7 @@ pub(super) fn log_fenced() -> Box<dyn Invariant<Bigtable>> {
                 let server = id.client;
                 let text =
                     format!("{server} acknowledges entry {logged}, but recovery ends at {found}");
-                Broken::new(text).hosts(&[host, server])
+                InvariantError::new(text).hosts(&[host, server])
             })?;
         }
         Ok(())
@@ -83,12 +84,13 @@ pub(super) fn no_gaps() -> Box<dyn Invariant<Bigtable>> {
                         "no tablet has the keys after {covered:?}: the next starts after {:?}",
                         row.start
                     );
-                    Broken::new(text).hosts(&[host])
+                    InvariantError::new(text).hosts(&[host])
                 })?;
                 covered = &row.end;
             }
             ensure(parent_key(covered).as_ref() == Some(end), || {
-                Broken::new(format!("no tablet has the keys after {covered:?}")).hosts(&[host])
+                InvariantError::new(format!("no tablet has the keys after {covered:?}"))
+                    .hosts(&[host])
             })?;
         }
         Ok(())
@@ -125,7 +127,7 @@ impl ServiceTally {
             Observation::Handled { host, node } => {
                 if let Some(server) = &node.server {
                     self.servers.insert(host, server.id);
-                    match node.chubby.has_lease(host, world.elapsed(host)) {
+                    match node.chubby.has_lease(host, world.monotonic_clock(host)) {
                         true => _ = self.down.remove(&server.id),
                         false => _ = self.down.entry(server.id).or_insert(now),
                     }

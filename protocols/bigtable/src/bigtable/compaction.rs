@@ -3,8 +3,8 @@
 
 use std::rc::Rc;
 
-use seedbed_services::kv::{Sessions, Text};
-use seedbed_services::{FileOp, planted};
+use seedbed_common::kv::{Sessions, Text};
+use seedbed_common::{FileOp, planted};
 
 use super::metadata::{ServerId, SsTableFile, TabletRow, successor};
 use super::node::TabletEvent;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::{Sessions, Text};
-use seedbed_services::{FileOp, FileRet, journal, planted};
+use seedbed_common::kv::{Sessions, Text};
+use seedbed_common::{FileOp, FileRet, journal, planted};
 use seedbed_sim::VecMap;
 use serde::Serialize;
 
@@ -80,7 +80,8 @@ impl Bigtable {
         self.lock(ctx, LocksOp::Acquire(MASTER.into()), |node, ctx, ret| {
             node.may_campaign = ret == LocksRet::Refused;
             if !node.may_campaign {
-                let assigns_from = ctx.elapsed() + STARTUP_PERIODS * node.params.retry.duration();
+                let assigns_from =
+                    ctx.monotonic_clock() + STARTUP_PERIODS * node.params.retry.duration();
                 node.master = Some(TabletMaster { assigns_from, ..TabletMaster::default() });
                 node.lock(ctx, LocksOp::Watch(SERVERS.into()), |node, ctx, _| {
                     node.list_servers(ctx)
@@ -210,7 +211,7 @@ impl Bigtable {
             self.list_servers(ctx);
         }
         let is_complete = self.scan_metadata(ctx);
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let Some(master) = self.master.as_mut().filter(|it| now >= it.assigns_from) else { return };
         let (mut counts, earlier) = (master.tablet_counts(), std::mem::take(&mut master.loads));
         let (mut is_served, mut unknown) = (is_complete, Vec::new());

@@ -4,8 +4,8 @@
 //! in METADATA, and `2:` in the user's table. The row of a tablet is stored one level up, under the
 //! tablet's last key. The tablet of any key is therefore in the first row at or after that key.
 
-use seedbed_services::files::INPUT;
-use seedbed_services::kv::Text;
+use seedbed_common::files::INPUT;
+use seedbed_common::kv::Text;
 use seedbed_sim::{OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

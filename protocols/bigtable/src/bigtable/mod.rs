@@ -61,10 +61,10 @@ mod storage;
 
 use std::time::Duration;
 
-use seedbed_services::files::FileSystem;
-use seedbed_services::units::{Nanos, Size};
-use seedbed_services::{
-    Content, HostInfo, InitialFile, InputFile, Measure, OptionsError, Protocol, Rank, Schema,
+use seedbed_common::files::FileSystem;
+use seedbed_common::units::{Nanos, Size};
+use seedbed_common::{
+    Content, HostInfo, InitialFile, InputFile, Measure, OptionsError, Protocol, RoleKind, Schema,
     Selector, Status, Tolerance, options,
 };
 use seedbed_sim::{Context, Invariant, Milestone, lift};
@@ -200,13 +200,13 @@ impl Protocol for Bigtable {
                 node.server.iter().flat_map(|it| it.rows()).any(|row| !row.is_metadata())
             }),
             hosts("chubby-master", "hosts that lead the lock service", |node| {
-                node.chubby.status().rank == Rank::Leading
+                node.chubby.status().kind == RoleKind::Leader
             }),
         ]
     }
 
     fn status(&self) -> Status {
-        let master = Status { name: MASTER.into(), epoch: None, rank: Rank::Leading };
+        let master = Status { name: MASTER.into(), epoch: None, kind: RoleKind::Leader };
         if self.is_master() { master } else { Status::default() }
     }
 
@@ -214,11 +214,11 @@ impl Protocol for Bigtable {
         &ROLES
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
-    fn deliver(
+    fn place_inputs(
         params: &BigtableParams,
         _: &[InputFile],
         hosts: &[HostInfo<'_>],
@@ -230,7 +230,7 @@ impl Protocol for Bigtable {
         let blank = |number: u32| InputFile { name: number.to_string(), content: content.clone() };
         let files: Vec<_> = (0..params.tablets).map(blank).collect();
         let options = params.hosted_gfs(hosts.iter().any(|host| host.role == CHUNKSERVER));
-        let files = Gfs::deliver(&options, &files, hosts).into_iter();
+        let files = Gfs::place_inputs(&options, &files, hosts).into_iter();
         files.map(|(host, path, bytes)| (host, format!("{GFS}/{path}"), bytes)).collect()
     }
 
@@ -249,7 +249,7 @@ impl Protocol for Bigtable {
         ROLES[2..].iter().try_for_each(|(role, _)| crate::require_hosts(count, role, 1))
     }
 
-    fn promises(_: &BigtableParams) -> Vec<&'static str> {
+    fn guarantees(_: &BigtableParams) -> Vec<&'static str> {
         vec!["linearizable"]
     }
 

@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::rc::Rc;
 
+use seedbed_common::kv::{Keys, Text};
+use seedbed_common::{FileOp, FileRet, Kv, KvOp, KvRet};
 use seedbed_groups::groups::GroupTimer;
-use seedbed_services::kv::{Keys, Text};
-use seedbed_services::{FileOp, FileRet, Kv, KvOp, KvRet};
-use seedbed_sim::{Answer, Hosted, HostedOutput, Message, Node, NodeId, OpId, VecMap, codec};
+use seedbed_sim::{Answer, Embedded, EmbeddedOutput, Message, Node, NodeId, OpId, VecMap, codec};
 use seedbed_storage::gfs::{Gfs, GfsMessage, GfsTimer};
 use serde::{Deserialize, Serialize};
 
@@ -125,8 +125,8 @@ pub(super) struct Continuations {
 pub struct Bigtable {
     #[serde(skip)]
     pub(super) params: Rc<BigtableParams>,
-    gfs: Hosted<Gfs>,
-    pub(super) chubby: Hosted<Chubby>,
+    gfs: Embedded<Gfs>,
+    pub(super) chubby: Embedded<Chubby>,
     pub(super) router: Router,
     pub(super) server: Option<TabletServer>,
     pub(super) master: Option<TabletMaster>,
@@ -161,8 +161,8 @@ impl Node for Bigtable {
         ctx.set_timer(BigtableTimer::Poll, params.poll.duration());
         let mut host = Bigtable {
             params: Rc::new(params.clone()),
-            gfs: Hosted::boot(ctx, GFS, &gfs).0,
-            chubby: Hosted::boot(ctx, CHUBBY, &params.chubby).0,
+            gfs: Embedded::boot(ctx, GFS, &gfs).0,
+            chubby: Embedded::boot(ctx, CHUBBY, &params.chubby).0,
             router: Router::default(),
             server: None,
             master: None,
@@ -243,7 +243,7 @@ impl Bigtable {
     }
 
     pub(super) fn has_lease(&self, ctx: &BigtableCtx<'_>) -> bool {
-        self.chubby.has_lease(ctx.me(), ctx.elapsed())
+        self.chubby.has_lease(ctx.me(), ctx.monotonic_clock())
     }
 
     /// An id that this host never uses again.
@@ -327,7 +327,7 @@ impl Bigtable {
     ) {
         for output in self.gfs.run(ctx, handle).1 {
             match output {
-                HostedOutput::Replied(id, Answer::Done(ret)) => {
+                EmbeddedOutput::Replied(id, Answer::Done(ret)) => {
                     self.calls.ready.push_back((id.number, Completion::File(ret)));
                 }
                 // GFS rejects only an append that is too large, such as a huge METADATA row.
@@ -345,18 +345,18 @@ impl Bigtable {
         self.absorb(ctx, outputs);
     }
 
-    fn absorb(&mut self, ctx: &mut BigtableCtx<'_>, outputs: Vec<HostedOutput<Chubby>>) {
+    fn absorb(&mut self, ctx: &mut BigtableCtx<'_>, outputs: Vec<EmbeddedOutput<Chubby>>) {
         for output in outputs {
             match output {
-                HostedOutput::Replied(id, Answer::Done(ret)) => {
+                EmbeddedOutput::Replied(id, Answer::Done(ret)) => {
                     self.calls.ready.push_back((id.number, Completion::Lock(ret)));
                 }
-                HostedOutput::Delivered(SessionEvent::Expired) => self.start(ctx),
-                HostedOutput::Delivered(SessionEvent::Changed(_) | SessionEvent::FailedOver) => {
+                EmbeddedOutput::Delivered(SessionEvent::Expired) => self.start(ctx),
+                EmbeddedOutput::Delivered(SessionEvent::Changed(_) | SessionEvent::FailedOver) => {
                     self.master.iter_mut().for_each(|master| master.needs_listing = true);
                 }
                 // Calls fail only with their session.
-                HostedOutput::Replied(..) | HostedOutput::Accepted(..) => {}
+                EmbeddedOutput::Replied(..) | EmbeddedOutput::Accepted(..) => {}
             }
         }
     }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_common::kv::{Keys, Text};
+use seedbed_common::{Content, KvOp, KvRet};
 use seedbed_groups::groups::REQUEST_TIMEOUT;
-use seedbed_services::kv::{Keys, Text};
-use seedbed_services::{Content, KvOp, KvRet};
 use seedbed_sim::{Answer, OpId, VecMap, codec};
 use serde::Serialize;
 
@@ -138,7 +138,7 @@ impl Bigtable {
         (key, request): (Text, Option<TabletRequest>),
         client: Option<OpId>,
     ) {
-        let (now, scanned) = (ctx.elapsed(), Keys::default());
+        let (now, scanned) = (ctx.monotonic_clock(), Keys::default());
         let route =
             Route { key, request, client, asked: None, begun: now, sent: now, trips: 0, scanned };
         self.router.routes.insert(number, route);
@@ -154,7 +154,7 @@ impl Bigtable {
                 (Some(row), _) => break row,
                 (None, Some(parent)) => key = parent,
                 (None, None) => {
-                    (route.asked, route.sent) = (None, ctx.elapsed());
+                    (route.asked, route.sent) = (None, ctx.monotonic_clock());
                     return self.read_root(ctx);
                 }
             }
@@ -162,7 +162,7 @@ impl Bigtable {
         let request =
             if key == route.key { route.request.clone() } else { Some(TabletRequest::Locate) };
         let Some(request) = request else { return self.finish(number, true) };
-        (route.asked, route.sent) = (Some(key.clone()), ctx.elapsed());
+        (route.asked, route.sent) = (Some(key.clone()), ctx.monotonic_clock());
         if let Some(server) = row.server {
             ctx.send(server.client, BigtableMessage::Request(number, key, request));
         }
@@ -238,7 +238,7 @@ impl Bigtable {
     }
 
     pub(super) fn retry_routes(&mut self, ctx: &mut BigtableCtx<'_>) {
-        let (now, router) = (ctx.elapsed(), &mut self.router);
+        let (now, router) = (ctx.monotonic_clock(), &mut self.router);
         router.routes.retain(|_, it| it.client.is_none() || now - it.begun < REQUEST_TIMEOUT);
         let late = router
             .routes

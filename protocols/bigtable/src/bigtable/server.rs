@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use seedbed_services::kv::{Keys, Sessions, Text, VersionedValue};
-use seedbed_services::{FileOp, FileRet, KvOp, journal, planted};
+use seedbed_common::kv::{Keys, Sessions, Text, VersionedValue};
+use seedbed_common::{FileOp, FileRet, KvOp, journal, planted};
 use seedbed_sim::{NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 
@@ -161,7 +161,7 @@ impl Tablet {
         }
         let ret = keys.apply(op);
         let entry = |key: &Text| {
-            let cell = (ret == seedbed_services::KvRet::Done)
+            let cell = (ret == seedbed_common::KvRet::Done)
                 .then(|| StoredCell::Value(keys.value(key).into()));
             (user_key(key), LogEntry { cell, reply: Some((id, ret.clone())) })
         };

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use seedbed_services::kv::{Sessions, Text};
-use seedbed_services::sstable::{self, SsTableIndex};
-use seedbed_services::{FileOp, FileRet, KvRet, journal};
+use seedbed_common::kv::{Sessions, Text};
+use seedbed_common::sstable::{self, SsTableIndex};
+use seedbed_common::{FileOp, FileRet, KvRet, journal};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{OpId, VecMap};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The replicated state of the cell: files, locks and sessions.
 
+use seedbed_common::{Content, planted};
 use seedbed_groups::groups::GroupMachine;
-use seedbed_services::{Content, planted};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use seedbed_services::measure::{Measure, Reading, tallied};
-use seedbed_sim::{Broken, Invariant, Observation, SimTime, View, Watch, ensure, state_invariant};
+use seedbed_common::measure::{Measure, Reading, tallied};
+use seedbed_sim::{
+    Invariant, InvariantError, Observation, SimTime, View, Watch, ensure, state_invariant,
+};
 
 use super::cell::{CellCommand, written_file};
 use super::node::SessionRequest;
@@ -18,10 +20,10 @@ pub(super) fn leases_respected() -> Box<dyn Invariant<Chubby>> {
             let sessions =
                 world.node(id.client).into_iter().flat_map(|it| it.library.sessions.values());
             for session in sessions.filter(|session| session.id == id) {
-                let rest = session.lease.saturating_sub(world.elapsed(id.client));
+                let rest = session.lease.saturating_sub(world.monotonic_clock(id.client));
                 ensure(rest.is_zero(), || {
                     let text = format!("the cell has ended {id}, whose lease has {rest:?} left");
-                    Broken::new(text).hosts(&[host, id.client])
+                    InvariantError::new(text).hosts(&[host, id.client])
                 })?;
             }
         }
@@ -36,12 +38,15 @@ pub(super) fn caches_current() -> Box<dyn Invariant<Chubby>> {
             let CellCommand::Call(_, _, op) = &effect.command else { continue };
             let Some(name) = written_file(op) else { continue };
             for (other, node) in world.nodes() {
-                let valid =
-                    node.library.sessions.values().filter(|it| world.elapsed(other) < it.lease);
+                let valid = node
+                    .library
+                    .sessions
+                    .values()
+                    .filter(|it| world.monotonic_clock(other) < it.lease);
                 let mut cached = valid.filter_map(|session| session.cache.get(name));
                 ensure(cached.all(|(_, version)| *version >= effect.version), || {
                     let text = format!("`{name}` has changed, but {other} caches its old content");
-                    Broken::new(text).hosts(&[host, other])
+                    InvariantError::new(text).hosts(&[host, other])
                 })?;
             }
         }
@@ -66,7 +71,7 @@ fn has_opened_session(node: &Chubby) -> bool {
 fn observe(tally: &mut LoadTally, seen: &Observation<'_, Chubby>, world: &View<'_, Chubby>) {
     tally.span = world.now() - tally.since;
     match *seen {
-        Observation::Arrived { to, message: ChubbyMessage::ToMaster { request, .. }, .. }
+        Observation::Received { to, message: ChubbyMessage::ToMaster { request, .. }, .. }
             if world.node(to).is_some_and(|node| node.master.is_some()) =>
         {
             tally.calls += 1;
@@ -92,5 +97,5 @@ pub(super) fn measures() -> Vec<Box<dyn Measure<Chubby>>> {
             Some(it.sessions_lost as f64)
         }),
     ];
-    tallied(Watch::ARRIVED.and(Watch::HANDLED).and(Watch::DELIVERED), observe, &readings)
+    tallied(Watch::RECEIVED.and(Watch::HANDLED).and(Watch::DELIVERED), observe, &readings)
 }

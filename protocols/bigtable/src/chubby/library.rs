@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_services::{Content, planted};
+use seedbed_common::{Content, planted};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 
@@ -57,8 +57,12 @@ pub(super) struct ClientSession {
 
 impl Library {
     pub(super) fn new(ctx: &ChubbyCtx<'_>, params: &ChubbyParams, cell: Vec<NodeId>) -> Library {
-        let link =
-            CellLink { params: params.clone(), master: cell[0], cell, ticked: ctx.elapsed() };
+        let link = CellLink {
+            params: params.clone(),
+            master: cell[0],
+            cell,
+            ticked: ctx.monotonic_clock(),
+        };
         let (sessions, clients) = Default::default();
         Library { sessions, clients, last_number: first_number(ctx), link }
     }
@@ -112,7 +116,7 @@ impl Library {
     }
 
     pub(super) fn on_tick(&mut self, ctx: &mut ChubbyCtx<'_>) {
-        let (now, retry) = (ctx.elapsed(), self.link.params.retry.duration());
+        let (now, retry) = (ctx.monotonic_clock(), self.link.params.retry.duration());
         self.link.ticked += retry;
         let (link, mut expired) = (&self.link, Vec::new());
         for session in self.sessions.values_mut() {
@@ -151,7 +155,7 @@ impl Library {
 impl CellLink {
     /// The time against which leases are checked.
     fn now(&self, ctx: &ChubbyCtx<'_>) -> Duration {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         planted!(self, CoarseTimer => let now = self.ticked);
         now
     }
@@ -176,7 +180,7 @@ impl ClientSession {
     }
 
     fn keep_alive(&mut self, ctx: &mut ChubbyCtx<'_>, link: &CellLink, is_retry: bool) {
-        let sent = ctx.elapsed();
+        let sent = ctx.monotonic_clock();
         let wait = self.lease.saturating_sub(sent + link.params.margin());
         // The master answers at its first tick after the wait.
         let ticks = if wait.is_zero() { 1 } else { 2 };
@@ -191,9 +195,9 @@ impl ClientSession {
 
     fn extend(&mut self, ctx: &mut ChubbyCtx<'_>, link: &CellLink, grant: LeaseGrant) {
         let start = grant.sent + grant.held;
-        planted!(link, LeaseFromReply => let start = ctx.elapsed());
+        planted!(link, LeaseFromReply => let start = ctx.monotonic_clock());
         self.lease = self.lease.max(start + grant.rest);
-        if self.is_in_jeopardy && ctx.elapsed() < self.lease {
+        if self.is_in_jeopardy && ctx.monotonic_clock() < self.lease {
             self.is_in_jeopardy = false;
             ctx.reached("safe-again");
         }
@@ -238,7 +242,7 @@ impl ClientSession {
     }
 
     fn send_call(&mut self, ctx: &mut ChubbyCtx<'_>, link: &CellLink, is_retry: bool) {
-        self.call.1 = Some(ctx.elapsed());
+        self.call.1 = Some(ctx.monotonic_clock());
         link.send(
             ctx,
             self.id,

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use seedbed_common::{lease_with_drift, planted};
 use seedbed_raft::raft::Term;
-use seedbed_services::{lease_with_drift, planted};
 use seedbed_sim::{VecMap, VecSet};
 use serde::Serialize;
 
@@ -82,7 +82,7 @@ impl Chubby {
         else {
             return;
         };
-        let has_lease = replica.raft.lease_until() > Some(ctx.elapsed());
+        let has_lease = replica.raft.lease_until() > Some(ctx.monotonic_clock());
         let (cell, params) = (&replica.machine, &self.params);
         let mut step = MasterStep { state, cell, params, has_lease };
         handle(&mut step, ctx);
@@ -97,7 +97,7 @@ impl MasterStep<'_> {
         planted!(self, OldLeasesIgnored => let longest = 2 * self.params.retry.duration());
         for id in self.cell.sessions.keys() {
             ctx.reached("failed-over");
-            let until = ctx.elapsed() + longest;
+            let until = ctx.monotonic_clock() + longest;
             let lease = SessionLease { until, has_old_cache: true, ..SessionLease::default() };
             self.state.leases.insert(*id, lease);
             self.answer(ctx, *id);
@@ -113,7 +113,7 @@ impl MasterStep<'_> {
         if self.cell.expired.contains(&id) {
             return send(ctx, id, SessionReply::Expired);
         }
-        let (now, epoch) = (ctx.elapsed(), self.state.epoch);
+        let (now, epoch) = (ctx.monotonic_clock(), self.state.epoch);
         match request {
             SessionRequest::KeepAlive { sent, wait, seen } => {
                 let lease = self.state.leases.entry(id).or_insert_with(|| {
@@ -213,7 +213,7 @@ impl MasterStep<'_> {
     }
 
     pub(super) fn on_tick(&mut self, ctx: &mut ChubbyCtx<'_>) {
-        let (now, mut due) = (ctx.elapsed(), Vec::new());
+        let (now, mut due) = (ctx.monotonic_clock(), Vec::new());
         for (id, lease) in self.state.leases.iter_mut().filter(|(_, it)| !it.is_expiring) {
             if now >= lease.until {
                 lease.is_expiring = true;
@@ -249,7 +249,7 @@ impl MasterStep<'_> {
         else {
             return;
         };
-        let (now, rest) = (ctx.elapsed(), self.params.longest_lease());
+        let (now, rest) = (ctx.monotonic_clock(), self.params.longest_lease());
         let grant = lease.held.take_if(|_| self.has_lease).map(|held| {
             lease.until = now + lease_with_drift(rest);
             LeaseGrant { sent: held.sent, held: now - held.arrived, rest }

@@ -51,12 +51,12 @@ mod node;
 
 use std::time::Duration;
 
-use seedbed_groups::groups::{self, raft_safety};
-use seedbed_raft::raft::{Raft, RaftParams, reported_milestones};
-use seedbed_services::units::Nanos;
-use seedbed_services::{
+use seedbed_common::units::Nanos;
+use seedbed_common::{
     Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
 };
+use seedbed_groups::groups::{self, raft_safety};
+use seedbed_raft::raft::{Raft, RaftParams, reported_milestones};
 use seedbed_sim::{Context, Invariant, Milestone};
 
 pub use node::{Chubby, ChubbyMessage};
@@ -68,7 +68,7 @@ pub(crate) const REPLICA: (&str, &str) =
     ("chubby", "a replica of the lock service; by default, the first five `node` hosts");
 const STORE: &str = "store";
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     LeaseFromReply = "lease-from-reply" breaks "leases-respected" {
         about: "The library counts its lease from the arrival of the master's reply.",
         source: "the paper, section 2.8, omitting the time in flight",
@@ -183,7 +183,7 @@ impl Protocol for Chubby {
         ]
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         BUGS
     }
 
@@ -197,7 +197,7 @@ impl Protocol for Chubby {
         Ok(())
     }
 
-    fn promises(_: &ChubbyParams) -> Vec<&'static str> {
+    fn guarantees(_: &ChubbyParams) -> Vec<&'static str> {
         vec!["mutual-exclusion", "fencing", "linearizable"]
     }
 

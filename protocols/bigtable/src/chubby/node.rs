@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use seedbed_common::{journal, planted};
 use seedbed_groups::group_host;
 use seedbed_groups::groups::{GroupId, GroupTimer, Groups};
 use seedbed_raft::raft::{self, RaftParams, Reads, Term};
-use seedbed_services::{journal, planted};
 use seedbed_sim::{DiskResult, Message, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 //! Byte by byte, the fragments are the values of one polynomial at 0, 1, 2, and so on. The `k` data
 //! fragments determine that polynomial, and so do any `k` others.
 
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 /// Multiplies modulo x^8 + x^4 + x^3 + x^2 + 1. Addition and subtraction are XOR.
 fn multiply(mut one: u8, other: u8) -> u8 {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::{FileOp, KvOp, KvRet};
+use seedbed_common::kv::Text;
+use seedbed_common::{FileOp, KvOp, KvRet};
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::Serialize;
 
@@ -47,7 +47,8 @@ impl Colossus {
             *self.custodian.misses.entry(*host).or_default() += 1;
             ctx.send(*host, ColossusMessage::Ping);
         }
-        let is_busy = self.jobs.contains_key(&ctx.me()) || ctx.elapsed() < self.custodian.next_scan;
+        let is_busy =
+            self.jobs.contains_key(&ctx.me()) || ctx.monotonic_clock() < self.custodian.next_scan;
         if is_busy || !self.d_servers.iter().any(|it| self.is_dead(*it)) {
             return;
         }
@@ -60,7 +61,7 @@ impl Colossus {
             if damaged.is_empty() && std::mem::take(&mut node.custodian.has_rebuilt) {
                 ctx.reached("all-rebuilt");
             }
-            node.custodian.next_scan = ctx.elapsed() + node.params.dead_after.duration();
+            node.custodian.next_scan = ctx.monotonic_clock() + node.params.dead_after.duration();
             node.custodian.damaged = damaged;
             // A file that cannot be repaired must not always come first.
             ctx.rng().shuffle(&mut node.custodian.damaged);

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use seedbed_services::kv::Text;
+use seedbed_common::kv::Text;
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use seedbed_common::files::Listed;
+use seedbed_common::kv::Text;
+use seedbed_common::{Content, FileOp, FileRet, KvOp, KvRet, planted};
 use seedbed_groups::groups::REQUEST_TIMEOUT;
-use seedbed_services::files::Listed;
-use seedbed_services::kv::Text;
-use seedbed_services::{Content, FileOp, FileRet, KvOp, KvRet, planted};
 use seedbed_sim::{Answer, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -78,7 +78,7 @@ impl FileJob {
     }
 
     pub(super) fn new(ctx: &ColossusCtx<'_>, id: OpId, op: FileOp) -> FileJob {
-        let (call, now) = (OpId { number: id.number << STEP_BITS, ..id }, ctx.elapsed());
+        let (call, now) = (OpId { number: id.number << STEP_BITS, ..id }, ctx.monotonic_clock());
         let (ret, stripes, wait, since) = (KvRet::Done, Vec::new(), JobWait::Fetch, (now, 0));
         FileJob {
             id,
@@ -272,7 +272,7 @@ impl Colossus {
         then: NextStep,
     ) {
         job.call.number += 1;
-        (job.wait, job.then, job.since) = (wait, then, (ctx.elapsed(), 0));
+        (job.wait, job.then, job.since) = (wait, then, (ctx.monotonic_clock(), 0));
         let client = job.id.client;
         self.send_requests(ctx, &mut job);
         self.jobs.insert(client, job);
@@ -333,7 +333,7 @@ impl Colossus {
     }
 
     pub(super) fn retry_jobs(&mut self, ctx: &mut ColossusCtx<'_>) {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         for (client, mut job) in std::mem::replace(&mut self.jobs, VecMap::new()) {
             if now - job.begun >= REQUEST_TIMEOUT {
                 continue;

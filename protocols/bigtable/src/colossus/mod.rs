@@ -37,13 +37,13 @@ mod node;
 
 use std::time::Duration;
 
-use seedbed_services::files::{StorageCosts, StoredPiece, cost_measures};
-use seedbed_services::units::Nanos;
-use seedbed_services::{
+use seedbed_common::files::{StorageCosts, StoredPiece, cost_measures};
+use seedbed_common::units::Nanos;
+use seedbed_common::{
     Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, journal, options,
 };
 use seedbed_sim::{
-    Broken, Context, Invariant, Milestone, NodeId, View, ensure, lift, state_invariant,
+    Context, Invariant, InvariantError, Milestone, NodeId, View, ensure, lift, state_invariant,
 };
 
 use crate::bigtable::{self, Bigtable, BigtableParams};
@@ -56,7 +56,7 @@ type ColossusCtx<'a> = Context<'a, Colossus>;
 const BIGTABLE: &str = "bigtable";
 const D_SERVER: &str = "d-server";
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     FragmentNotSynced = "fragment-not-synced" breaks "fragments-durable" {
         about: "A D server acknowledges a fragment before it is on the disk.",
         source: "Pillai et al., OSDI 2014",
@@ -137,7 +137,7 @@ impl Protocol for Colossus {
         }
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         BUGS
     }
 
@@ -179,7 +179,7 @@ fn fragments_durable() -> Box<dyn Invariant<Colossus>> {
             ensure(!found.is_empty() || world.disk_has_lost_writes(holder), || {
                 let text =
                     format!("{host} relies on {}, which is not durable on {holder}", path_of(id));
-                Broken::new(text).hosts(&[host, holder])
+                InvariantError::new(text).hosts(&[host, holder])
             })
         })
     })

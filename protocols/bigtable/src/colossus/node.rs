@@ -1,8 +1,9 @@
 //! A host: it runs Bigtable and the library, and perhaps a D server or the custodian.
 
-use seedbed_services::{Content, FileOp, Files, journal, planted};
+use seedbed_common::{Content, FileOp, Files, journal, planted};
 use seedbed_sim::{
-    Answer, Context, DiskResult, Hosted, HostedOutput, Message, Node, NodeId, OpId, VecMap, codec,
+    Answer, Context, DiskResult, Embedded, EmbeddedOutput, Message, Node, NodeId, OpId, VecMap,
+    codec,
 };
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +64,7 @@ pub enum ColossusTimer {
 pub struct Colossus {
     #[serde(skip)]
     pub(super) params: ColossusParams,
-    pub(super) bigtable: Hosted<Bigtable>,
+    pub(super) bigtable: Embedded<Bigtable>,
     #[serde(skip)]
     pub(super) d_servers: Vec<NodeId>,
     /// The open operation of each client. This host itself is the custodian's client.
@@ -90,7 +91,7 @@ impl Node for Colossus {
     fn boot(ctx: &mut ColossusCtx<'_>, params: &ColossusParams) -> Self {
         let d_servers = hosts_for(ctx, D_SERVER);
         ctx.set_timer(ColossusTimer::Retry, params.retry.duration());
-        let bigtable = Hosted::boot(ctx, BIGTABLE, &params.bigtable).0;
+        let bigtable = Embedded::boot(ctx, BIGTABLE, &params.bigtable).0;
         let (last_number, (jobs, custodian, stored)) = (first_number(ctx), <_>::default());
         Colossus {
             params: params.clone(),
@@ -163,7 +164,7 @@ impl Colossus {
     ) {
         for output in self.bigtable.run(ctx, handle).1 {
             // Any other answer means that the client has moved on to a later operation.
-            if let HostedOutput::Replied(call, Answer::Done(ret)) = output {
+            if let EmbeddedOutput::Replied(call, Answer::Done(ret)) = output {
                 self.on_row(ctx, call, ret);
             }
         }

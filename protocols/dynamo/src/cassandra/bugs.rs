@@ -1,6 +1,6 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_services::bugs;
+use seedbed_common::bugs;
 
 bugs! {
     TombstonesPurgedAtOnce = "tombstones-purged-at-once" breaks "nothing-revived" {

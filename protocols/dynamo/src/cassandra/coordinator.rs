@@ -1,10 +1,10 @@
 //! The node, and the coordinator of plain reads and writes.
 
+use seedbed_common::detector::{Detector, Phi};
+use seedbed_common::kv::{Consistency, Text};
+use seedbed_common::lsm::LsmTree;
+use seedbed_common::{Kv, KvOp, KvRet};
 use seedbed_paxos::Ballot;
-use seedbed_services::detector::{Detector, Phi};
-use seedbed_services::kv::{Consistency, Text};
-use seedbed_services::lsm::LsmTree;
-use seedbed_services::{Kv, KvOp, KvRet};
 use seedbed_sim::{Answer, Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -104,7 +104,7 @@ impl Node for Cassandra {
         let keys = op.read_key().into_iter().chain(op.changes());
         let rows: VecSet<Text> = keys.map(|key| row_key(key)).collect();
         let [row] = &rows[..] else { return ctx.reject(id) };
-        let Some(quorum) = self.quorum(ctx, row, level) else { return ctx.refuse(id, None) };
+        let Some(quorum) = self.quorum(ctx, row, level) else { return ctx.try_elsewhere(id, None) };
         let op = op.plain().clone();
         if level == Consistency::Serial {
             self.start_paxos(ctx, (id, op), quorum);
@@ -114,7 +114,7 @@ impl Node for Cassandra {
             let row = Columns::written_by(id, &op, self.timestamp(ctx));
             let homes = self.storage.ring.homes(&quorum.row);
             // Another coordinator may have executed an earlier attempt of this operation.
-            self.start_write(ctx, (id, Answer::Once(KvRet::Done)), quorum, row, homes);
+            self.start_write(ctx, (id, Answer::DoneWithoutDedup(KvRet::Done)), quorum, row, homes);
         }
     }
 
@@ -155,7 +155,7 @@ impl Cassandra {
     }
 
     pub(super) fn timestamp(&self, ctx: &CassandraCtx<'_>) -> i64 {
-        let now = ctx.now().nanos();
+        let now = ctx.wall_clock().nanos();
         now - now.rem_euclid(self.params().resolution.0 as i64)
     }
 
@@ -258,11 +258,11 @@ impl Cassandra {
         let Some(write) = self.writes.remove(&request) else { return Ok(()) };
         match write.reply {
             // The write was a read repair.
-            Some((id, Answer::Done(_))) => ctx.refuse(id, None),
+            Some((id, Answer::Done(_))) => ctx.try_elsewhere(id, None),
             Some((id, _)) => ctx.answer(id, Answer::Unknown),
             None => {}
         }
-        let (now, window) = (ctx.elapsed(), self.params().hint_window.duration());
+        let (now, window) = (ctx.monotonic_clock(), self.params().hint_window.duration());
         for &host in &write.waiting {
             if now < self.storage.down.get(&host).copied().unwrap_or(now) + window {
                 self.storage.hint(ctx, (host, write.quorum.row.clone()), &write.row)?;
@@ -318,7 +318,7 @@ impl Cassandra {
     fn on_read_timeout(&mut self, ctx: &mut CassandraCtx<'_>, request: u64) {
         let Some(read) = self.reads.remove(&request) else { return };
         if read.is_retry {
-            return ctx.refuse(read.client.0, None);
+            return ctx.try_elsewhere(read.client.0, None);
         }
         ask_for_rows(ctx, request, &read.quorum.row, &read.quorum.hosts);
         ctx.set_timer(StoreTimer::Request(request), self.params().timeout.duration());

@@ -49,9 +49,9 @@ mod row;
 
 use std::time::Duration;
 
-use seedbed_services::kv::{Consistency, Keys, Text};
-use seedbed_services::units::Nanos;
-use seedbed_services::{
+use seedbed_common::kv::{Consistency, Keys, Text};
+use seedbed_common::units::Nanos;
+use seedbed_common::{
     FINAL_READ_TIME, KvOp, KvRet, Measure, OptionsError, Protocol, Schema, Tolerance, options,
     planted,
 };
@@ -165,7 +165,7 @@ impl Protocol for Cassandra {
         replica::measures()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
@@ -178,7 +178,7 @@ impl Protocol for Cassandra {
         }
     }
 
-    fn promises(_: &CassandraParams) -> Vec<&'static str> {
+    fn guarantees(_: &CassandraParams) -> Vec<&'static str> {
         vec!["eventual-convergence"]
     }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_common::kv::Text;
+use seedbed_common::{KvOp, KvRet, planted};
 use seedbed_paxos::{Acceptor, Ballot};
-use seedbed_services::kv::Text;
-use seedbed_services::{KvOp, KvRet, planted};
 use seedbed_sim::{Answer, DiskResult, NodeId, OpId, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -66,9 +66,9 @@ impl Cassandra {
     /// acceptor promises each ballot only once.
     fn prepare(&mut self, ctx: &mut CassandraCtx<'_>, mut round: PaxosRound) {
         if round.ballots == BALLOTS_MAX {
-            return ctx.refuse(round.client.0, None);
+            return ctx.try_elsewhere(round.client.0, None);
         }
-        let now = u64::try_from(ctx.now().nanos() / 1000).unwrap_or(0);
+        let now = u64::try_from(ctx.wall_clock().nanos() / 1000).unwrap_or(0);
         let ballot = Ballot { round: now.max(round.ballot.round + 1), host: ctx.me() };
         (round.ballot, round.ballots) = (ballot, round.ballots + 1);
         let step = PaxosStep::Preparing(Vec::new());
@@ -278,7 +278,7 @@ impl Cassandra {
             PaxosStep::BackingOff => self.prepare(ctx, round),
             // Another coordinator may still finish the proposal.
             _ if round.is_in_doubt() => ctx.answer(round.client.0, Answer::Unknown),
-            _ => ctx.refuse(round.client.0, None),
+            _ => ctx.try_elsewhere(round.client.0, None),
         }
     }
 }
@@ -294,5 +294,8 @@ impl PaxosRound {
 }
 
 fn reply(ctx: &mut CassandraCtx<'_>, (id, op): &(OpId, KvOp), result: KvRet) {
-    ctx.answer(*id, if op.is_read() { Answer::Done(result) } else { Answer::Once(result) });
+    ctx.answer(
+        *id,
+        if op.is_read() { Answer::Done(result) } else { Answer::DoneWithoutDedup(result) },
+    );
 }

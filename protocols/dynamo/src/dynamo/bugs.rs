@@ -1,8 +1,8 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_services::bugs;
-use seedbed_services::causality::Replica;
-use seedbed_services::kv::Text;
+use seedbed_common::bugs;
+use seedbed_common::causality::Replica;
+use seedbed_common::kv::Text;
 
 use super::{Dynamo, Siblings};
 

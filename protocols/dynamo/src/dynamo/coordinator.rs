@@ -1,8 +1,8 @@
 //! The coordinator of reads and writes (sections 4.5 and 4.6).
 
-use seedbed_services::causality::{CausalContext, Replica};
-use seedbed_services::kv::Text;
-use seedbed_services::{Kv, KvOp, KvRet, planted};
+use seedbed_common::causality::{CausalContext, Replica};
+use seedbed_common::kv::Text;
+use seedbed_common::{Kv, KvOp, KvRet, planted};
 use seedbed_sim::{Answer, Context, Node, NodeId, OpId, VecMap};
 use serde::Serialize;
 
@@ -120,7 +120,8 @@ impl Dynamo {
         planted!(in bug, CounterResetByDelete if value.is_empty() => self.counters.remove(&key));
         let keeps_siblings = self.params().reconcile == Reconcile::Siblings;
         let seen = if keeps_siblings { seen } else { CausalContext::default() };
-        let row = Siblings::of_write(dot, Version { value, time_ns: ctx.now().nanos() }, seen);
+        let row =
+            Siblings::of_write(dot, Version { value, time_ns: ctx.wall_clock().nanos() }, seen);
         self.start(ctx, client, key, Some(row));
     }
 
@@ -141,7 +142,7 @@ impl Dynamo {
         let mut request = Request { client: Some(client), key, written, waiting, spares, replies };
         let reachable = homes.iter().chain(&request.spares).filter(|it| self.storage.is_up(**it));
         if reachable.count() < self.quorum(&request) {
-            return ctx.refuse(id, None);
+            return ctx.try_elsewhere(id, None);
         }
         let number = self.storage.next_request();
         for home in homes {
@@ -172,7 +173,7 @@ impl Dynamo {
     fn on_quorum(&mut self, ctx: &mut DynamoCtx<'_>, id: OpId, op: KvOp, request: &Request) {
         if request.written.is_some() {
             // Another coordinator may have executed an earlier attempt of this operation.
-            return ctx.answer(id, Answer::Once(KvRet::Done));
+            return ctx.answer(id, Answer::DoneWithoutDedup(KvRet::Done));
         }
         let row = request.merged(self.params());
         let (values, context) = (row.values(), row.client_context(self.params()));
@@ -209,7 +210,7 @@ impl Dynamo {
     fn finish(&mut self, ctx: &mut DynamoCtx<'_>, request: Request) {
         match (&request.client, &request.written) {
             (Some((id, _)), Some(_)) => ctx.answer(*id, Answer::Unknown),
-            (Some((id, _)), None) => ctx.refuse(*id, None),
+            (Some((id, _)), None) => ctx.try_elsewhere(*id, None),
             (None, _) => {}
         }
         let merged = request.merged(self.params());

@@ -48,12 +48,14 @@ mod siblings;
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::units::Nanos;
-use seedbed_services::{
+use seedbed_common::kv::Text;
+use seedbed_common::units::Nanos;
+use seedbed_common::{
     FINAL_READ_TIME, KvRet, Measure, OptionsError, Protocol, Schema, Tolerance, options,
 };
-use seedbed_sim::{Broken, Invariant, Milestone, Observation, VecMap, Watch, ensure, invariant};
+use seedbed_sim::{
+    Invariant, InvariantError, Milestone, Observation, VecMap, Watch, ensure, invariant,
+};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -162,11 +164,11 @@ impl Protocol for Dynamo {
         replica::measures()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
-    fn promises(params: &DynamoParams) -> Vec<&'static str> {
+    fn guarantees(params: &DynamoParams) -> Vec<&'static str> {
         // Hosts with random tokens disagree about the ring until their gossip has spread.
         let RingParams { replicas, per_zone, random_tokens, .. } = params.ring;
         let overlaps = params.r + params.w > replicas && !per_zone && !random_tokens;
@@ -193,8 +195,8 @@ impl Protocol for Dynamo {
 fn unique_dots() -> Box<dyn Invariant<Dynamo>> {
     let mut known = std::collections::BTreeMap::new();
     let about = "each dot names at most one write of a key";
-    invariant::<Dynamo>("unique-dots", about, Watch::LEFT, move |seen, _| {
-        let Observation::Left { from, message: RingMessage::ReplicaWrite { key, row, .. }, .. } =
+    invariant::<Dynamo>("unique-dots", about, Watch::SENT, move |seen, _| {
+        let Observation::Sent { from, message: RingMessage::ReplicaWrite { key, row, .. }, .. } =
             *seen
         else {
             return Ok(());
@@ -205,7 +207,7 @@ fn unique_dots() -> Box<dyn Invariant<Dynamo>> {
                 let (old, new) = (&first.value, &version.value);
                 let text =
                     format!("{from} gave {new:?} the dot {dot:?} of {key}, which {old:?} has");
-                Broken::new(text).hosts(&[from])
+                InvariantError::new(text).hosts(&[from])
             })
         })
     })

@@ -1,8 +1,8 @@
 //! The concurrent values of one key (section 4.4).
 
-use seedbed_services::causality::{CausalContext, Dot};
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
+use seedbed_common::causality::{CausalContext, Dot};
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

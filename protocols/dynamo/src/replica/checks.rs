@@ -1,11 +1,11 @@
 //! The invariants, milestones and measures of both stores.
 
-use seedbed_services::kv::Text;
-use seedbed_services::{Measure, Totals};
-use seedbed_sim::Observation::{self, Arrived, Booted, Crashed, Handled, Left};
+use seedbed_common::kv::Text;
+use seedbed_common::{Measure, Totals};
+use seedbed_sim::Observation::{self, Booted, Crashed, Handled, Received, Sent};
 use seedbed_sim::{
-    Broken, Check, Invariant, Message, Milestone, NodeId, SimTime, VecMap, VecSet, View, Watch,
-    ensure, invariant,
+    Invariant, InvariantError, InvariantResult, Message, Milestone, NodeId, SimTime, VecMap,
+    VecSet, View, Watch, ensure, invariant,
 };
 
 use super::RingMessage::{
@@ -24,11 +24,11 @@ struct Obligations<R> {
 }
 
 impl<R: Default + PartialEq + Clone> Obligations<R> {
-    fn check<S: RingStore<Row = R>>(&self, host: NodeId, storage: &Storage<S>) -> Check {
+    fn check<S: RingStore<Row = R>>(&self, host: NodeId, storage: &Storage<S>) -> InvariantResult {
         self.acknowledged.iter().try_for_each(|(key, row)| {
             ensure(storage.merged(Some(&storage.read(key)), row).is_none(), || {
                 let text = format!("{host} has lost a write to {key} that it had acknowledged");
-                Broken::new(text).hosts(&[host])
+                InvariantError::new(text).hosts(&[host])
             })
         })
     }
@@ -37,11 +37,11 @@ impl<R: Default + PartialEq + Clone> Obligations<R> {
 pub(crate) fn acked_rows_kept<S: RingStore>() -> Box<dyn Invariant<S>> {
     let mut hosts: VecMap<NodeId, Obligations<S::Row>> = VecMap::new();
     let about = "a host keeps an acknowledged write until another host has confirmed it";
-    let watches = Watch::ARRIVED.and(Watch::LEFT).and(Watch::BOOTED);
+    let watches = Watch::RECEIVED.and(Watch::SENT).and(Watch::BOOTED);
     invariant::<S>("acked-rows-kept", about, watches, move |seen, world| {
         let (host, other, message, has_left) = match *seen {
-            Arrived { from, to, message } => (to, from, S::unwrap(message), false),
-            Left { from, to, message } => (from, to, S::unwrap(message), true),
+            Received { from, to, message } => (to, from, S::unwrap(message), false),
+            Sent { from, to, message } => (from, to, S::unwrap(message), true),
             Booted { host, node } if !world.disk_has_lost_writes(host) => {
                 // A host that cannot read its disk crashes in its boot step.
                 let own = hosts.entry(host).or_default();
@@ -98,15 +98,16 @@ pub(crate) fn acked_rows_kept<S: RingStore>() -> Box<dyn Invariant<S>> {
 
 pub(crate) fn distinct_homes<S: RingStore>() -> Box<dyn Invariant<S>> {
     let about = "the home hosts of a written key are distinct";
-    invariant::<S>("distinct-homes", about, Watch::LEFT, |seen, world| {
-        let Left { from, message, .. } = *seen else { return Ok(()) };
+    invariant::<S>("distinct-homes", about, Watch::SENT, |seen, world| {
+        let Sent { from, message, .. } = *seen else { return Ok(()) };
         let (Some(ReplicaWrite { key, .. }), Some(node)) = (S::unwrap(message), world.node(from))
         else {
             return Ok(());
         };
         let homes = node.storage().ring.homes(key);
         ensure(homes.iter().collect::<VecSet<_>>().len() == homes.len(), || {
-            Broken::new(format!("{from} places the copies of {key} on {homes:?}")).hosts(&[from])
+            InvariantError::new(format!("{from} places the copies of {key} on {homes:?}"))
+                .hosts(&[from])
         })
     })
 }
@@ -203,12 +204,12 @@ impl<S: RingStore> Measure<S> for RingMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::LEFT.and(Watch::CRASHED).and(Watch::HANDLED)
+        Watch::SENT.and(Watch::CRASHED).and(Watch::HANDLED)
     }
 
     fn observe(&mut self, seen: &Observation<'_, S>, world: &View<'_, S>) {
         match (seen, self.crash) {
-            (Left { message, .. }, _) => {
+            (Sent { message, .. }, _) => {
                 S::unwrap(message).into_iter().for_each(|it| self.count::<S>(it))
             }
             (Crashed { host }, None) => self.crash = Some((*host, world.now())),

@@ -1,8 +1,8 @@
 //! Membership and failure detection by gossip (Dynamo, section 4.8).
 
-use seedbed_services::causality::VersionVector;
-use seedbed_services::detector::ArrivalWindow;
-use seedbed_services::journal;
+use seedbed_common::causality::VersionVector;
+use seedbed_common::detector::ArrivalWindow;
+use seedbed_common::journal;
 use seedbed_sim::rng::mix;
 use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
 
@@ -83,7 +83,7 @@ impl<S: RingStore> Storage<S> {
             self.ring.members.keys().copied().filter(|it| *it != me).collect();
         if let Some(detector) = self.policy.detector {
             for &host in &others {
-                let now = ctx.elapsed();
+                let now = ctx.monotonic_clock();
                 if self.peer(ctx, host).arrivals.has_timed_out(now, detector) {
                     self.suspect(ctx, host);
                 }
@@ -98,7 +98,8 @@ impl<S: RingStore> Storage<S> {
     }
 
     fn peer(&mut self, ctx: &Context<'_, S>, host: NodeId) -> &mut Peer {
-        let arrivals = || ArrivalWindow::new(ctx.elapsed(), self.options.gossip.duration() * 2);
+        let arrivals =
+            || ArrivalWindow::new(ctx.monotonic_clock(), self.options.gossip.duration() * 2);
         self.peers.entry(host).or_insert_with(|| Peer { beat: 0, arrivals: arrivals() })
     }
 
@@ -121,7 +122,7 @@ impl<S: RingStore> Storage<S> {
             }
             self.down.remove(&host);
             // As in Cassandra, a long silence is an outage, not an interval between heartbeats.
-            let (now, longest) = (ctx.elapsed(), self.options.gossip.duration() * 2);
+            let (now, longest) = (ctx.monotonic_clock(), self.options.gossip.duration() * 2);
             let peer = self.peer(ctx, host);
             peer.arrivals.on_heartbeat_within(now, longest);
             peer.beat = beat;
@@ -133,7 +134,7 @@ impl<S: RingStore> Storage<S> {
     pub(crate) fn suspect(&mut self, ctx: &mut Context<'_, S>, host: NodeId) {
         if host != ctx.me() && self.is_up(host) {
             ctx.note(|| format!("considers {host} down"));
-            self.down.insert(host, ctx.elapsed());
+            self.down.insert(host, ctx.monotonic_clock());
         }
     }
 }

@@ -28,11 +28,11 @@ mod scan;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use seedbed_services::detector::Detector;
-use seedbed_services::kv::Text;
-use seedbed_services::lsm::{LsmTree, ObsoleteFiles};
-use seedbed_services::units::Nanos;
-use seedbed_services::{Kv, KvRet, journal, options, planted};
+use seedbed_common::detector::Detector;
+use seedbed_common::kv::Text;
+use seedbed_common::lsm::{LsmTree, ObsoleteFiles};
+use seedbed_common::units::Nanos;
+use seedbed_common::{Kv, KvRet, journal, options, planted};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -438,7 +438,7 @@ impl<S: RingStore> Storage<S> {
     }
 
     fn purge(&mut self, ctx: &mut Context<'_, S>) -> DiskResult {
-        let now_ns = ctx.now().nanos();
+        let now_ns = ctx.wall_clock().nanos();
         let purged = |(key, old): (&Text, &S::Row)| {
             let mut row = old.clone();
             S::purge(&self.params, &mut row, now_ns);

@@ -1,7 +1,7 @@
 //! Handoff and anti-entropy (Dynamo, sections 4.6, 4.7 and 4.9).
 
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
 use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
 
 use super::merkle::{DEPTH, MerkleTree, TreeLevel, leaf};

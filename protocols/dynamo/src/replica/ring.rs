@@ -1,6 +1,6 @@
 //! Consistent hashing with virtual nodes (Dynamo, sections 4.2 and 4.3).
 
-use seedbed_services::{journal, planted};
+use seedbed_common::{journal, planted};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{NodeId, VecMap};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! `read-all`. It takes each key from one home host, and from the coordinator itself if possible.
 //! The final reads at all hosts therefore reveal replicas that have not converged.
 
-use seedbed_services::kv::Text;
+use seedbed_common::kv::Text;
 use seedbed_sim::{Context, NodeId, OpId, VecMap, VecSet};
 
 use super::{RingMessage, RingStore, Storage};
@@ -22,7 +22,7 @@ impl<S: RingStore> Storage<S> {
         let owners = self.ring.owners();
         let asked: VecSet<NodeId> = owners.iter().copied().filter(|it| self.is_up(*it)).collect();
         if asked.is_empty() || owners.len() - asked.len() >= self.options.replicas as usize {
-            return ctx.refuse(client, None);
+            return ctx.try_elsewhere(client, None);
         }
         asked.iter().for_each(|host| ctx.send(*host, S::wrap(RingMessage::Scan { client })));
         self.scans.retain(|other, _| other.client != client.client || *other == client);

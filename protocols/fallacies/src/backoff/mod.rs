@@ -62,7 +62,7 @@ impl Node for Contender {
                 self.version += u64::from(is_current);
                 ctx.send(from, RowMessage::Written(is_current));
             }
-            RowMessage::Written(true) => self.finished = Some(ctx.elapsed()),
+            RowMessage::Written(true) => self.finished = Some(ctx.monotonic_clock()),
             RowMessage::Written(false) => {
                 self.conflicts += 1;
                 self.sleep = self.params.next_sleep(self.conflicts, self.sleep, ctx.rng());

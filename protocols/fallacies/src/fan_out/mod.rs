@@ -43,7 +43,7 @@ impl Node for FanOut {
     fn boot(ctx: &mut Context<'_, Self>, params: &FanOutParams) -> Self {
         let mut node = FanOut { params: params.clone(), ..FanOut::default() };
         if ctx.role() == "web" {
-            (node.caches, node.started) = (hosts_with(ctx, "cache"), ctx.elapsed());
+            (node.caches, node.started) = (hosts_with(ctx, "cache"), ctx.monotonic_clock());
             node.fill_window(ctx);
         }
         node
@@ -73,8 +73,8 @@ impl FanOut {
     /// Starts the next page if this one is complete, and sends the requests that `parallel` allows.
     fn fill_window(&mut self, ctx: &mut Context<'_, Self>) {
         if self.next == self.params.requests() && self.in_flight.is_empty() {
-            self.times.push(ctx.elapsed().saturating_sub(self.started));
-            (self.next, self.started) = (0, ctx.elapsed());
+            self.times.push(ctx.monotonic_clock().saturating_sub(self.started));
+            (self.next, self.started) = (0, ctx.monotonic_clock());
         }
         while self.times.len() < self.params.pages as usize
             && self.next < self.params.requests()

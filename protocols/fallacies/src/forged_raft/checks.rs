@@ -1,8 +1,8 @@
 //! The invariant that a forged heartbeat violates.
 
+use seedbed_common::{Status, leader};
 use seedbed_raft::raft::Message::AppendReply;
 use seedbed_raft::raft::{AppendOutcome, Raft, RaftParams};
-use seedbed_services::{Status, leader};
 use seedbed_sim::{Milestone, Observation, Watch, invariant};
 
 use super::{ForgedRaft, ForgedRaftParams};
@@ -29,13 +29,13 @@ impl Protocol for ForgedRaft {
 
     fn invariants(_: &ForgedRaftParams) -> Vec<Box<dyn Invariant<Self>>> {
         let about = "a host accepts append-entries only from the elected leader of the term";
-        let (mut elected, watches) = (VecSet::new(), Watch::HANDLED.and(Watch::LEFT));
+        let (mut elected, watches) = (VecSet::new(), Watch::HANDLED.and(Watch::SENT));
         vec![invariant::<Self>("elected-leader", about, watches, move |seen, _| match *seen {
             Observation::Handled { host, node } => {
                 elected.extend(leader::leading_term(node).map(|term| (term, host)));
                 Ok(())
             }
-            Observation::Left { from, to, message: &AppendReply { term, outcome, .. } } => {
+            Observation::Sent { from, to, message: &AppendReply { term, outcome, .. } } => {
                 let is_accepted = matches!(outcome, AppendOutcome::Matched { .. });
                 ensure(!is_accepted || elected.contains(&(term, to)), || {
                     format!(

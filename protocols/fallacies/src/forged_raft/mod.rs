@@ -5,9 +5,9 @@
 
 mod checks;
 
+use seedbed_common::{Log, LogOp};
 use seedbed_raft::raft::{self, Append, Raft, RaftParams};
-use seedbed_services::{Log, LogOp};
-use seedbed_sim::{Hosted, HostedOutput, Hosts, OpId};
+use seedbed_sim::{Embedded, EmbeddedOutput, Embeds, OpId};
 
 use crate::prelude::*;
 
@@ -25,12 +25,12 @@ options! {
 /// An honest or a malicious host.
 #[derive(Debug, Serialize)]
 pub struct ForgedRaft {
-    raft: Hosted<Raft>,
+    raft: Embedded<Raft>,
     authenticate: bool,
     is_forging: bool,
 }
 
-impl Hosts<Raft> for ForgedRaft {
+impl Embeds<Raft> for ForgedRaft {
     fn message(message: raft::Message) -> raft::Message {
         message
     }
@@ -53,7 +53,7 @@ impl Node for ForgedRaft {
         if let Some(delay) = params.forge_after {
             ctx.set_timer(None, delay.duration());
         }
-        let (raft, _) = Hosted::boot(ctx, "raft", &RaftParams::default());
+        let (raft, _) = Embedded::boot(ctx, "raft", &RaftParams::default());
         ForgedRaft { raft, authenticate: params.authenticate, is_forging: false }
     }
 
@@ -87,9 +87,9 @@ impl ForgedRaft {
         }
         for output in self.raft.run(ctx, step).1 {
             match output {
-                HostedOutput::Delivered(item) => ctx.deliver(item),
-                HostedOutput::Replied(id, answer) => ctx.answer(id, answer),
-                HostedOutput::Accepted(id, index) => ctx.accepted(id, index),
+                EmbeddedOutput::Delivered(item) => ctx.deliver(item),
+                EmbeddedOutput::Replied(id, answer) => ctx.answer(id, answer),
+                EmbeddedOutput::Accepted(id, index) => ctx.accepted(id, index),
             }
         }
     }

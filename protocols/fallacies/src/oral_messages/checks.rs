@@ -18,7 +18,7 @@ impl Protocol for General {
             let Some((attacker, retreater)) = disagreement(world) else { return Ok(()) };
             let traitors = world.nodes().filter(|(_, node)| node.params.traitor);
             let traitors: Vec<String> = traitors.map(|(host, _)| host.to_string()).collect();
-            seedbed_sim::broken(format!(
+            seedbed_sim::violation(format!(
                 "loyal {attacker} attacks, but loyal {retreater} retreats; traitors among the {} \
                  generals: {}",
                 world.members().len(),

@@ -34,7 +34,7 @@ impl Protocol for Transfers {
             let mut ids = finished.into_iter().chain(payer.current().checked_sub(1));
             let Some(id) = ids.find(|id| executions(bank, *id) != 1) else { return Ok(()) };
             let (sent, times) = (payer.finished[id as usize], executions(bank, id));
-            seedbed_sim::broken(match times {
+            seedbed_sim::violation(match times {
                 0 if payer.confirmed == payer.current() => {
                     format!("the bank confirmed transfer {id}, but has lost its record")
                 }

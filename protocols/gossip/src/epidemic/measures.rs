@@ -4,7 +4,7 @@ use seedbed_sim::{Observation, SimTime, View, Watch};
 
 use super::node::{Epidemic, REFUSED, RUMORS};
 use super::partners::distance;
-use seedbed_services::measure::{Hosts, Measure, Totals};
+use seedbed_common::measure::{Hosts, Measure, Totals};
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Epidemic>>> {
     let kinds =
@@ -114,11 +114,11 @@ impl Measure<Epidemic> for DistanceMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::LEFT
+        Watch::SENT
     }
 
     fn observe(&mut self, seen: &Observation<'_, Epidemic>, world: &View<'_, Epidemic>) {
-        if let Observation::Left { from, to, .. } = *seen {
+        if let Observation::Sent { from, to, .. } = *seen {
             let members = world.members();
             // Spare hosts are not on the ring.
             if let (Ok(from), Ok(to)) = (members.binary_search(&from), members.binary_search(&to)) {

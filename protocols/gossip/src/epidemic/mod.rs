@@ -50,17 +50,17 @@ mod partners;
 
 use std::time::Duration;
 
-use seedbed_sim::{Broken, Invariant, Milestone, Observation, Watch, ensure, invariant};
+use seedbed_sim::{Invariant, InvariantError, Milestone, Observation, Watch, ensure, invariant};
 
 pub use bugs::Bug;
 pub use node::{Epidemic, EpidemicMessage, Update};
 pub use params::{AntiEntropy, EpidemicParams, Exchange, Rumors, StopRule, Withdrawals};
 
-use seedbed_services::FINAL_READ_TIME;
-use seedbed_services::logarithm;
-use seedbed_services::measure::Measure;
-use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_common::FINAL_READ_TIME;
+use seedbed_common::logarithm;
+use seedbed_common::measure::Measure;
+use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::{FaultClass, Tolerance};
 
 /// Checks that no host delivers a value for which it has a death certificate (section 2).
 fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
@@ -69,7 +69,7 @@ fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
         let Observation::Delivered { host, item: value } = *seen else { return Ok(()) };
         let remembers = world.node(host).is_some_and(|node| node.has_certificate(*value));
         ensure(!remembers, || {
-            Broken::new(format!("{host} accepted {value}, which it knows was withdrawn"))
+            InvariantError::new(format!("{host} accepted {value}, which it knows was withdrawn"))
                 .hosts(&[host])
                 .item(value.to_string())
         })
@@ -81,7 +81,7 @@ impl Protocol for Epidemic {
     const ABOUT: &'static str = "rumor mongering, anti-entropy and direct mail (Demers et al.)";
     const OPTIONS: fn() -> Schema = EpidemicParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.known() as u64, self.hot() as u64]
     }
 
@@ -112,7 +112,7 @@ impl Protocol for Epidemic {
         measures::all()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
@@ -121,7 +121,7 @@ impl Protocol for Epidemic {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &EpidemicParams, fault_class: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &EpidemicParams, fault_class: FaultClass, _: &str) -> bool {
         matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 

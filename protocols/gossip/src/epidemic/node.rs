@@ -3,14 +3,14 @@
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_sim::{Chance, Context, Node, NodeId, OpId, codec};
+use seedbed_sim::{Context, Node, NodeId, OpId, Probability, codec};
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
 use super::certificates::Certificates;
 use super::params::{EpidemicParams, Rumors, StopRule};
 use super::partners;
-use seedbed_services::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_common::{Broadcast, BroadcastOp, BroadcastRet};
 
 /// A node of the epidemic protocol.
 #[derive(Debug, Serialize)]
@@ -198,7 +198,7 @@ impl Node for Epidemic {
                 ctx.reply(id, BroadcastRet::Published);
             }
             BroadcastOp::Withdraw(value) => {
-                self.certificates.issue(value, ctx.elapsed());
+                self.certificates.issue(value, ctx.monotonic_clock());
                 self.forget(ctx, value, true);
                 self.mail(ctx, Update { value, withdrawn_ns: Some(0) });
                 ctx.reply(id, BroadcastRet::Withdrawn);
@@ -237,7 +237,7 @@ impl Epidemic {
 
     /// The number of the present cycle, by the host's clock.
     fn cycle(&self, ctx: &Context<'_, Self>) -> u64 {
-        ctx.now().nanos().max(0) as u64 / self.params.cycle.0
+        ctx.wall_clock().nanos().max(0) as u64 / self.params.cycle.0
     }
 
     /// Sets the cycle timer if needed. `first` means that the host was idle until now.
@@ -258,7 +258,7 @@ impl Epidemic {
 
     /// The time until the wall clock reaches the next multiple of `every`.
     fn until_next(&self, ctx: &Context<'_, Self>, every: Duration) -> Duration {
-        let into = ctx.now().nanos().max(0) as u64 % every.as_nanos() as u64;
+        let into = ctx.wall_clock().nanos().max(0) as u64 % every.as_nanos() as u64;
         every - Duration::from_nanos(into)
     }
 
@@ -286,7 +286,7 @@ impl Epidemic {
     fn learn(&mut self, ctx: &mut Context<'_, Self>, fact: Update, is_hot: bool) {
         let value = fact.value;
         if let Some(age) = fact.withdrawn_ns {
-            let since = ctx.elapsed().saturating_sub(Duration::from_nanos(age));
+            let since = ctx.monotonic_clock().saturating_sub(Duration::from_nanos(age));
             if self.certificates.receive(value, since) {
                 self.forget(ctx, value, is_hot);
             }
@@ -294,7 +294,7 @@ impl Epidemic {
         }
         if self.certificates.has(value) && self.params.bug != Some(Bug::LearnsWithdrawn) {
             // The sender missed the withdrawal.
-            if self.certificates.reactivate(value, ctx.elapsed()) {
+            if self.certificates.reactivate(value, ctx.monotonic_clock()) {
                 ctx.note(|| format!("reactivates its death certificate for {value}"));
                 self.make_hot(ctx, value);
             }
@@ -336,12 +336,12 @@ impl Epidemic {
     }
 
     fn fact(&self, ctx: &Context<'_, Self>, value: u64) -> Update {
-        let age = self.certificates.age(value, ctx.elapsed());
+        let age = self.certificates.age(value, ctx.monotonic_clock());
         Update { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
     }
 
     fn expire_certificates(&mut self, ctx: &mut Context<'_, Self>) {
-        let (me, now) = (ctx.me(), ctx.elapsed());
+        let (me, now) = (ctx.me(), ctx.monotonic_clock());
         for value in self.certificates.expire(&self.params, me, ctx.members(), now) {
             ctx.note(|| format!("drops its expired death certificate for {value}"));
         }
@@ -448,7 +448,7 @@ impl Epidemic {
     /// Decides at the end of a cycle which rumors stay hot.
     fn lose_interest(&mut self, ctx: &mut Context<'_, Self>) {
         let Rumors { lost_by, k, .. } = self.rumors();
-        let chance = Chance::from_ratio(1, u64::from(k.get()));
+        let chance = Probability::from_ratio(1, u64::from(k.get()));
         self.hot.retain_mut(|rumor| {
             let (told, needed) = (rumor.told, rumor.needed);
             (rumor.told, rumor.needed) = (false, false);

@@ -5,8 +5,8 @@ use std::num::NonZeroU32;
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
-use seedbed_services::options::options;
-use seedbed_services::units::Nanos;
+use seedbed_common::options::options;
+use seedbed_common::units::Nanos;
 
 options! {
     /// How values spread.

@@ -52,18 +52,18 @@ pub use message::{PlumtreeMessage, ViewMessage};
 pub use node::Plumtree;
 pub use params::{HyParView, Overlay, PlumtreeParams, Spread};
 
-use seedbed_services::logarithm;
-use seedbed_services::measure::Measure;
-use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{FINAL_READ_TIME, delivered_once};
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_common::logarithm;
+use seedbed_common::measure::Measure;
+use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::{FINAL_READ_TIME, delivered_once};
+use seedbed_common::{FaultClass, Tolerance};
 
 impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
     const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
     const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.known() as u64, self.missing() as u64, self.eager.len() as u64]
     }
 
@@ -89,7 +89,7 @@ impl Protocol for Plumtree {
         measures::all()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
@@ -98,7 +98,7 @@ impl Protocol for Plumtree {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &PlumtreeParams, fault_class: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &PlumtreeParams, fault_class: FaultClass, _: &str) -> bool {
         matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 

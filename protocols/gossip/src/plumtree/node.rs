@@ -11,7 +11,7 @@ use super::message::{PlumtreeMessage, ViewMessage};
 use super::params::{Overlay, PlumtreeParams, Spread};
 use super::topology;
 use super::views::Views;
-use seedbed_services::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_common::{Broadcast, BroadcastOp, BroadcastRet};
 
 /// A Plumtree node.
 #[derive(Debug, Serialize)]
@@ -84,7 +84,7 @@ impl Node for Plumtree {
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: PlumtreeMessage) {
         if let Some(views) = &mut self.views {
-            views.mark_alive(from, ctx.elapsed());
+            views.mark_alive(from, ctx.monotonic_clock());
         }
         match message {
             PlumtreeMessage::Values(values) => self.on_values(ctx, from, &values),

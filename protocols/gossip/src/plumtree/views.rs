@@ -125,7 +125,7 @@ impl Views {
     pub fn keep_alive(&mut self, ctx: &mut Context<'_, Plumtree>) {
         let Some(every) = self.params.keepalive else { return };
         ctx.set_timer(PlumtreeTimer::KeepAlive, every.duration());
-        let since = ctx.elapsed().checked_sub(every.duration() * 3);
+        let since = ctx.monotonic_clock().checked_sub(every.duration() * 3);
         let silent: Vec<NodeId> = self
             .active
             .iter()
@@ -249,7 +249,7 @@ impl Views {
             send(ctx, dropped, ViewMessage::Disconnect);
         }
         self.passive.remove(&peer);
-        self.active.insert(peer, ctx.elapsed());
+        self.active.insert(peer, ctx.monotonic_clock());
     }
 
     fn add_passive(&mut self, ctx: &mut Context<'_, Plumtree>, name: NodeId) {

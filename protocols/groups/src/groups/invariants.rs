@@ -1,8 +1,11 @@
 //! Checks Raft's invariants in each group.
 
 use seedbed_raft::raft::{self, Raft};
-use seedbed_sim::Observation::{self, Booted, Crashed, Durable, Handled, Left};
-use seedbed_sim::{Broken, Check, Invariant, Node, NodeId, VecMap, VecSet, View, Watch, invariant};
+use seedbed_sim::Observation::{self, Booted, Crashed, Durable, Handled, Sent};
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, Node, NodeId, VecMap, VecSet, View, Watch,
+    invariant,
+};
 
 use super::{GroupHost, GroupId, directory};
 
@@ -28,13 +31,17 @@ struct RaftSafety {
 pub fn raft_safety<N: GroupHost>() -> Box<dyn Invariant<N>> {
     let mut safety = RaftSafety::default();
     let steps = Watch::HANDLED.and(Watch::BOOTED).and(Watch::CRASHED);
-    let watches = steps.and(Watch::DURABLE).and(Watch::LEFT);
+    let watches = steps.and(Watch::DURABLE).and(Watch::SENT);
     let about = "every group satisfies the invariants of Raft";
     invariant("raft-safety", about, watches, move |seen, world| safety.observe(seen, world))
 }
 
 impl RaftSafety {
-    fn observe<N: GroupHost>(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> Check {
+    fn observe<N: GroupHost>(
+        &mut self,
+        seen: &Observation<'_, N>,
+        world: &View<'_, N>,
+    ) -> InvariantResult {
         match *seen {
             Booted { host, node } => {
                 self.placement.insert(host, node.groups().replicas.keys().copied().collect());
@@ -42,7 +49,9 @@ impl RaftSafety {
             Handled { host, node } => {
                 for &group in &node.groups().active {
                     let node = &*node.groups().replicas[&group].raft;
-                    if self.of(group).stamps.insert(host, node.stamp()) != Some(node.stamp()) {
+                    if self.of(group).stamps.insert(host, node.state_fingerprint())
+                        != Some(node.state_fingerprint())
+                    {
                         self.unsynced.entry(host).or_default().insert(group);
                         self.of(group).show(Watch::HANDLED, &Handled { host, node }, world)?;
                     }
@@ -64,9 +73,9 @@ impl RaftSafety {
                 self.unsynced
                     .extend(world.disk_has_unsynced_writes(host).then_some((host, groups)));
             }
-            Left { from, to, message } => {
+            Sent { from, to, message } => {
                 if let Some((group, message)) = N::group_of(message).zip(N::inner(message)) {
-                    self.of(group).show(Watch::LEFT, &Left { from, to, message }, world)?;
+                    self.of(group).show(Watch::SENT, &Sent { from, to, message }, world)?;
                 }
             }
             _ => {}
@@ -91,7 +100,7 @@ impl GroupChecks {
         watch: Watch,
         seen: &Observation<'_, Raft>,
         world: &View<'_, N>,
-    ) -> Check {
+    ) -> InvariantResult {
         let group = self.group;
         let watching = self.invariants.iter_mut().filter(|(watches, _)| watches.contains(watch));
         world.project_instance(
@@ -99,7 +108,7 @@ impl GroupChecks {
             &|node| node.groups().replicas.get(&group).map(|replica| &*replica.raft),
             |view| {
                 for (_, invariant) in watching {
-                    invariant.observe(seen, view).map_err(|mut broken: Box<Broken>| {
+                    invariant.observe(seen, view).map_err(|mut broken: Box<InvariantError>| {
                         let name = invariant.name();
                         broken.message = format!("group {group}, {name}: {}", broken.message);
                         broken

@@ -16,12 +16,12 @@ mod invariants;
 use std::fmt::Debug;
 use std::time::Duration;
 
+use seedbed_common::units::Nanos;
+use seedbed_common::{Command, Committed, LogOp, RoleKind, Selector, Status, journal, options};
 use seedbed_raft::raft::{self, Content, Index, Raft, RaftParams, Term};
-use seedbed_services::units::Nanos;
-use seedbed_services::{Command, Committed, LogOp, Rank, Selector, Status, journal, options};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{
-    Context, Hosted, HostedOutput, Hosts, Node, NodeId, OpId, VecMap, VecSet, codec,
+    Context, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId, VecMap, VecSet, codec,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -114,7 +114,7 @@ pub trait GroupMachine: Default + Serialize + DeserializeOwned + 'static {
 }
 
 /// A node that keeps its replicas in [`Groups`].
-pub trait GroupHost: Hosts<Raft> {
+pub trait GroupHost: Embeds<Raft> {
     /// The state machine of every group.
     type Machine: GroupMachine;
 
@@ -129,7 +129,7 @@ pub trait GroupHost: Hosts<Raft> {
 #[derive(Debug, Serialize)]
 pub struct GroupReplica<M> {
     /// The Raft node.
-    pub raft: Hosted<Raft>,
+    pub raft: Embedded<Raft>,
     /// The state after all applied entries.
     pub machine: M,
     /// The index and term of the last applied entry.
@@ -156,12 +156,12 @@ pub struct Groups<M: GroupMachine> {
     effects: Vec<(GroupId, M::Effect)>,
 }
 
-/// Implements [`Hosts`] and [`GroupHost`] for a node with a field `groups`. Its messages and its
+/// Implements [`Embeds`] and [`GroupHost`] for a node with a field `groups`. Its messages and its
 /// timers need a variant `Raft(GroupId, _)`.
 #[macro_export]
 macro_rules! group_host {
     ($node:ident, $machine:ident, $message:ident, $timer:ident) => {
-        impl seedbed_sim::Hosts<raft::Raft> for $node {
+        impl seedbed_sim::Embeds<raft::Raft> for $node {
             fn message(message: raft::Message) -> $message {
                 $message::Raft(0, message)
             }
@@ -228,8 +228,9 @@ pub fn selectors<N: GroupHost>() -> Vec<Selector<N>> {
 /// A host counts as a leader if it leads any group.
 pub fn status(node: &impl GroupHost) -> Status {
     let leads = node.groups().replicas.values().any(|replica| replica.leading_term().is_some());
-    let (name, rank) = if leads { ("leader", Rank::Leading) } else { ("follower", Rank::Idle) };
-    Status { name: name.into(), epoch: None, rank }
+    let (name, rank) =
+        if leads { ("leader", RoleKind::Leader) } else { ("follower", RoleKind::Follower) };
+    Status { name: name.into(), epoch: None, kind: rank }
 }
 
 fn directory(group: GroupId) -> String {
@@ -245,7 +246,7 @@ impl<M: GroupMachine> GroupReplica<M> {
     /// Loads Raft's snapshot if it is ahead, as after a restart or InstallSnapshot.
     fn load_snapshot(&mut self) {
         let snapshot = self.raft.snapshot();
-        if let Content::Hosted(state) = &snapshot.content
+        if let Content::Embedded(state) = &snapshot.content
             && snapshot.index > self.applied.0
         {
             self.machine = codec::decode(state).expect("Raft has verified the snapshot");
@@ -266,7 +267,7 @@ impl<M: GroupMachine> GroupReplica<M> {
 
 impl<M: GroupMachine> Groups<M> {
     /// Boots the replicas that belong on this host.
-    pub fn boot<N: Hosts<Raft>>(
+    pub fn boot<N: Embeds<Raft>>(
         ctx: &mut Context<'_, N>,
         params: &GroupParams,
         options: M::Options,
@@ -283,7 +284,7 @@ impl<M: GroupMachine> Groups<M> {
 
     /// Boots only group 0, on the given hosts. `raft.reads` applies, but [`Groups::route`] does
     /// not.
-    pub fn boot_single<N: Hosts<Raft>>(
+    pub fn boot_single<N: Embeds<Raft>>(
         ctx: &mut Context<'_, N>,
         hosts: &[NodeId],
         raft: RaftParams,
@@ -302,8 +303,13 @@ impl<M: GroupMachine> Groups<M> {
         Groups { params, options, hints, replicas, active, effects }
     }
 
-    fn add<N: Hosts<Raft>>(&mut self, ctx: &mut Context<'_, N>, group: GroupId, raft: &RaftParams) {
-        let (raft, outputs) = Hosted::boot_instance(ctx, &directory(group), group, raft);
+    fn add<N: Embeds<Raft>>(
+        &mut self,
+        ctx: &mut Context<'_, N>,
+        group: GroupId,
+        raft: &RaftParams,
+    ) {
+        let (raft, outputs) = Embedded::boot_instance(ctx, &directory(group), group, raft);
         let replica = GroupReplica { raft, machine: M::default(), applied: (0, 0) };
         self.replicas.insert(group, Box::new(replica));
         self.absorb(ctx, group, outputs);
@@ -361,7 +367,7 @@ impl<M: GroupMachine> Groups<M> {
     }
 
     /// Handles a Raft message, and applies the entries that it commits.
-    pub fn on_message<N: Hosts<Raft>>(
+    pub fn on_message<N: Embeds<Raft>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         (group, from): (GroupId, NodeId),
@@ -371,7 +377,7 @@ impl<M: GroupMachine> Groups<M> {
     }
 
     /// Handles a Raft timer.
-    pub fn on_timer<N: Hosts<Raft>>(
+    pub fn on_timer<N: Embeds<Raft>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         group: GroupId,
@@ -382,7 +388,7 @@ impl<M: GroupMachine> Groups<M> {
 
     /// Appends a command to the log. Returns false if this replica cannot append. An appended
     /// command is applied in a later step, unless the leader changes first.
-    pub fn propose<N: Hosts<Raft>>(
+    pub fn propose<N: Embeds<Raft>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         group: GroupId,
@@ -394,7 +400,7 @@ impl<M: GroupMachine> Groups<M> {
     }
 
     /// Returns whether Raft has accepted an append.
-    fn run<N: Hosts<Raft>>(
+    fn run<N: Embeds<Raft>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         group: GroupId,
@@ -402,22 +408,22 @@ impl<M: GroupMachine> Groups<M> {
     ) -> bool {
         let Some(replica) = self.replicas.get_mut(&group) else { return false };
         let ((), outputs) = replica.raft.run(ctx, handle);
-        let is_accepted = outputs.iter().any(|it| matches!(it, HostedOutput::Accepted(..)));
+        let is_accepted = outputs.iter().any(|it| matches!(it, EmbeddedOutput::Accepted(..)));
         self.absorb(ctx, group, outputs);
         is_accepted
     }
 
-    fn absorb<N: Hosts<Raft>>(
+    fn absorb<N: Embeds<Raft>>(
         &mut self,
         ctx: &mut Context<'_, N>,
         group: GroupId,
-        outputs: Vec<HostedOutput<Raft>>,
+        outputs: Vec<EmbeddedOutput<Raft>>,
     ) {
         let Some(replica) = self.replicas.get_mut(&group) else { return };
         self.active.insert(group);
         replica.load_snapshot();
         for output in outputs {
-            if let HostedOutput::Delivered(entry) = output {
+            if let EmbeddedOutput::Delivered(entry) = output {
                 self.effects
                     .extend(replica.apply(entry, &self.options).map(|effect| (group, effect)));
             }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
 use seedbed_sim::{Message, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -33,13 +33,13 @@ mod node;
 
 use std::time::Duration;
 
+use seedbed_common::measure::tallied;
+use seedbed_common::units::Nanos;
+use seedbed_common::{Measure, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::raft::{Raft, reported_milestones};
-use seedbed_services::measure::tallied;
-use seedbed_services::units::Nanos;
-use seedbed_services::{Measure, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_sim::{
-    Broken, Invariant, Milestone, Observation, SimTime, VecMap, View, Watch, broken, ensure,
-    state_invariant,
+    Invariant, InvariantError, Milestone, Observation, SimTime, VecMap, View, Watch, ensure,
+    state_invariant, violation,
 };
 
 use crate::groups::{self, GroupId, GroupParams, raft_safety};
@@ -47,7 +47,7 @@ use crate::transaction::TxId;
 use entity::Activity;
 pub use node::{Outbox, OutboxMessage};
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     ReserveNotDeduplicated = "reserve-not-deduplicated" breaks "activities-advance" {
         about: "An entity forgets a transaction when it ends, so a late `reserve` reserves again.",
         source: "Helland 2007, omitting the activities",
@@ -124,11 +124,11 @@ impl Protocol for Outbox {
         groups::status(self)
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         BUGS
     }
 
-    fn promises(_: &OutboxParams) -> Vec<&'static str> {
+    fn guarantees(_: &OutboxParams) -> Vec<&'static str> {
         vec!["cursor-stability"]
     }
 
@@ -149,17 +149,19 @@ fn activities_advance() -> Box<dyn Invariant<Outbox>> {
     state_invariant("activities-advance", about, move |host, node: &Outbox, _| {
         for (group, effect) in node.groups.effects() {
             let (tx, Some(activity)) = (effect.tx, effect.activity) else { continue };
-            let broken = |text: String| Broken::new(text).hosts(&[host]).item(tx.op);
+            let violation = |text: String| InvariantError::new(text).hosts(&[host]).item(tx.op);
             if activity == Activity::Reserved {
                 let is_open = ended_at.get(&(tx, *group)).is_none_or(|at| effect.step < *at);
                 ensure(is_open, || {
-                    broken(format!("group {group} reserves for {tx:?} after its end"))
+                    violation(format!("group {group} reserves for {tx:?} after its end"))
                 })?;
                 continue;
             }
             ended_at.entry((tx, *group)).or_insert(effect.step);
             let first = *ends.entry(tx).or_insert(activity);
-            ensure(first == activity, || broken(format!("{tx:?} is {first:?} and {activity:?}")))?;
+            ensure(first == activity, || {
+                violation(format!("{tx:?} is {first:?} and {activity:?}"))
+            })?;
         }
         Ok(())
     })
@@ -172,7 +174,7 @@ fn no_write_skew() -> Box<dyn Invariant<Outbox>> {
             let Some(key) = &effect.stale_read else { return Ok(()) };
             let text =
                 format!("{:?} is confirmed, but `{key}` has changed since its read", effect.tx);
-            broken(Broken::new(text).hosts(&[host]).item(effect.tx.op))
+            violation(InvariantError::new(text).hosts(&[host]).item(effect.tx.op))
         })
     })
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use seedbed_common::Transactions;
+use seedbed_common::kv::Text;
+use seedbed_common::transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_raft::raft;
-use seedbed_services::Transactions;
-use seedbed_services::kv::Text;
-use seedbed_services::transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_sim::{Context, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -91,7 +91,7 @@ impl Node for Outbox {
             return ctx.reject(id);
         }
         if matches!(op, Begin | Run(_) | Abort) {
-            let tx = TxId { begun: ctx.now().nanos(), op: id, host: ctx.me() };
+            let tx = TxId { begun: ctx.wall_clock().nanos(), op: id, host: ctx.me() };
             self.sessions
                 .insert(id.client, OrderSession { tx, buffer: <_>::default(), call: None });
         }
@@ -99,8 +99,13 @@ impl Node for Outbox {
         let open = self.sessions.get_mut(&id.client).filter(|it| it.call.is_none());
         let Some(session) = open else { return ctx.reject(id) };
         let (accesses, commits) = (op.accesses().to_vec(), matches!(op, Commit | Run(_) | Abort));
-        session.call =
-            Some(OrderCall { id, accesses, results: vec![], commits, since: ctx.elapsed() });
+        session.call = Some(OrderCall {
+            id,
+            accesses,
+            results: vec![],
+            commits,
+            since: ctx.monotonic_clock(),
+        });
         self.advance(ctx, id.client, false);
     }
 
@@ -155,10 +160,11 @@ impl Node for Outbox {
         }
         let period = self.params.retry.duration();
         ctx.set_timer(timer, period);
-        let is_abandoned = |call: &OrderCall| ctx.elapsed() - call.since >= REQUEST_TIMEOUT;
+        let is_abandoned = |call: &OrderCall| ctx.monotonic_clock() - call.since >= REQUEST_TIMEOUT;
         self.sessions.retain(|_, session| !session.call.as_ref().is_some_and(is_abandoned));
-        let is_late =
-            |it: &&OrderSession| it.call.iter().any(|it| ctx.elapsed() - it.since >= period);
+        let is_late = |it: &&OrderSession| {
+            it.call.iter().any(|it| ctx.monotonic_clock() - it.since >= period)
+        };
         let late: Vec<NodeId> =
             self.sessions.values().filter(is_late).map(|it| it.tx.op.client).collect();
         late.into_iter().for_each(|client| self.advance(ctx, client, true));
@@ -196,7 +202,7 @@ impl Outbox {
             return;
         };
         if !is_retry {
-            call.since = ctx.elapsed();
+            call.since = ctx.monotonic_clock();
         }
         let missing = buffer.missing(&call.accesses, count);
         if !missing.is_empty() {

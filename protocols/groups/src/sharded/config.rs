@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use seedbed_services::kv::{ShardConfig, ShardOp};
-use seedbed_services::{KvRet, planted};
+use seedbed_common::kv::{ShardConfig, ShardOp};
+use seedbed_common::{KvRet, planted};
 use seedbed_sim::VecSet;
 
 use super::{Bug, ShardedParams};

@@ -1,8 +1,10 @@
 //! The invariants of the sharded store. They read applied log entries.
 
-use seedbed_services::KvOp;
-use seedbed_services::kv::{ShardConfig, ShardOp};
-use seedbed_sim::{Broken, Check, Invariant, VecSet, View, ensure, state_invariant};
+use seedbed_common::KvOp;
+use seedbed_common::kv::{ShardConfig, ShardOp};
+use seedbed_sim::{
+    Invariant, InvariantError, InvariantResult, VecSet, View, ensure, state_invariant,
+};
 
 use super::ShardedKv;
 use super::machine::{ShardEffect, ShardMove};
@@ -20,7 +22,7 @@ pub(super) fn shards_kept() -> Box<dyn Invariant<ShardedKv>> {
                 ensure(installed.contains(&change), || {
                     let text =
                         format!("group {from} deletes shard {shard} before group {to} has it");
-                    Broken::new(text).hosts(&[host])
+                    InvariantError::new(text).hosts(&[host])
                 })
             }
             ShardEffect::Called(..) | ShardEffect::Adopted => Ok(()),
@@ -39,7 +41,7 @@ pub(super) fn one_owner() -> Box<dyn Invariant<ShardedKv>> {
             ensure(store.shards.contains_key(&shard) == (keeper == group), || {
                 let verb = if keeper == group { "lacks" } else { "stores" };
                 let text = format!("group {group} {verb} shard {shard} of group {keeper}");
-                Broken::new(text).hosts(&[host])
+                InvariantError::new(text).hosts(&[host])
             })
         })
     })
@@ -65,7 +67,7 @@ pub(super) fn fewest_moves() -> Box<dyn Invariant<ShardedKv>> {
     })
 }
 
-fn check_change(old: &ShardConfig, new: &ShardConfig) -> Check {
+fn check_change(old: &ShardConfig, new: &ShardConfig) -> InvariantResult {
     let moved = old.owners.iter().zip(&new.owners).filter(|(old, new)| old != new).count();
     // A `move` keeps the groups, and may unbalance them.
     if old.groups == new.groups {

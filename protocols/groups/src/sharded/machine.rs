@@ -1,7 +1,7 @@
 //! The replicated state of a group: its configuration, and the shards that it holds.
 
-use seedbed_services::kv::{Keys, Sessions, ShardConfig};
-use seedbed_services::{KvOp, KvRet, planted};
+use seedbed_common::kv::{Keys, Sessions, ShardConfig};
+use seedbed_common::{KvOp, KvRet, planted};
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -38,9 +38,9 @@ mod router;
 
 use std::time::Duration;
 
+use seedbed_common::units::Nanos;
+use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::raft::{Raft, reported_milestones};
-use seedbed_services::units::Nanos;
-use seedbed_services::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_sim::{Context, Invariant, Milestone};
 
 use crate::groups::{self, GroupParams, raft_safety};
@@ -48,7 +48,7 @@ pub use node::{ShardedKv, ShardedMessage};
 
 type ShardedCtx<'a> = Context<'a, ShardedKv>;
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     OwnerCheckedOnArrival = "owner-checked-on-arrival" breaks "linearizable" {
         about: "A group checks that it owns a key when it appends the operation, not when it \
                 applies it.",
@@ -128,7 +128,7 @@ impl Protocol for ShardedKv {
         groups::status(self)
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         BUGS
     }
 
@@ -142,7 +142,7 @@ impl Protocol for ShardedKv {
         Ok(())
     }
 
-    fn promises(_: &ShardedParams) -> Vec<&'static str> {
+    fn guarantees(_: &ShardedParams) -> Vec<&'static str> {
         vec!["linearizable"]
     }
 

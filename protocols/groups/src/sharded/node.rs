@@ -1,8 +1,8 @@
 //! A host: it dispatches events, and drives the moves of the groups that it leads.
 
+use seedbed_common::kv::ShardConfig;
+use seedbed_common::{Kv, KvOp, KvRet, planted};
 use seedbed_raft::raft;
-use seedbed_services::kv::ShardConfig;
-use seedbed_services::{Kv, KvOp, KvRet, planted};
 use seedbed_sim::{Message, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::{Keys, ShardConfig, ShardOp};
-use seedbed_services::{KvOp, KvRet};
+use seedbed_common::kv::{Keys, ShardConfig, ShardOp};
+use seedbed_common::{KvOp, KvRet};
 use seedbed_sim::{OpId, VecSet};
 use serde::Serialize;
 
@@ -31,7 +31,7 @@ pub(super) struct RoutedCall {
 impl ShardedKv {
     pub(super) fn begin_call(&mut self, ctx: &mut ShardedCtx<'_>, id: OpId, op: KvOp) {
         if let Some(call) = self.calls.get_mut(&id.client).filter(|it| it.id.number >= id.number) {
-            call.asked = ctx.elapsed();
+            call.asked = ctx.monotonic_clock();
             return;
         }
         let keys = op.read_key().into_iter().chain(op.changes());
@@ -42,7 +42,7 @@ impl ShardedKv {
             _ if shards.len() == 1 => shards,
             _ => return ctx.reject(id),
         };
-        let (settling, keys, asked) = (None, Keys::default(), ctx.elapsed());
+        let (settling, keys, asked) = (None, Keys::default(), ctx.monotonic_clock());
         let call = RoutedCall { id, op, waiting, settling, keys, asked, since: asked };
         self.send_call(ctx, &call, false);
         self.calls.insert(id.client, call);
@@ -125,14 +125,14 @@ impl ShardedKv {
     }
 
     pub(super) fn retry_calls(&mut self, ctx: &mut ShardedCtx<'_>) {
-        self.calls.retain(|_, call| ctx.elapsed() - call.asked < REQUEST_TIMEOUT);
+        self.calls.retain(|_, call| ctx.monotonic_clock() - call.asked < REQUEST_TIMEOUT);
         self.resend(ctx, true);
     }
 
     fn resend(&mut self, ctx: &mut ShardedCtx<'_>, is_retry: bool) {
         let (calls, period) = (std::mem::take(&mut self.calls), self.params.retry.duration());
         for call in calls.values() {
-            if !is_retry || ctx.elapsed() - call.since >= period {
+            if !is_retry || ctx.monotonic_clock() - call.since >= period {
                 self.send_call(ctx, call, is_retry);
             }
         }

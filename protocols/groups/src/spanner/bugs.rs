@@ -1,6 +1,6 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-seedbed_services::bugs! {
+seedbed_common::bugs! {
     OutcomeBeforeLog = "outcome-before-log" breaks "outcomes-agree" {
         about: "A coordinator announces a commit when it appends the decision to its log.",
         source: "horizontal-scaling-convex#101",

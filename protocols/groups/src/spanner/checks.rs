@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::measure::{Measure, Reading, tallied};
-use seedbed_services::units::Nanos;
-use seedbed_sim::Observation::{self, Arrived, Crashed, Handled, Left};
+use seedbed_common::kv::Text;
+use seedbed_common::measure::{Measure, Reading, tallied};
+use seedbed_common::units::Nanos;
+use seedbed_sim::Observation::{self, Crashed, Handled, Received, Sent};
 use seedbed_sim::{
-    Broken, Check, Invariant, NodeId, SimTime, VecMap, VecSet, View, Watch, broken, ensure,
-    invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, SimTime, VecMap, VecSet, View, Watch,
+    ensure, invariant, violation,
 };
 
 use super::message::{Decision, GroupRequest, Share, Timestamp, TxId};
@@ -36,18 +36,18 @@ pub(super) fn outcomes_agree() -> Box<dyn Invariant<Spanner>> {
     invariant::<Spanner>(
         "outcomes-agree",
         about,
-        Watch::HANDLED.and(Watch::LEFT),
+        Watch::HANDLED.and(Watch::SENT),
         move |seen, _| {
             let mut agree = |tx: TxId, decision, host| {
                 let (first, other) = *decisions.entry(tx).or_insert((decision, host));
                 ensure(first == decision, || {
                     let text =
                         format!("{tx:?} ends as {first:?} on {other}, but {decision:?} on {host}");
-                    Broken::new(text).hosts(&[other, host]).item(tx.op)
+                    InvariantError::new(text).hosts(&[other, host]).item(tx.op)
                 })
             };
             match *seen {
-                Left { from, message: &SpannerMessage::Ended { tx, decision, .. }, .. } => {
+                Sent { from, message: &SpannerMessage::Ended { tx, decision, .. }, .. } => {
                     agree(tx, decision, from)
                 }
                 Handled { host, node } => {
@@ -66,7 +66,7 @@ pub(super) fn outcomes_agree() -> Box<dyn Invariant<Spanner>> {
                             Some(group) if decision != Decision::Abort => {
                                 let text =
                                     format!("{tx:?} commits, but group {group} has not prepared");
-                                broken(Broken::new(text).hosts(&[host]).item(tx.op))
+                                violation(InvariantError::new(text).hosts(&[host]).item(tx.op))
                             }
                             _ => agree(tx, decision, host),
                         }
@@ -84,7 +84,7 @@ struct VersionSpans(BTreeMap<Text, VecMap<Timestamp, Timestamp>>);
 
 impl VersionSpans {
     /// Records that `key` has the version `from` until `until`. Spans must not overlap.
-    fn add(&mut self, key: &Text, from: Timestamp, until: Timestamp) -> Check {
+    fn add(&mut self, key: &Text, from: Timestamp, until: Timestamp) -> InvariantResult {
         let spans = self.0.entry(key.clone()).or_default();
         let end = spans.entry(from).or_insert(until);
         *end = until.max(*end);
@@ -92,7 +92,7 @@ impl VersionSpans {
         let later = spans.range(from + 1..).next().map(|(write, _)| (until, *write));
         let missed = earlier.into_iter().chain(later).find(|(read, write)| write <= read);
         missed.map_or(Ok(()), |(read, write)| {
-            broken(format!(
+            violation(format!(
                 "a snapshot at {} misses the write of {key} at {}",
                 show(read),
                 show(write)
@@ -107,10 +107,10 @@ pub(super) fn snapshots_exact() -> Box<dyn Invariant<Spanner>> {
     invariant::<Spanner>(
         "snapshots-exact",
         about,
-        Watch::HANDLED.and(Watch::LEFT),
+        Watch::HANDLED.and(Watch::SENT),
         move |seen, _| {
             match *seen {
-                Left {
+                Sent {
                     message: SpannerMessage::Versions { at: Some(at), versions, .. }, ..
                 } => {
                     for (key, version) in versions {
@@ -150,7 +150,7 @@ impl ExternalOrder {
     }
 
     /// A transaction with the timestamp `at` comes after the commits up to `follows`.
-    fn check(&self, tx: TxId, at: Timestamp, follows: Timestamp) -> Check {
+    fn check(&self, tx: TxId, at: Timestamp, follows: Timestamp) -> InvariantResult {
         let before = self.predecessors.get(&tx).copied().flatten();
         let Some((earlier_at, earlier)) = before.filter(|(earlier_at, _)| follows < *earlier_at)
         else {
@@ -166,14 +166,16 @@ impl ExternalOrder {
              against {earlier_at}{}",
             clocks.unwrap_or_default()
         );
-        broken(Broken::new(text).hosts(&[earlier.host, tx.host]).item(earlier.op).item(tx.op))
+        violation(
+            InvariantError::new(text).hosts(&[earlier.host, tx.host]).item(earlier.op).item(tx.op),
+        )
     }
 }
 
 pub(super) fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanner>> {
     let mut order = ExternalOrder::default();
     let about = "a transaction that starts after another one has committed gets a later timestamp";
-    let watches = Watch::HANDLED.and(Watch::LEFT).and(Watch::ARRIVED);
+    let watches = Watch::HANDLED.and(Watch::SENT).and(Watch::RECEIVED);
     invariant::<Spanner>("external-consistency", about, watches, move |seen, world| match *seen {
         Handled { host, node } => {
             for session in node.sessions.values() {
@@ -185,14 +187,14 @@ pub(super) fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanne
                 order.check(tx, at, at - 1)
             })
         }
-        Arrived {
+        Received {
             message: &SpannerMessage::Ended { tx, decision: Decision::Commit(at), .. },
             ..
         } => {
             order.newest = order.newest.max(Some((at, tx)));
             Ok(())
         }
-        Left { from, message: &SpannerMessage::ToGroup { tx, ref request, .. }, .. } => {
+        Sent { from, message: &SpannerMessage::ToGroup { tx, ref request, .. }, .. } => {
             order.watch_clock(from, world);
             let GroupRequest::SnapshotRead(_, at) = *request else { return Ok(()) };
             order.check(tx, at, at.saturating_add_unsigned(staleness.0))
@@ -261,7 +263,7 @@ fn observe(tally: &mut Tally, seen: &Observation<'_, Spanner>, world: &View<'_, 
                 crashed.get_or_insert(world.now());
             }
         }
-        Left { message, .. } => {
+        Sent { message, .. } => {
             tally.messages += usize::from(matches!(
                 message,
                 SpannerMessage::Ended { .. }
@@ -291,5 +293,5 @@ pub(super) fn measures() -> Vec<Box<dyn Measure<Spanner>>> {
             (!it.outages.is_empty()).then(|| total / it.outages.len() as f64)
         }),
     ];
-    tallied(Watch::HANDLED.and(Watch::LEFT).and(Watch::CRASHED), observe, &readings)
+    tallied(Watch::HANDLED.and(Watch::SENT).and(Watch::CRASHED), observe, &readings)
 }

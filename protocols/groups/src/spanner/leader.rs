@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
 use seedbed_raft::raft::Term;
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
 use seedbed_sim::{VecMap, VecSet};
 use serde::Serialize;
 
@@ -159,7 +159,7 @@ impl GroupLeader<'_> {
         (self.state.assigned, self.state.appended) = (promised.max(*logged), *logged);
         for (tx, (at, share)) in prepared {
             ctx.reached("resumed");
-            let mut open = OpenTx { since: ctx.elapsed(), ..OpenTx::default() };
+            let mut open = OpenTx { since: ctx.monotonic_clock(), ..OpenTx::default() };
             open.lock(share);
             planted!(in bug, PreparedLocksLost => open.unlock());
             (open.stage, open.share) = (TxStage::Prepared, Some((share.clone(), *at)));
@@ -200,7 +200,7 @@ impl GroupLeader<'_> {
         if self.host.params.true_time {
             self.renew_lease(ctx);
         }
-        let (params, now) = (&self.host.params, ctx.elapsed());
+        let (params, now) = (&self.host.params, ctx.monotonic_clock());
         let (bug, retry, timeout) = (params.bug, params.retry.duration(), params.lock_timeout);
         let ages = self.state.open.iter().map(|(tx, it)| (*tx, it.stage, now - it.since));
         for (tx, stage, age) in ages.collect::<Vec<_>>() {
@@ -252,7 +252,7 @@ impl GroupLeader<'_> {
     }
 
     fn entry(&mut self, ctx: &SpannerCtx<'_>, tx: TxId) -> &mut OpenTx {
-        let new = || OpenTx { since: ctx.elapsed(), ..OpenTx::default() };
+        let new = || OpenTx { since: ctx.monotonic_clock(), ..OpenTx::default() };
         self.state.open.entry(tx).or_insert_with(new)
     }
 
@@ -271,7 +271,8 @@ impl GroupLeader<'_> {
         planted!(in bug, EarliestTimestamp => let latest = self.host.interval(ctx).0);
         let open = self.entry(ctx, tx);
         if open.share.is_none() {
-            (open.share, open.read, open.since) = (Some((share, latest)), None, ctx.elapsed());
+            (open.share, open.read, open.since) =
+                (Some((share, latest)), None, ctx.monotonic_clock());
         }
         if open.stage == TxStage::Wounded {
             self.abort(ctx, tx);
@@ -372,7 +373,7 @@ impl GroupLeader<'_> {
     fn wound(&mut self, ctx: &SpannerCtx<'_>, tx: TxId) {
         let open = self.entry(ctx, tx);
         open.unlock();
-        (open.stage, open.read, open.since) = (TxStage::Wounded, None, ctx.elapsed());
+        (open.stage, open.read, open.since) = (TxStage::Wounded, None, ctx.monotonic_clock());
     }
 
     /// Logs the coordinator's abort, or the outcome that a participant has received.
@@ -391,7 +392,7 @@ impl GroupLeader<'_> {
             TabletEffect::Prepared(tx) => {
                 let open = self.entry(ctx, tx);
                 if open.stage != TxStage::Ending {
-                    (open.stage, open.since) = (TxStage::Prepared, ctx.elapsed());
+                    (open.stage, open.since) = (TxStage::Prepared, ctx.monotonic_clock());
                     self.repeat_vote(ctx, tx, false);
                 }
             }

@@ -1,6 +1,6 @@
 //! Two-phase locking at a leader, with wound-wait (Rosenkrantz, Stearns and Lewis 1978).
 
-use seedbed_services::kv::Text;
+use seedbed_common::kv::Text;
 use seedbed_sim::VecSet;
 
 use super::leader::{GroupLeader, OpenTx, TxStage};
@@ -94,7 +94,7 @@ impl GroupLeader<'_> {
 
     fn grant(&mut self, ctx: &mut SpannerCtx<'_>, tx: TxId) {
         let open = self.state.open.entry(tx).or_default();
-        open.since = ctx.elapsed();
+        open.since = ctx.monotonic_clock();
         if let Some(keys) = open.read.take() {
             open.shared.extend(keys.iter().cloned());
             self.host.send_versions(ctx, (self.group, tx), &keys, None);

@@ -1,7 +1,7 @@
 //! The messages of Spanner, and the values that they carry.
 
+use seedbed_common::kv::Text;
 use seedbed_raft::raft;
-use seedbed_services::kv::Text;
 use seedbed_sim::{Message, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -23,7 +23,7 @@
 //!
 //! # TrueTime
 //!
-//! Each host knows an interval that contains the true time ([`Context::now_interval`]).
+//! Each host knows an interval that contains the true time ([`Context::wall_clock_interval`]).
 //!
 //! | rule | section |
 //! |---|---|
@@ -63,11 +63,11 @@ mod tablet;
 
 use std::time::Duration;
 
-use seedbed_raft::raft::{Raft, reported_milestones};
-use seedbed_services::units::Nanos;
-use seedbed_services::{
+use seedbed_common::units::Nanos;
+use seedbed_common::{
     FaultClass, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
 };
+use seedbed_raft::raft::{Raft, reported_milestones};
 use seedbed_sim::{Context, Invariant, Milestone};
 use serde::{Deserialize, Serialize};
 
@@ -174,7 +174,7 @@ impl Protocol for Spanner {
         groups::status(self)
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
@@ -196,7 +196,7 @@ impl Protocol for Spanner {
         Ok(())
     }
 
-    fn promises(params: &SpannerParams) -> Vec<&'static str> {
+    fn guarantees(params: &SpannerParams) -> Vec<&'static str> {
         let is_stale = params.staleness > Nanos::ZERO;
         vec![if is_stale { "serializable" } else { "strict-serializable" }]
     }
@@ -207,7 +207,7 @@ impl Protocol for Spanner {
     }
 
     /// Wrong clocks can reorder transactions, but cannot break their isolation.
-    fn promises_beyond(_: &SpannerParams, fault_class: FaultClass, property: &str) -> bool {
+    fn holds_beyond_tolerance(_: &SpannerParams, fault_class: FaultClass, property: &str) -> bool {
         let timeless = ["raft-safety", "outcomes-agree", "snapshots-exact", "serializable"];
         fault_class == FaultClass::Crashes
             || (fault_class == FaultClass::Clocks && timeless.contains(&property))

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_common::transactions::TransactionRequest;
+use seedbed_common::{Transactions, planted};
 use seedbed_raft::raft;
-use seedbed_services::transactions::TransactionRequest;
-use seedbed_services::{Transactions, planted};
 use seedbed_sim::{Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 
@@ -124,7 +124,7 @@ impl Spanner {
         if !self.params.true_time {
             return (Timestamp::MAX, 0);
         }
-        let (earliest, latest) = ctx.now_interval();
+        let (earliest, latest) = ctx.wall_clock_interval();
         (earliest.nanos(), latest.nanos())
     }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
-use seedbed_services::transactions::{Access, ReadValues, TransactionRequest};
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
+use seedbed_common::transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -63,7 +63,7 @@ impl Spanner {
             commits: matches!(op, Commit | Run(_)),
             is_prepared: false,
             unanswered: VecMap::new(),
-            since: ctx.elapsed(),
+            since: ctx.monotonic_clock(),
         });
         self.advance(ctx, id.client);
     }
@@ -75,7 +75,7 @@ impl Spanner {
         planted!(self, SnapshotAtEarliest => let now = self.interval(ctx).0);
         let at = now.saturating_sub_unsigned(self.params.staleness.0);
         let snapshot = (is_read_only && self.params.true_time).then_some(at);
-        let tx = TxId { begun: ctx.now().nanos(), op: id, host: ctx.me() };
+        let tx = TxId { begun: ctx.wall_clock().nanos(), op: id, host: ctx.me() };
         let (buffer, locked, call) = Default::default();
         self.sessions.insert(id.client, Session { tx, snapshot, buffer, locked, call });
     }
@@ -107,7 +107,7 @@ impl Spanner {
             ctx.reply(call.id, call.results);
             return self.sessions.extend((!call.commits).then_some((client, session)));
         }
-        call.since = ctx.elapsed();
+        call.since = ctx.monotonic_clock();
         self.send_round(ctx, session.tx, &call.unanswered, false);
         session.call = Some(call);
         self.sessions.insert(client, session);
@@ -195,7 +195,7 @@ impl Spanner {
         let mut sessions = std::mem::take(&mut self.sessions);
         sessions.retain(|_, session| {
             let Some(call) = &session.call else { return true };
-            let age = ctx.elapsed() - call.since;
+            let age = ctx.monotonic_clock() - call.since;
             if age > REQUEST_TIMEOUT {
                 ctx.answer(call.id, Answer::Unknown);
             } else if age >= self.params.retry.duration() {

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
 use seedbed_sim::{VecMap, VecSet};
 use serde::Serialize;
 
@@ -35,7 +35,8 @@ impl Spanner {
         keys: VecSet<Text>,
         at: Timestamp,
     ) {
-        self.snapshots.insert((group, tx), PendingSnapshot { keys, at, asked: ctx.elapsed() });
+        self.snapshots
+            .insert((group, tx), PendingSnapshot { keys, at, asked: ctx.monotonic_clock() });
         self.serve_snapshots(ctx, group);
         if self.snapshots.contains_key(&(group, tx)) && !self.has_reached(group, at) {
             let leader = self.groups.route(ctx, group, false);
@@ -45,7 +46,7 @@ impl Spanner {
 
     pub(super) fn expire_snapshots(&mut self, ctx: &SpannerCtx<'_>) {
         let timeout = self.params.lock_timeout.duration();
-        self.snapshots.retain(|_, read| ctx.elapsed() - read.asked < timeout);
+        self.snapshots.retain(|_, read| ctx.monotonic_clock() - read.asked < timeout);
     }
 
     fn has_reached(&self, group: GroupId, at: Timestamp) -> bool {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_common::kv::Text;
 use seedbed_raft::raft::Term;
-use seedbed_services::kv::Text;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 

@@ -35,10 +35,10 @@
 mod replica;
 mod session;
 
-use seedbed_services::kv::Text;
-use seedbed_services::transactions::TransactionRequest;
-use seedbed_services::units::Nanos;
-use seedbed_services::{Protocol, Schema, Tolerance, Transactions, options};
+use seedbed_common::kv::Text;
+use seedbed_common::transactions::TransactionRequest;
+use seedbed_common::units::Nanos;
+use seedbed_common::{Protocol, Schema, Tolerance, Transactions, options};
 use seedbed_sim::{Context, DiskResult, Invariant, Message, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
@@ -224,12 +224,12 @@ impl Protocol for Hat {
         ]
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         crate::bugs::hat::BUGS
     }
 
     /// A reused value may be older than a sibling that the transaction has seen since.
-    fn promises(params: &HatParams) -> Vec<&'static str> {
+    fn guarantees(params: &HatParams) -> Vec<&'static str> {
         let level = match params.isolation {
             Isolation::ReadUncommitted => "read-uncommitted",
             Isolation::MonotonicAtomicView if !params.item_cut => "monotonic-atomic-view",

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_services::kv::Text;
-use seedbed_services::{journal, planted};
+use seedbed_common::kv::Text;
+use seedbed_common::{journal, planted};
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet, View};
 use serde::{Deserialize, Serialize};
 

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use seedbed_services::kv::Text;
-use seedbed_services::planted;
-use seedbed_services::transactions::{Access, ReadValues, TransactionRequest};
+use seedbed_common::kv::Text;
+use seedbed_common::planted;
+use seedbed_common::transactions::{Access, ReadValues, TransactionRequest};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -34,10 +34,10 @@
 mod coordinator;
 mod partition;
 
-use seedbed_services::kv::Text;
-use seedbed_services::transactions::TransactionRequest;
-use seedbed_services::units::Nanos;
-use seedbed_services::{
+use seedbed_common::kv::Text;
+use seedbed_common::transactions::TransactionRequest;
+use seedbed_common::units::Nanos;
+use seedbed_common::{
     Measure, Protocol, Schema, Tolerance, Totals, Transactions, options, planted,
 };
 use seedbed_sim::{
@@ -231,11 +231,11 @@ impl Protocol for Ramp {
             .into()
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         crate::bugs::ramp::BUGS
     }
 
-    fn promises(_: &RampParams) -> Vec<&'static str> {
+    fn guarantees(_: &RampParams) -> Vec<&'static str> {
         vec!["read-atomic"]
     }
 
@@ -269,11 +269,11 @@ impl Measure<Ramp> for RoundTrips {
     }
 
     fn watches(&self) -> Watch {
-        Watch::LEFT
+        Watch::SENT
     }
 
     fn observe(&mut self, seen: &Observation<'_, Ramp>, _: &View<'_, Ramp>) {
-        let Observation::Left { message, .. } = seen else { return };
+        let Observation::Sent { message, .. } = seen else { return };
         match (message, self.of_writes) {
             (RampMessage::Get { round, .. }, false)
             | (RampMessage::Prepare { round, .. } | RampMessage::Commit { round, .. }, true) => {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use seedbed_services::planted;
+use seedbed_common::planted;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 
 use super::leader::{Leader, Served};
@@ -56,7 +56,7 @@ impl Leader<'_> {
     /// The member repeats this request until it gets a generation after `previous`.
     pub fn join_group(&mut self, ctx: &mut Ctx<'_>, member: NodeId, previous: u32) -> Served {
         let GroupCoordinator { generation, sessions, joined } = &mut self.own.group;
-        sessions.insert(member, ctx.elapsed());
+        sessions.insert(member, ctx.monotonic_clock());
         if joined.is_some()
             || generation.number <= previous
             || !generation.members.contains(&member)
@@ -82,7 +82,7 @@ impl Leader<'_> {
         member: NodeId,
         generation: u32,
     ) -> Result<Reply, ErrorCode> {
-        self.own.group.check_member(member, generation, ctx.elapsed())?;
+        self.own.group.check_member(member, generation, ctx.monotonic_clock())?;
         self.own
             .group
             .joined
@@ -97,7 +97,8 @@ impl Leader<'_> {
         generation: Option<u32>,
         offsets: &VecMap<u32, Offset>,
     ) -> Served {
-        let checked = generation.map(|it| self.own.group.check_member(member, it, ctx.elapsed()));
+        let checked =
+            generation.map(|it| self.own.group.check_member(member, it, ctx.monotonic_clock()));
         planted!(in self.params.bug, StaleCommitAccepted => let checked = None);
         if let Some(Err(error)) = checked {
             return Ok(Err(error));
@@ -117,7 +118,7 @@ impl Leader<'_> {
         let (group, timeout) = (&mut self.own.group, self.params.session_timeout.duration());
         planted!(in self.params.bug, RebalanceNeverEnds if group.joined.is_some() => return);
         let before = group.sessions.len();
-        group.sessions.retain(|_, heard| ctx.elapsed() - *heard < timeout);
+        group.sessions.retain(|_, heard| ctx.monotonic_clock() - *heard < timeout);
         if group.sessions.len() < before {
             ctx.reached("member-expired");
             group.joined.get_or_insert_default();

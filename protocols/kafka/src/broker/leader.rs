@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_services::planted;
+use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, VecMap};
 
 use super::group::GroupCoordinator;
@@ -73,12 +73,13 @@ impl Leadership {
     }
 
     pub fn new(ctx: &Ctx<'_>, log: &PartitionLog, state: &PartitionState) -> Leadership {
-        let follower = FollowerState { caught_up: ctx.elapsed(), ..FollowerState::default() };
+        let follower =
+            FollowerState { caught_up: ctx.monotonic_clock(), ..FollowerState::default() };
         let others = state.replicas.iter().filter(|host| **host != ctx.me());
         Leadership {
             epoch_start: log.end(),
             followers: others.map(|host| (*host, follower)).collect(),
-            group: GroupCoordinator::load(log, ctx.elapsed()),
+            group: GroupCoordinator::load(log, ctx.monotonic_clock()),
             ..Leadership::default()
         }
     }
@@ -182,7 +183,7 @@ impl Leader<'_> {
             offset,
             end: offset + payloads.len() as u64,
             leader_epoch: self.state.leader_epoch,
-            timestamp: ctx.now().nanos(),
+            timestamp: ctx.wall_clock().nanos(),
             producer,
             records: (offset..).zip(payloads).collect(),
         };
@@ -203,12 +204,12 @@ impl Leader<'_> {
         }
         // Under steady load a follower never reaches the end, but it reaches the previous end.
         if fetch.offset >= self.log.end() {
-            follower.caught_up = ctx.elapsed();
+            follower.caught_up = ctx.monotonic_clock();
         } else if fetch.offset >= follower.fetched_at.1 {
             follower.caught_up = follower.caught_up.max(follower.fetched_at.0);
         }
         (follower.fetch, follower.is_waiting) = (Some(fetch), true);
-        follower.fetched_at = (ctx.elapsed(), self.log.end());
+        follower.fetched_at = (ctx.monotonic_clock(), self.log.end());
         self.advance_high_watermark(ctx);
         self.answer_fetches(ctx);
     }
@@ -236,7 +237,7 @@ impl Leader<'_> {
         for (host, follower) in &mut self.own.followers {
             let Some(fetch) = follower.fetch.filter(|_| follower.is_waiting) else { continue };
             let due = follower.fetched_at.0 + self.params.replica_fetch_wait_max.duration();
-            if fetch.offset < self.log.end() || ctx.elapsed() >= due {
+            if fetch.offset < self.log.end() || ctx.monotonic_clock() >= due {
                 follower.is_waiting = false;
                 let batches = self.log.after(fetch.offset);
                 let batches = batches[..batches.len().min(FETCH_BATCHES_MAX)].to_vec();
@@ -301,13 +302,16 @@ impl Leader<'_> {
         let epoch = |host| Some(self.own.followers.get(host)?.fetch?.broker_epoch);
         let isr = hosts.iter().map(|host| (*host, epoch(host).unwrap_or(0))).collect();
         let (partition, partition_epoch) = (self.log.partition, self.state.partition_epoch);
-        self.own.proposal = Some((IsrChange { partition, partition_epoch, isr }, ctx.elapsed()));
+        self.own.proposal =
+            Some((IsrChange { partition, partition_epoch, isr }, ctx.monotonic_clock()));
         self.send_proposal(ctx, controllers);
     }
 
     fn send_proposal(&mut self, ctx: &mut Ctx<'_>, controllers: &[NodeId]) {
-        if let Some((change, due)) = self.own.proposal.as_mut().filter(|it| it.1 <= ctx.elapsed()) {
-            *due = ctx.elapsed() + self.params.request_timeout.duration();
+        if let Some((change, due)) =
+            self.own.proposal.as_mut().filter(|it| it.1 <= ctx.monotonic_clock())
+        {
+            *due = ctx.monotonic_clock() + self.params.request_timeout.duration();
             for host in controllers {
                 ctx.send(*host, KafkaMessage::AlterPartition(change.clone()));
             }
@@ -317,7 +321,7 @@ impl Leader<'_> {
     pub fn tick(&mut self, ctx: &mut Ctx<'_>, controllers: &[NodeId]) {
         self.answer_fetches(ctx);
         self.send_proposal(ctx, controllers);
-        let (now, lag_max) = (ctx.elapsed(), self.params.replica_lag_time_max.duration());
+        let (now, lag_max) = (ctx.monotonic_clock(), self.params.replica_lag_time_max.duration());
         let lags = |it: &FollowerState| it.end() < self.log.end() && now - it.caught_up > lag_max;
         let is_in_sync = |host: &NodeId| !self.own.followers.get(host).is_some_and(lags);
         if self.own.proposal.is_none() && !self.state.isr.iter().all(is_in_sync) {

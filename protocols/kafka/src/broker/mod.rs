@@ -6,7 +6,7 @@ mod transactions;
 
 use std::time::Duration;
 
-use seedbed_services::planted;
+use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId};
 use serde::Serialize;
 
@@ -104,7 +104,7 @@ impl Replica {
     /// Also invalidates the response to the previous fetch.
     fn send_fetch(&mut self, ctx: &mut Ctx<'_>, params: &KafkaParams) {
         let timeout = params.replica_fetch_wait_max.duration() + params.request_timeout.duration();
-        self.fetch = (self.fetch.0 + 1, ctx.elapsed() + timeout);
+        self.fetch = (self.fetch.0 + 1, ctx.monotonic_clock() + timeout);
         let Some(leader) = self.state.leader.filter(|leader| *leader != ctx.me()) else { return };
         let fetch = FetchRequest {
             id: self.fetch.0,
@@ -146,7 +146,7 @@ impl Replica {
                 self.log.truncate(&mut ctx.disk(), end)?;
             }
             FetchResult::Error(_) => {
-                self.fetch.1 = ctx.elapsed();
+                self.fetch.1 = ctx.monotonic_clock();
                 return Ok(());
             }
         }
@@ -272,7 +272,7 @@ impl Kafka {
                     Partition::TransactionState => leader.abort_old_transactions(ctx)?,
                 }
                 self.touched.insert(*partition);
-            } else if ctx.elapsed() >= replica.fetch.1 {
+            } else if ctx.monotonic_clock() >= replica.fetch.1 {
                 replica.send_fetch(ctx, params);
             }
         }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use seedbed_services::planted;
+use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 
 use super::leader::{Leader, Served};
@@ -138,8 +138,9 @@ impl Leader<'_> {
 
     pub fn abort_old_transactions(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
         for (_, producer, _) in self.transactions().into_iter().filter(|it| it.2.phase == Ongoing) {
-            let begun = *self.own.transactions.begun.entry(producer).or_insert(ctx.elapsed());
-            if ctx.elapsed() - begun >= self.params.transaction_timeout.duration() {
+            let begun =
+                *self.own.transactions.begun.entry(producer).or_insert(ctx.monotonic_clock());
+            if ctx.monotonic_clock() - begun >= self.params.transaction_timeout.duration() {
                 self.abort(ctx, producer)?;
             }
         }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_services::planted;
+use seedbed_common::planted;
 use seedbed_sim::{OpId, VecMap};
 
 use super::Purpose;
@@ -125,7 +125,7 @@ impl Kafka {
 
     pub(super) fn tick_consumer(&mut self, ctx: &mut Ctx<'_>) {
         let (consumer, params, now) =
-            (&mut self.client.consumer, &self.cluster.params, ctx.elapsed());
+            (&mut self.client.consumer, &self.cluster.params, ctx.monotonic_clock());
         let is_busy = self.client.calls.values().any(|call| call.purpose == Purpose::Membership);
         if consumer.phase != MemberPhase::Stable || is_busy {
             return;
@@ -167,7 +167,8 @@ impl Kafka {
                     consumer.positions.insert(partition, offset.unwrap_or(0));
                 }
                 (consumer.phase, consumer.generation) = (MemberPhase::Stable, generation.number);
-                consumer.commit_due = ctx.elapsed() + params.auto_commit_interval.duration();
+                consumer.commit_due =
+                    ctx.monotonic_clock() + params.auto_commit_interval.duration();
             }
             Ok(_) if consumer.phase == MemberPhase::Stable => {}
             Err(ErrorCode::RebalanceInProgress) => {

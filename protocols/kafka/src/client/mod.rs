@@ -87,7 +87,7 @@ impl Kafka {
     pub(crate) fn start_operation(&mut self, ctx: &mut Ctx<'_>, id: OpId, op: MessagesOp) {
         let params = &self.cluster.params;
         let (count, deadline) =
-            (params.num_partitions, ctx.elapsed() + params.delivery_timeout.duration());
+            (params.num_partitions, ctx.monotonic_clock() + params.delivery_timeout.duration());
         if op.highest_partition() >= count {
             ctx.note(|| format!("UNKNOWN_TOPIC_OR_PARTITION: `num_partitions` is {count}"));
             return ctx.reject(id);
@@ -139,7 +139,7 @@ impl Kafka {
         let leader = *client.leaders.entry(partition).or_insert_with(first_leader);
         client.attempts += 1;
         let id = u64::from(ctx.incarnation()) << 32 | u64::from(client.attempts);
-        call.due = ctx.elapsed() + self.cluster.params.request_timeout.duration();
+        call.due = ctx.monotonic_clock() + self.cluster.params.request_timeout.duration();
         (call.awaited, call.is_first) = (Some(leader), client.producer.is_first(&call.purpose));
         ctx.send(leader, KafkaMessage::Request { id, partition, request: call.request.clone() });
         client.calls.insert(id, call);
@@ -170,7 +170,7 @@ impl Kafka {
         call.is_in_doubt |= !matches!(result, Err(ErrorCode::NotEnoughReplicas));
         call.awaited = None;
         if matches!(result, Err(error) if call.may_retry(error)) && !self.is_unacknowledged(&call) {
-            call.due = ctx.elapsed();
+            call.due = ctx.monotonic_clock();
             self.client.calls.insert(id, call);
             return Ok(());
         }
@@ -183,7 +183,7 @@ impl Kafka {
     }
 
     pub(crate) fn tick_client(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let is_over = |call: &RemoteCall| call.deadline.is_some_and(|deadline| deadline <= now);
         let due = self.client.calls.iter().filter(|(_, call)| call.due <= now || is_over(call));
         for id in due.map(|(id, _)| *id).collect::<Vec<u64>>() {

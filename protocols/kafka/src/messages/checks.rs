@@ -2,9 +2,9 @@
 
 use seedbed_checkers::scans::{MessageOp, MessageRet, message_log};
 use seedbed_checkers::{History, Process, Verdict};
-use seedbed_services::service::HistoryMeasure;
-use seedbed_services::{Call, CheckKind, calls};
-use seedbed_sim::{Broken, Check, OpId, Outcome, VecMap, broken, ensure};
+use seedbed_common::service::HistoryMeasure;
+use seedbed_common::{Call, CheckKind, calls};
+use seedbed_sim::{InvariantError, InvariantResult, OpId, Outcome, VecMap, ensure, violation};
 
 use super::{Fetched, Messages, MessagesOp, MessagesRet, Offset, ProducerRecord};
 
@@ -32,7 +32,7 @@ pub(super) fn checks() -> Vec<CheckKind<Messages>> {
         with_final_read(
             "nothing-lost",
             "the last `read-all` has every acknowledged message that cleaning may not remove",
-            nothing_lost as fn(&Calls) -> Check,
+            nothing_lost as fn(&Calls) -> InvariantResult,
         ),
         with_final_read(
             "atomic-transactions",
@@ -140,7 +140,7 @@ impl LatestKeys {
 struct TopicPartition(u32);
 
 /// Splits each operation into single sends and polls, for the checker `message-log`.
-fn consistent_log(calls: &Calls) -> Check {
+fn consistent_log(calls: &Calls) -> InvariantResult {
     let (mut history, mut owners) = (History::new(), Vec::<OpId>::new());
     let mut add = |call: &Call<Messages>, op, outcome| {
         owners.push(call.id);
@@ -176,16 +176,16 @@ fn consistent_log(calls: &Calls) -> Check {
     }
     let Verdict::Fail(found) = message_log(&history).verdict else { return Ok(()) };
     let cited = found.operations.iter().map(|evidence| owners[evidence.id.index()]);
-    broken(cited.fold(Broken::new(found.summary.clone()), Broken::item))
+    violation(cited.fold(InvariantError::new(found.summary.clone()), InvariantError::item))
 }
 
-fn producer_order(calls: &Calls) -> Check {
+fn producer_order(calls: &Calls) -> InvariantResult {
     for call in calls {
         let mut previous = VecMap::new();
         for (record, offset) in call.op.records().iter().zip(offsets(call)) {
             ensure(previous.insert(record.partition, offset) < Some(offset), || {
                 let text = format!("{} overtook an earlier message of its producer", record.value);
-                Broken::new(text).item(call.id)
+                InvariantError::new(text).item(call.id)
             })?;
         }
     }
@@ -205,16 +205,16 @@ fn lost<'a>(calls: &'a Calls, read: &Call<Messages>) -> Vec<Acknowledged<'a>> {
     lost
 }
 
-fn nothing_lost(calls: &Calls) -> Check {
+fn nothing_lost(calls: &Calls) -> InvariantResult {
     let Some(read) = final_read(calls) else { return Ok(()) };
     let lost = lost(calls, read);
     let Some(first) = lost.first() else { return Ok(()) };
     let (count, all, value) = (lost.len(), acknowledged(calls).len(), first.record.value);
     let text = format!("{count} of {all} acknowledged messages are lost, starting with {value}");
-    broken(Broken::new(text).item(first.call.id).item(read.id))
+    violation(InvariantError::new(text).item(first.call.id).item(read.id))
 }
 
-fn atomic_transactions(calls: &Calls) -> Check {
+fn atomic_transactions(calls: &Calls) -> InvariantResult {
     let Some(read) = final_read(calls) else { return Ok(()) };
     let present = positions(std::slice::from_ref(read));
     let is_present = |it: &&ProducerRecord| present.contains_key(&(it.partition, it.value));
@@ -235,7 +235,7 @@ fn atomic_transactions(calls: &Calls) -> Check {
                 "a transaction is torn: {} is visible, but {} is not",
                 seen.value, missing.value
             );
-            return broken(Broken::new(text).item(call.id).item(read.id));
+            return violation(InvariantError::new(text).item(call.id).item(read.id));
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! The workloads of `messages`.
 
-use seedbed_services::options::chance;
-use seedbed_services::units::{Chance, Nanos, Rate, Size};
-use seedbed_services::{
+use seedbed_common::options::chance;
+use seedbed_common::units::{Nanos, Probability, Rate, Size};
+use seedbed_common::{
     OperationMix, WorkloadKind, WorkloadPlan, client_config, options, workload_options,
 };
 use seedbed_sim::{ClientView, Next, Outcome, Rng, Target, VecMap, Workload};
@@ -37,10 +37,10 @@ options! {
         size: Size = Size(0),
         /// The share of operations that are transactions.
         #[range("0%..100%", usual = "0%..100%")]
-        transactions: Chance = Chance::NEVER,
+        transactions: Probability = Probability::NEVER,
         /// The share of transactions that abort.
         #[range("0%..100%", usual = "0%..100%")]
-        aborts: Chance = Chance::NEVER,
+        aborts: Probability = Probability::NEVER,
     }
 }
 
@@ -51,7 +51,7 @@ workload_options! {
         partitions: u32 = 1,
         /// The share of operations that commit the client's offset or ask for the committed one.
         #[range("0%..100%", usual = "0%..100%")]
-        commits: Chance = Chance::NEVER,
+        commits: Probability = Probability::NEVER,
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) fn workloads() -> Vec<WorkloadKind<Messages>> {
     };
     let poll = |options: PollOptions| {
         let partitions = u64::from(options.partitions);
-        let choose = move |client: &mut seedbed_services::ClientState<'_, Messages, Positions>| {
+        let choose = move |client: &mut seedbed_common::ClientState<'_, Messages, Positions>| {
             client.kept.resize_with(1, Positions::new);
             if let Some((_, Outcome::Ok(MessagesRet::Records(parts)))) = client.last {
                 client.kept[0].extend(parts.iter().map(|part| (part.partition, part.next)));

@@ -8,12 +8,12 @@ mod load;
 
 use std::fmt;
 
-use seedbed_services::service::HistoryMeasure;
-use seedbed_services::{CheckKind, Tested, WorkloadKind, operations};
+use seedbed_common::service::HistoryMeasure;
+use seedbed_common::{CheckKind, TestableService, WorkloadKind, service};
 use seedbed_sim::{NodeId, Target};
 use serde::{Deserialize, Serialize};
 
-operations! {
+service! {
     /// The `messages` service.
     pub Messages = "messages": MessagesOp => MessagesRet
 }
@@ -135,14 +135,14 @@ impl MessagesRet {
     }
 }
 
-impl Tested for Messages {
+impl TestableService for Messages {
     const ABOUT: &'static str = "partitioned logs of messages";
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         load::workloads()
     }
 
-    fn finals(_: &[NodeId]) -> Vec<(MessagesOp, Target)> {
+    fn final_operations(_: &[NodeId]) -> Vec<(MessagesOp, Target)> {
         vec![(MessagesOp::ReadAll, Target::Any)]
     }
 
@@ -150,7 +150,7 @@ impl Tested for Messages {
         checks::checks()
     }
 
-    fn readings() -> Vec<HistoryMeasure<Self>> {
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
         checks::measures()
     }
 }

@@ -36,19 +36,19 @@ use seedbed_sim::{HostValue, Invariant, Milestone};
 pub use bugs::Bug;
 pub use node::{Beat, Heartbeat, HeartbeatMessage};
 pub use params::HeartbeatParams;
-pub use seedbed_services::detector::{Detector, Phi};
+pub use seedbed_common::detector::{Detector, Phi};
 
-use seedbed_services::logarithm;
-use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::{FINAL_READ_TIME, MemberStatus, member_digest, no_resurrection};
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_common::logarithm;
+use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::{FINAL_READ_TIME, MemberStatus, member_digest, no_resurrection};
+use seedbed_common::{FaultClass, Tolerance};
 
 impl Protocol for Heartbeat {
     const NAME: &'static str = "heartbeat";
     const ABOUT: &'static str = "failure detection with gossiped heartbeats (van Renesse et al.)";
     const OPTIONS: fn() -> Schema = HeartbeatParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.live_peers().len() as u64]
     }
 
@@ -72,7 +72,7 @@ impl Protocol for Heartbeat {
         )]
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
@@ -81,7 +81,7 @@ impl Protocol for Heartbeat {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &HeartbeatParams, fault_class: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &HeartbeatParams, fault_class: FaultClass, _: &str) -> bool {
         matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
 use super::params::HeartbeatParams;
-use seedbed_services::detector::ArrivalWindow;
-use seedbed_services::{
+use seedbed_common::detector::ArrivalWindow;
+use seedbed_common::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet, member_digest,
 };
 
@@ -193,7 +193,7 @@ impl Heartbeat {
         let own = Beat { member: ctx.me(), count: self.count, has_left: self.is_gone };
         // Stop gossiping about a member that left long before its tombstone expires. Otherwise
         // peers would keep restoring each other's expired tombstones.
-        let (now, told_for) = (ctx.elapsed(), self.params.forget_after.duration() / 2);
+        let (now, told_for) = (ctx.monotonic_clock(), self.params.forget_after.duration() / 2);
         let is_told = |member: NodeId, other: &Peer| match other.standing {
             _ if member == to => true,
             MemberStatus::Left => now < other.gone + told_for,
@@ -222,7 +222,7 @@ impl Heartbeat {
             }
             return;
         }
-        let (now, usual) = (ctx.elapsed(), self.params.period.duration() * 2);
+        let (now, usual) = (ctx.monotonic_clock(), self.params.period.duration() * 2);
         let standing = if has_left { MemberStatus::Left } else { MemberStatus::Alive };
         let before = match self.others.get_mut(&member) {
             Some(other) if other.count >= count => return,
@@ -248,7 +248,7 @@ impl Heartbeat {
 
     /// Declares silent members dead and removes expired tombstones.
     fn detect_failures(&mut self, ctx: &mut Context<'_, Self>) {
-        let (now, detector) = (ctx.elapsed(), self.params.detector);
+        let (now, detector) = (ctx.monotonic_clock(), self.params.detector);
         let forget_after = match self.params.bug {
             Some(Bug::ForgetsAtOnce) => Duration::ZERO,
             Some(Bug::CountsFromZero) | None => self.params.forget_after.duration(),
@@ -287,7 +287,7 @@ impl Heartbeat {
         if standing == MemberStatus::Left
             && let Some(other) = self.others.get_mut(&member)
         {
-            other.gone = ctx.elapsed();
+            other.gone = ctx.monotonic_clock();
         }
         ctx.deliver(MemberUpdate { member, standing, version });
     }

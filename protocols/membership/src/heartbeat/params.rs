@@ -1,9 +1,9 @@
 //! The options of the protocol.
 
 use super::bugs::Bug;
-use seedbed_services::detector::{Detector, Phi};
-use seedbed_services::options::options;
-use seedbed_services::units::Nanos;
+use seedbed_common::detector::{Detector, Phi};
+use seedbed_common::options::options;
+use seedbed_common::units::Nanos;
 
 options! {
     /// Heartbeat intervals and failure detection.

@@ -1,6 +1,6 @@
 //! Published bugs that `params.bug` plants, one at a time.
 
-use seedbed_services::planted::bugs;
+use seedbed_common::planted::bugs;
 
 bugs! {
     NoRefutation = "no-refutation" breaks "membership-agrees" {

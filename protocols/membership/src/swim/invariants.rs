@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use seedbed_sim::{
-    Broken, Check, Invariant, NodeId, Observation, VecMap, VecSet, Watch, broken, ensure, invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, VecSet, Watch, ensure,
+    invariant, violation,
 };
 
 use super::members::Claim;
 use super::message::{Body, SwimMessage, Update};
 use super::node::Swim;
 use super::params::SwimParams;
-use seedbed_services::host_map::HostMap;
-use seedbed_services::logarithm;
-use seedbed_services::{MemberStatus, MemberUpdate, no_resurrection};
+use seedbed_common::host_map::HostMap;
+use seedbed_common::logarithm;
+use seedbed_common::{MemberStatus, MemberUpdate, no_resurrection};
 
 pub(super) fn all(params: &SwimParams) -> Vec<Box<dyn Invariant<Swim>>> {
     let retransmit = params.retransmit.get().into();
@@ -55,8 +56,8 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
     let mut alive: HostMap<u32> = HostMap::default();
     let mut left: HostMap<u32> = HostMap::default();
     let about = "only a member itself raises its incarnation or announces its leave";
-    invariant::<Swim>("own-word", about, Watch::LEFT, move |seen, _| {
-        let Observation::Left { from, to, message } = *seen else { return Ok(()) };
+    invariant::<Swim>("own-word", about, Watch::SENT, move |seen, _| {
+        let Observation::Sent { from, to, message } = *seen else { return Ok(()) };
         for Update { member, claim, .. } in updates(message, from, to) {
             let (incarnation, leaves) = (claim.incarnation, claim.standing == MemberStatus::Left);
             if member == from {
@@ -70,14 +71,14 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
                     "{from} reports incarnation {incarnation} of {member}, which {member} never \
                      announced"
                 );
-                Broken::new(message).hosts(&[from, member])
+                InvariantError::new(message).hosts(&[from, member])
             })?;
             ensure(!leaves || left.get(member).is_some_and(|left| *left >= incarnation), || {
                 let message = format!(
                     "{from} reports that {member} left in incarnation {incarnation}, which \
                      {member} never announced"
                 );
-                Broken::new(message).hosts(&[from, member])
+                InvariantError::new(message).hosts(&[from, member])
             })?;
         }
         Ok(())
@@ -91,7 +92,7 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
 /// Observes incoming messages, and the receiver's member list after it handles them.
 fn evidence_kept() -> Box<dyn Invariant<Swim>> {
     let mut evidence = Evidence::default();
-    let watches = Watch::ARRIVED.and(Watch::HANDLED).and(Watch::BOOTED).and(Watch::DELIVERED);
+    let watches = Watch::RECEIVED.and(Watch::HANDLED).and(Watch::BOOTED).and(Watch::DELIVERED);
     let about = "a host keeps the strongest claim that it has received about each member";
     invariant::<Swim>("evidence-kept", about, watches, move |seen, world| {
         match *seen {
@@ -108,7 +109,7 @@ fn evidence_kept() -> Box<dyn Invariant<Swim>> {
                 evidence.heard_by(host).remove(item.member);
             }
             // A host that has left ignores messages.
-            Observation::Arrived { from, to, message }
+            Observation::Received { from, to, message }
                 if world.node(to).is_some_and(|node| !node.is_gone) =>
             {
                 evidence.on_update(to, from, Claim::alive(message.incarnation));
@@ -151,7 +152,7 @@ impl Evidence {
         }
     }
 
-    fn judge(&mut self, host: NodeId, node: &Swim) -> Check {
+    fn judge(&mut self, host: NodeId, node: &Swim) -> InvariantResult {
         for member in std::mem::take(&mut self.spoken_of) {
             let Some(claim) = self.heard.get(host).and_then(|heard| heard.get(member)) else {
                 continue;
@@ -161,7 +162,7 @@ impl Evidence {
                 let known = known.map_or("unknown".to_owned(), |known| known.to_string());
                 let message =
                     format!("{host} was told that {member} is {claim}, but lists it as {known}");
-                Broken::new(message).hosts(&[host, member])
+                InvariantError::new(message).hosts(&[host, member])
             })?;
         }
         Ok(())
@@ -175,11 +176,11 @@ impl Evidence {
 fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
     // For each sender and member: the claim, its origin, and the number of transmissions.
     let mut told: HostMap<HostMap<(Claim, NodeId, u64)>> = HostMap::default();
-    let watches = Watch::LEFT.and(Watch::BOOTED).and(Watch::DELIVERED);
+    let watches = Watch::SENT.and(Watch::BOOTED).and(Watch::DELIVERED);
     let about = "a host gossips each update a limited number of times";
     invariant::<Swim>("news-ends", about, watches, move |seen, world| {
         match *seen {
-            Observation::Left { from, message, .. } => {
+            Observation::Sent { from, message, .. } => {
                 let most = retransmit * logarithm::rounds(world.host_count());
                 for Update { member, claim, by } in message.news.iter().copied() {
                     let told = told.get_or_insert_with(from, HostMap::default);
@@ -193,7 +194,7 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
                             "{from} has gossiped {} times that {member} is {claim}",
                             told.2
                         );
-                        Broken::new(message).hosts(&[from, member])
+                        InvariantError::new(message).hosts(&[from, member])
                     })?;
                 }
             }
@@ -251,7 +252,7 @@ fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
                 "{member} was declared dead in incarnation {version} before it had time to \
                  refute a suspicion"
             );
-            Broken::new(message).hosts(&[host, member])
+            InvariantError::new(message).hosts(&[host, member])
         })
     })
 }
@@ -268,11 +269,11 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     // The suspicions already checked, as (accuser, member, incarnation). A restarted host may learn
     // its own earlier suspicion from a peer, which needs no new probe.
     let mut accused: VecSet<(NodeId, NodeId, u64)> = VecSet::new();
-    let watches = Watch::DELIVERED.and(Watch::LEFT).and(Watch::HANDLED);
+    let watches = Watch::DELIVERED.and(Watch::SENT).and(Watch::HANDLED);
     let about = "a member is suspected only after others have tried to reach it";
     invariant::<Swim>("accusation-after-help", about, watches, move |seen, world| {
         match *seen {
-            Observation::Left { from, message: SwimMessage { body, .. }, .. } => {
+            Observation::Sent { from, message: SwimMessage { body, .. }, .. } => {
                 let has_others = || world.node(from).is_some_and(|node| node.table.present() > 2);
                 match body {
                     Body::PingRequest { target, .. } => {
@@ -296,7 +297,7 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
                 {
                     ensure(asked.get(&host) == Some(&member), || {
                         let message = format!("{host} suspects {member} without an indirect probe");
-                        Broken::new(message).hosts(&[host, member])
+                        InvariantError::new(message).hosts(&[host, member])
                     })?;
                 }
             }
@@ -332,7 +333,7 @@ fn suspicion_ends(
                 let it = hosts.get_or_insert_with(host, Deadlines::default);
                 it.ends.retain(|(_, member)| *member != item.member);
                 if item.standing == MemberStatus::Suspect {
-                    it.last = world.elapsed(host);
+                    it.last = world.monotonic_clock(host);
                     it.ends.insert((it.awake + longest, item.member));
                 }
             }
@@ -340,14 +341,16 @@ fn suspicion_ends(
                 let Some(it) = hosts.get_mut(host).filter(|it| !it.ends.is_empty()) else {
                     return Ok(());
                 };
-                let now = world.elapsed(host);
+                let now = world.monotonic_clock(host);
                 let passed = now.saturating_sub(std::mem::replace(&mut it.last, now));
                 it.awake += passed.min(period);
                 let late = it.ends.first().filter(|(end, _)| *end < it.awake && !node.is_gone);
                 if let Some((_, member)) = late {
-                    return broken(
-                        Broken::new(format!("{host} still suspects {member} after the timeout"))
-                            .hosts(&[host, *member]),
+                    return violation(
+                        InvariantError::new(format!(
+                            "{host} still suspects {member} after the timeout"
+                        ))
+                        .hosts(&[host, *member]),
                     );
                 }
             }

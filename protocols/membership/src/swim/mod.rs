@@ -75,12 +75,12 @@ pub use node::Swim;
 pub use params::{Gossip, Lifeguard, SuspicionTimeout, SwimParams};
 
 use self::members::MemberTable;
-use seedbed_services::logarithm;
-use seedbed_services::measure::Measure;
-use seedbed_services::protocol::{Protocol, Schema};
-use seedbed_services::service::OptionsError;
-use seedbed_services::{FINAL_READ_TIME, MemberStatus};
-use seedbed_services::{FaultClass, Tolerance};
+use seedbed_common::logarithm;
+use seedbed_common::measure::Measure;
+use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::service::OptionsError;
+use seedbed_common::{FINAL_READ_TIME, MemberStatus};
+use seedbed_common::{FaultClass, Tolerance};
 
 impl Swim {
     /// The most recent accuser of the given member, as far as this node knows.
@@ -104,7 +104,7 @@ impl Protocol for Swim {
     const ABOUT: &'static str = "group membership with probes and gossip (SWIM with Lifeguard)";
     const OPTIONS: fn() -> Schema = SwimParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.table.present() as u64, self.suspicions.count() as u64]
     }
 
@@ -135,7 +135,7 @@ impl Protocol for Swim {
         vec![Box::new(measures::FailedProbes::default())]
     }
 
-    fn bugs() -> &'static [seedbed_services::Bug] {
+    fn bugs() -> &'static [seedbed_common::Bug] {
         bugs::BUGS
     }
 
@@ -155,7 +155,7 @@ impl Protocol for Swim {
         Tolerance::of_memory(hosts)
     }
 
-    fn promises_beyond(_: &SwimParams, fault_class: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &SwimParams, fault_class: FaultClass, _: &str) -> bool {
         matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
     }
 

@@ -12,8 +12,8 @@ use super::params::SwimParams;
 use super::suspicion::{Suspicions, TimeoutBounds};
 use super::tombstones::Tombstones;
 use super::updates::UpdateQueue;
-use seedbed_services::logarithm;
-use seedbed_services::{
+use seedbed_common::logarithm;
+use seedbed_common::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
 };
 
@@ -428,7 +428,12 @@ impl Swim {
             Some(_) | None => {
                 self.accept(ctx, member, claim);
                 if claim.standing == MemberStatus::Suspect {
-                    self.suspicions.confirm(member, by, ctx.elapsed(), self.timeout_bounds());
+                    self.suspicions.confirm(
+                        member,
+                        by,
+                        ctx.monotonic_clock(),
+                        self.timeout_bounds(),
+                    );
                     self.set_suspicion_timer(ctx);
                 }
             }
@@ -463,9 +468,9 @@ impl Swim {
             MemberStatus::Suspect => {
                 let (span, before) = (self.timeout_bounds(), self.suspicions.deadline(member));
                 if self.params.bug == Some(Bug::SuspicionRestarts) {
-                    self.suspicions.restart(member, ctx.elapsed(), span);
+                    self.suspicions.restart(member, ctx.monotonic_clock(), span);
                 }
-                if self.suspicions.confirm(member, by, ctx.elapsed(), span)
+                if self.suspicions.confirm(member, by, ctx.monotonic_clock(), span)
                     && self.params.lifeguard.suspicion.is_some()
                 {
                     self.news.add(member);
@@ -513,7 +518,7 @@ impl Swim {
             }
             MemberStatus::Dead | MemberStatus::Left => {
                 self.suspicions.end(member);
-                self.tombstones.insert(member, ctx.elapsed());
+                self.tombstones.insert(member, ctx.monotonic_clock());
             }
         }
         if claim.standing.takes_part() && !was_there {
@@ -560,12 +565,12 @@ impl Swim {
 
     fn set_suspicion_timer(&mut self, ctx: &mut Context<'_, Self>) {
         if let Some(end) = self.suspicions.next_end() {
-            ctx.set_timer(SwimTimer::SuspicionTimeout, end.saturating_sub(ctx.elapsed()));
+            ctx.set_timer(SwimTimer::SuspicionTimeout, end.saturating_sub(ctx.monotonic_clock()));
         }
     }
 
     fn expire_suspicions(&mut self, ctx: &mut Context<'_, Self>) {
-        while let Some(member) = self.suspicions.take_due(ctx.elapsed()) {
+        while let Some(member) = self.suspicions.take_due(ctx.monotonic_clock()) {
             let claim = self.table.get(member).filter(|claim| claim.standing.takes_part());
             if let Some(claim) = claim {
                 let (claim, by) = (claim.with_status(MemberStatus::Dead), ctx.me());
@@ -576,7 +581,7 @@ impl Swim {
     }
 
     fn expire_tombstones(&mut self, ctx: &mut Context<'_, Self>) {
-        let then = ctx.elapsed().checked_sub(self.params.forget_after.duration());
+        let then = ctx.monotonic_clock().checked_sub(self.params.forget_after.duration());
         while let Some(member) = self.tombstones.take_older(then) {
             self.forget(ctx, member);
         }
@@ -609,7 +614,7 @@ impl Swim {
     fn send_members(&mut self, ctx: &mut Context<'_, Self>, to: NodeId, wants: bool) {
         // Omit old tombstones. Otherwise peers would keep restoring each other's expired
         // tombstones.
-        let then = ctx.elapsed().checked_sub(self.params.forget_after.duration() / 2);
+        let then = ctx.monotonic_clock().checked_sub(self.params.forget_after.duration() / 2);
         let me = ctx.me();
         let told = self.table.claims().map(|(member, _)| member);
         let told = told.filter(|member| !self.tombstones.is_older(*member, then));

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
-use seedbed_services::logarithm::{self, ONE};
-use seedbed_services::options::options;
-use seedbed_services::units::Nanos;
+use seedbed_common::logarithm::{self, ONE};
+use seedbed_common::options::options;
+use seedbed_common::units::Nanos;
 
 const THREE: NonZeroU32 = NonZeroU32::new(3).expect("3 is not 0");
 

@@ -1,8 +1,8 @@
 //! Published bugs that `params.bug` plants, one at a time. `params.raft.bug` plants Raft's bugs.
 
-use seedbed_services::KvOp;
-use seedbed_services::kv::Sessions;
-use seedbed_services::planted::bugs;
+use seedbed_common::KvOp;
+use seedbed_common::kv::Sessions;
+use seedbed_common::planted::bugs;
 use seedbed_sim::{Context, OpId};
 
 use super::machine::{Machine, Request};
@@ -72,7 +72,7 @@ pub(super) fn recompute_reply(machine: &mut Machine, id: OpId, op: &KvOp) {
 
 /// Makes the session timeout depend on this host's clock.
 pub(super) fn subtract_uptime(ctx: &Context<'_, Kv>, timeout_ns: u64) -> u64 {
-    timeout_ns.saturating_sub(ctx.elapsed().as_nanos() as u64)
+    timeout_ns.saturating_sub(ctx.monotonic_clock().as_nanos() as u64)
 }
 
 /// Replies from local state, which may be stale.

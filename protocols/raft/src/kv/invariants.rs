@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use seedbed_sim::{
-    Answer, Broken, Invariant, NodeId, Observation, OpId, Watch, broken, codec, ensure, invariant,
-    lift,
+    Answer, Invariant, InvariantError, NodeId, Observation, OpId, Watch, codec, ensure, invariant,
+    lift, violation,
 };
 
 use super::machine::Machine;
 use super::node::{Kv, RAFT};
 use super::params::KvParams;
 use crate::raft::{Index, invariants as raft};
-use seedbed_services::{Command, KvRet};
+use seedbed_common::{Command, KvRet};
 
 /// All invariants. Raft's come first because they detect problems earlier.
 pub(super) fn all(params: &KvParams) -> Vec<Box<dyn Invariant<Kv>>> {
@@ -77,7 +77,7 @@ impl Reference {
 
     /// Replays the log and describes how the state of `host` differs from the replayed state.
     #[cold]
-    fn mismatch(&self, host: NodeId, node: &Kv) -> Broken {
+    fn mismatch(&self, host: NodeId, node: &Kv) -> InvariantError {
         let found = node.machine();
         let (index, mut expected) = (found.applied(), Machine::default());
         let mut ids = Vec::new();
@@ -108,7 +108,7 @@ impl Reference {
         let message =
             format!("the state of {state} differs from the result of the log up to index {index}");
         let violation =
-            Broken::new(message + &detail).hosts(&[host]).item(format!("index {index}"));
+            InvariantError::new(message + &detail).hosts(&[host]).item(format!("index {index}"));
         match ids.split_last() {
             Some((last, earlier)) if earlier.contains(last) => violation.item(last.to_string()),
             _ => violation,
@@ -178,15 +178,15 @@ fn answer_truth(log: SharedReference) -> Box<dyn Invariant<Kv>> {
             }
             match log.answers.get(&id) {
                 Some(truth) if *truth == codec::digest_of(answer) => Ok(()),
-                Some(_) => broken(
-                    Broken::new(format!("{host} returned the wrong result for {id}"))
+                Some(_) => violation(
+                    InvariantError::new(format!("{host} returned the wrong result for {id}"))
                         .hosts(&[host])
                         .item(id.to_string()),
                 ),
                 // A read can also return `NoKey`, and reads need no log entry.
                 None if *answer == KvRet::NoKey => Ok(()),
-                None => broken(
-                    Broken::new(format!("{host} replied to {id} before it was committed"))
+                None => violation(
+                    InvariantError::new(format!("{host} replied to {id} before it was committed"))
                         .hosts(&[host])
                         .item(id.to_string()),
                 ),

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::bugs::{self, Bug};
 use crate::raft::Index;
-use seedbed_services::kv::{Keys, Sessions};
-use seedbed_services::planted;
-use seedbed_services::{KvOp, KvRet};
+use seedbed_common::kv::{Keys, Sessions};
+use seedbed_common::planted;
+use seedbed_common::{KvOp, KvRet};
 
 /// The number of applied entries between two scans for expired replies.
 pub(super) const ENTRIES_UNTIL_EXPIRY: u64 = 64;

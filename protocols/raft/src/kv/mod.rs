@@ -20,12 +20,12 @@
 //! thesis, section 6.3). The server skips a duplicate entry and returns the stored reply. Replicas
 //! must agree on the sessions, so sessions are part of the state machine and its snapshots.
 //!
-//! [`Sessions`]: seedbed_services::kv::Sessions
+//! [`Sessions`]: seedbed_common::kv::Sessions
 //!
 //! # Reads
 //!
 //! A server answers a read from local state. It must first apply all entries committed before the
-//! read arrived. Raft's barrier ([`seedbed_services::LogOp::Barrier`]) ensures this with a
+//! read arrived. Raft's barrier ([`seedbed_common::LogOp::Barrier`]) ensures this with a
 //! heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
 //!
 //! # Snapshots
@@ -59,16 +59,16 @@ pub use params::{KvParams, ReadPath};
 
 use crate::raft::Raft;
 use node::RAFT;
-use seedbed_services::protocol::{self, FileRange, Protocol, Schema, Selector};
-use seedbed_services::{FaultClass, Measure, Status, Tolerance, leader};
+use seedbed_common::protocol::{self, FileRange, Protocol, Schema, Selector};
+use seedbed_common::{FaultClass, Measure, Status, Tolerance, leader};
 
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
     const ABOUT: &'static str = "a key/value store on Raft, with sessions";
     const OPTIONS: fn() -> Schema = KvParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
-        self.raft().standing()
+    fn progress(&self) -> Vec<u64> {
+        self.raft().progress()
     }
 
     fn status(&self) -> Status {
@@ -96,7 +96,7 @@ impl Protocol for Kv {
         BUGS
     }
 
-    fn promises(_: &KvParams) -> Vec<&'static str> {
+    fn guarantees(_: &KvParams) -> Vec<&'static str> {
         vec!["linearizable"]
     }
 
@@ -109,13 +109,17 @@ impl Protocol for Kv {
         Some(ranges.into_iter().map(|(file, range)| (format!("{RAFT}/{file}"), range)).collect())
     }
 
-    fn core(params: &KvParams, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
-        Raft::core(&params.raft, hosts, rng)
+    fn liveness_core(
+        params: &KvParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        Raft::liveness_core(&params.raft, hosts, rng)
     }
 
     /// All of the store's guarantees derive from Raft's.
-    fn promises_beyond(params: &KvParams, fault_class: FaultClass, property: &str) -> bool {
-        Raft::promises_beyond(&params.raft, fault_class, property)
+    fn holds_beyond_tolerance(params: &KvParams, fault_class: FaultClass, property: &str) -> bool {
+        Raft::holds_beyond_tolerance(&params.raft, fault_class, property)
     }
 
     fn liveness_bound(params: &KvParams, hosts: usize) -> Duration {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{
-    Answer, Context, DiskError, Hosted, HostedOutput, Hosts, Node, NodeId, OpId, codec,
+    Answer, Context, DiskError, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId, codec,
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,9 +13,9 @@ use super::bugs::{self, Bug};
 use super::machine::{ENTRIES_UNTIL_EXPIRY, Machine, Request};
 use super::params::{KvParams, ReadPath};
 use crate::raft::{self, Raft};
-use seedbed_services::kv::Applied;
-use seedbed_services::planted;
-use seedbed_services::{Command, Committed, Kv as KvService, KvOp, LogOp, LogRet};
+use seedbed_common::kv::Applied;
+use seedbed_common::planted;
+use seedbed_common::{Command, Committed, Kv as KvService, KvOp, LogOp, LogRet};
 
 /// The directory of Raft's files.
 pub(super) const RAFT: &str = "raft";
@@ -25,7 +25,7 @@ pub(super) const RAFT: &str = "raft";
 pub struct Kv {
     #[serde(skip)]
     pub(super) params: KvParams,
-    pub(super) raft: Hosted<Raft>,
+    pub(super) raft: Embedded<Raft>,
     pub(super) machine: Machine,
     /// Reads that wait until Raft confirms that this server is up to date.
     reads: VecMap<OpId, KvOp>,
@@ -35,7 +35,7 @@ pub struct Kv {
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 pub struct KvMessage(#[message(hosted = RAFT)] raft::Message);
 
-impl Hosts<Raft> for Kv {
+impl Embeds<Raft> for Kv {
     fn message(message: raft::Message) -> KvMessage {
         KvMessage(message)
     }
@@ -57,7 +57,7 @@ impl Node for Kv {
 
     fn boot(ctx: &mut Context<'_, Self>, params: &KvParams) -> Self {
         let options = raft::RaftParams { hosted: true, ..params.raft.clone() };
-        let (raft, upward) = Hosted::boot(ctx, RAFT, &options);
+        let (raft, upward) = Embedded::boot(ctx, RAFT, &options);
         let params = params.clone();
         let mut server = Kv { params, raft, machine: Machine::default(), reads: VecMap::new() };
         server.process_output(ctx, upward);
@@ -84,7 +84,7 @@ impl Node for Kv {
         if let Some(answer) = stored {
             return ctx.reply(id, answer.clone());
         }
-        let at_ns = ctx.now().nanos().max(0) as u64;
+        let at_ns = ctx.wall_clock().nanos().max(0) as u64;
         let request = Request { id, at_ns, op };
         planted!(self, AnswersOnAppend => bugs::reply_early(self, ctx, &request));
         let command = Command::Bytes(codec::encode(&request).into());
@@ -93,8 +93,8 @@ impl Node for Kv {
 
     /// Hashes the state that invariants read. The applied index stands in for the state machine,
     /// which changes only when that index changes.
-    fn stamp(&self) -> Option<u64> {
-        let mut stamp = Digest::from_value(self.raft.stamp()?);
+    fn state_fingerprint(&self) -> Option<u64> {
+        let mut stamp = Digest::from_value(self.raft.state_fingerprint()?);
         stamp.fold(self.machine.applied());
         Some(stamp.value())
     }
@@ -129,13 +129,13 @@ impl Kv {
     }
 
     /// Applies committed entries and replies to clients.
-    fn process_output(&mut self, ctx: &mut Context<'_, Self>, upward: Vec<HostedOutput<Raft>>) {
+    fn process_output(&mut self, ctx: &mut Context<'_, Self>, upward: Vec<EmbeddedOutput<Raft>>) {
         self.load_snapshot(ctx);
         for up in upward {
             match up {
-                HostedOutput::Delivered(item) => self.apply(ctx, item),
-                HostedOutput::Replied(id, answer) => self.on_answer(ctx, id, answer),
-                HostedOutput::Accepted(id, index) => ctx.accepted(id, index),
+                EmbeddedOutput::Delivered(item) => self.apply(ctx, item),
+                EmbeddedOutput::Replied(id, answer) => self.on_answer(ctx, id, answer),
+                EmbeddedOutput::Accepted(id, index) => ctx.accepted(id, index),
             }
         }
         self.take_snapshot(ctx);
@@ -170,20 +170,20 @@ impl Kv {
     fn on_answer(&mut self, ctx: &mut Context<'_, Self>, id: OpId, answer: Answer<LogRet>) {
         let read = self.reads.remove(&id);
         let answer = match (answer, read) {
-            (Answer::Done(_) | Answer::Once(_), Some(read)) => {
+            (Answer::Done(_) | Answer::DoneWithoutDedup(_), Some(read)) => {
                 Answer::Done(self.machine.read(&read))
             }
             // The client retried a read, and the server has already answered the first attempt.
-            (Answer::Done(LogRet::Done) | Answer::Once(LogRet::Done), None) => return,
+            (Answer::Done(LogRet::Done) | Answer::DoneWithoutDedup(LogRet::Done), None) => return,
             // The entry is applied. Its reply is missing only if the client has since sent a later
             // request.
-            (Answer::Done(_) | Answer::Once(_), None) => {
+            (Answer::Done(_) | Answer::DoneWithoutDedup(_), None) => {
                 match self.machine.sessions().answer_to(id) {
                     Some(answer) => Answer::Done(answer.clone()),
                     None => Answer::Unknown,
                 }
             }
-            (Answer::Refused { hint }, _) => Answer::Refused { hint },
+            (Answer::TryElsewhere { hint }, _) => Answer::TryElsewhere { hint },
             (Answer::Rejected, _) => Answer::Rejected,
             (Answer::Unknown, _) => Answer::Unknown,
         };

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
 use crate::raft;
-use seedbed_services::options::options;
-use seedbed_services::units::Nanos;
+use seedbed_common::options::options;
+use seedbed_common::units::Nanos;
 
 options! {
     /// The options of the key/value store.

@@ -8,8 +8,8 @@ use super::bugs::{self, Bug};
 use super::machine::Machine;
 use super::node::Kv;
 use crate::raft::Content;
-use seedbed_services::kv::Applied;
-use seedbed_services::planted;
+use seedbed_common::kv::Applied;
+use seedbed_common::planted;
 
 impl Kv {
     /// Passes the encoded state to Raft if a snapshot is due.
@@ -26,7 +26,7 @@ impl Kv {
     /// InstallSnapshot. Raft then delivers the entries that follow it.
     pub(super) fn load_snapshot(&mut self, ctx: &mut Context<'_, Self>) {
         let snapshot = self.raft.snapshot();
-        if let Content::Hosted(state) = &snapshot.content
+        if let Content::Embedded(state) = &snapshot.content
             && snapshot.index > self.machine.applied()
         {
             self.machine = Machine::decode(state).expect("Raft has verified the snapshot");

@@ -5,14 +5,14 @@
 
 use std::collections::VecDeque;
 
-use seedbed_services::planted::bugs;
-use seedbed_services::{Command, LogRet};
+use seedbed_common::planted::bugs;
+use seedbed_common::{Command, LogRet};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 
-use super::basics::{Ctx, Follower, Raft, Role};
 use super::log::{Entry, Index, Payload, Term};
 use super::membership::Members;
 use super::message::{Append, Message};
+use super::node::{Ctx, Follower, Raft, Role};
 use super::storage::{self, RecoveredLog, RecoveryError};
 
 bugs! {
@@ -515,7 +515,7 @@ pub(super) fn answer_by_index(follower: &mut Follower, ctx: &mut Ctx<'_>, commit
 /// Reports a definite failure for requests that may still commit.
 pub(super) fn refuse_all(ctx: &mut Ctx<'_>, waiting: VecDeque<(Index, OpId)>) {
     for (_, id) in waiting {
-        ctx.refuse(id, None);
+        ctx.try_elsewhere(id, None);
     }
 }
 

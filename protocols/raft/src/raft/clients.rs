@@ -11,23 +11,23 @@
 
 use std::time::Duration;
 
-use seedbed_services::{Command, LogRet};
+use seedbed_common::{Command, LogRet};
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 
-use super::basics::{Ctx, Follower, Leader, Raft, Role};
 use super::bugs::{self, Bug};
 use super::log::{Index, Payload};
 use super::message::Message;
+use super::node::{Ctx, Follower, Leader, Raft, Role};
 use super::params::Reads;
-use seedbed_services::planted;
+use seedbed_common::planted;
 
 /// Writes.
 impl Raft {
     pub(super) fn on_append_request(&mut self, ctx: &mut Ctx<'_>, id: OpId, command: Command) {
         // Thesis, section 3.10: the leader refuses requests during a leadership transfer.
         if let Some(handover) = &self.leader_mut().handover {
-            return ctx.refuse(id, Some(handover.to));
+            return ctx.try_elsewhere(id, Some(handover.to));
         }
         let index = self.append_entry(ctx, Payload::Command(command));
         ctx.accepted(id, index);
@@ -101,7 +101,7 @@ pub(super) struct FollowerRead {
 impl Read {
     pub(super) fn refuse(self, ctx: &mut Ctx<'_>) {
         if let Reader::Client(id, _) = self.reader {
-            ctx.refuse(id, None);
+            ctx.try_elsewhere(id, None);
         }
     }
 }
@@ -110,7 +110,7 @@ impl Read {
 impl Raft {
     pub(super) fn on_read_request(&mut self, ctx: &mut Ctx<'_>, id: OpId, kind: ReadKind) {
         if !self.begin_read(ctx, Reader::Client(id, kind)) {
-            ctx.refuse(id, None);
+            ctx.try_elsewhere(id, None);
         }
     }
 
@@ -135,7 +135,7 @@ impl Raft {
             return false;
         }
         let commit = self.commit;
-        let lease = self.lease_until().is_some_and(|until| ctx.elapsed() < until);
+        let lease = self.lease_until().is_some_and(|until| ctx.monotonic_clock() < until);
         planted!(self, ReadWithoutRound => let lease = true);
         if lease {
             self.answer_read(ctx, reader, commit);
@@ -151,9 +151,9 @@ impl Raft {
     /// leader has no lease for the rest of its term, because the receiver may be elected at any
     /// time.
     pub fn lease_until(&self) -> Option<Duration> {
-        let Leader { ref rounds, has_called, .. } = *self.as_leader()?;
-        planted!(self, LeaseKeptInHandover => let has_called = false);
-        let holds = self.params.reads == Reads::Lease && !has_called;
+        let Leader { ref rounds, has_sent_timeout_now, .. } = *self.as_leader()?;
+        planted!(self, LeaseKeptInHandover => let has_sent_timeout_now = false);
+        let holds = self.params.reads == Reads::Lease && !has_sent_timeout_now;
         // Votes grant no lease: only AppendEntries makes a follower ignore candidates.
         let holds = holds && rounds.confirmed() > 0;
         let length = self.params.lease();
@@ -216,13 +216,13 @@ impl Raft {
 impl Raft {
     pub(super) fn on_read_at_follower(&mut self, ctx: &mut Ctx<'_>, id: OpId, kind: ReadKind) {
         let Role::Follower(follower) = &mut self.role else { return };
-        let Some(leader) = follower.leader else { return ctx.refuse(id, None) };
+        let Some(leader) = follower.leader else { return ctx.try_elsewhere(id, None) };
         if follower.reads.len() == READS_WAITING_MAX {
             let oldest = follower.reads.remove(0);
-            ctx.refuse(oldest.id, None);
+            ctx.try_elsewhere(oldest.id, None);
         }
         self.serial += 1;
-        let (serial, now) = (self.serial, ctx.elapsed());
+        let (serial, now) = (self.serial, ctx.monotonic_clock());
         follower.reads.push(FollowerRead {
             id,
             kind,
@@ -240,19 +240,19 @@ impl Raft {
     ///
     /// If a request stays unanswered for an election timeout, the leader is considered unreachable.
     pub(super) fn retry_read_index(&mut self, ctx: &mut Ctx<'_>, leader: NodeId) {
-        let (term, now, pause) = (self.term, ctx.elapsed(), self.params.heartbeat());
+        let (term, now, pause) = (self.term, ctx.monotonic_clock(), self.params.heartbeat());
         let Role::Follower(follower) = &mut self.role else { return };
         let timeout = self.params.election_timeout().1;
-        let mut is_unheard = false;
+        let mut has_overdue_read = false;
         let waits = |read: &&mut FollowerRead| read.commit.is_none();
         for read in follower.reads.iter_mut().filter(waits) {
             if now.saturating_sub(read.asked_at) >= pause {
                 read.asked_at = now;
                 ctx.send(leader, Message::ReadIndex { term, serial: read.serial });
-                is_unheard |= now.saturating_sub(read.since) > timeout;
+                has_overdue_read |= now.saturating_sub(read.since) > timeout;
             }
         }
-        if is_unheard && self.params.pre_vote {
+        if has_overdue_read && self.params.pre_vote {
             self.report_unreachable_leader(ctx, leader);
         }
     }
@@ -271,7 +271,7 @@ impl Raft {
             Some(commit) => follower.reads[slot].commit = Some(commit),
             None => {
                 let read = follower.reads.remove(slot);
-                ctx.refuse(read.id, None);
+                ctx.try_elsewhere(read.id, None);
             }
         }
         self.answer_reads(ctx);
@@ -299,7 +299,7 @@ impl Follower {
     /// Refuses the pending reads when the follower loses its leader.
     pub(super) fn refuse_reads(self, ctx: &mut Ctx<'_>) {
         for read in self.reads {
-            ctx.refuse(read.id, None);
+            ctx.try_elsewhere(read.id, None);
         }
     }
 }

@@ -14,14 +14,14 @@ use std::sync::Arc;
 use seedbed_sim::{NodeId, codec};
 use serde::{Deserialize, Serialize};
 
-use super::basics::{Ctx, Raft, Role};
 use super::bugs::{self, Bug};
 use super::log::{Entry, Index, Term};
 use super::membership::{ConfigHistory, Members};
 use super::message::{Message, SnapshotChunk};
 use super::metrics;
+use super::node::{Ctx, Raft, Role};
 use super::pipelining::{Flow, Install};
-use seedbed_services::planted;
+use seedbed_common::planted;
 
 /// The state after the entry at `index`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub enum Content {
     /// All applied entries.
     Applied(Vec<Entry>),
     /// The encoded state of the hosting protocol.
-    Hosted(#[serde(with = "seedbed_sim::codec::bytes")] Arc<[u8]>),
+    Embedded(#[serde(with = "seedbed_sim::codec::bytes")] Arc<[u8]>),
 }
 
 impl Default for Content {
@@ -56,7 +56,7 @@ impl Snapshot {
     pub fn applied(&self) -> &[Entry] {
         match &self.content {
             Content::Applied(entries) => entries,
-            Content::Hosted(_) => &[],
+            Content::Embedded(_) => &[],
         }
     }
 
@@ -113,7 +113,7 @@ impl Raft {
 
     /// Takes a snapshot for the hosting protocol. `state` must reflect all delivered entries.
     pub fn take_hosted_snapshot(&mut self, ctx: &mut Ctx<'_>, state: Vec<u8>) {
-        self.take_snapshot(ctx, self.snapshot_end(), Content::Hosted(state.into()));
+        self.take_snapshot(ctx, self.snapshot_end(), Content::Embedded(state.into()));
     }
 
     fn snapshot_end(&self) -> Index {

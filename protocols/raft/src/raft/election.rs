@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use seedbed_sim::{NodeId, VecSet};
 
-use super::basics::{Candidate, Ctx, Leader, Raft, Role, Timer};
 use super::bugs::{self, Bug};
 use super::leadership::Rounds;
 use super::log::{Index, Payload, Term};
 use super::message::Message;
-use seedbed_services::planted;
+use super::node::{Candidate, Ctx, Leader, Raft, Role, Timer};
+use seedbed_common::planted;
 
 /// The election timer.
 impl Raft {
@@ -60,8 +60,8 @@ impl Raft {
     /// Asks the voters whether they would elect this host. The host increments its term only if a
     /// majority agrees. A host that cannot win therefore does not disrupt the cluster.
     fn start_pre_vote(&mut self, ctx: &mut Ctx<'_>) {
-        let told = match &mut self.role {
-            Role::Follower(follower) => std::mem::take(&mut follower.told),
+        let hosts_with_leader = match &mut self.role {
+            Role::Follower(follower) => std::mem::take(&mut follower.hosts_with_leader),
             Role::Candidate(_) | Role::Leader(_) => VecSet::new(),
         };
         self.become_follower(ctx, None);
@@ -69,8 +69,8 @@ impl Raft {
         let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
         let term = self.term;
         self.send_to_voters(ctx, |host| {
-            let appeals = told.contains(&host);
-            Message::PreVote { term, last_index, last_term, appeals }
+            let is_cut_off_from_leader = hosts_with_leader.contains(&host);
+            Message::PreVote { term, last_index, last_term, is_cut_off_from_leader }
         });
         if let Role::Follower(follower) = &mut self.role {
             follower.pre_votes = Some(VecSet::new());
@@ -134,12 +134,12 @@ impl Raft {
             progress: Vec::new(),
             persisted: 0,
             sync_age: None,
-            rounds: Rounds::new(ctx.elapsed()),
+            rounds: Rounds::new(ctx.monotonic_clock()),
             waiting: VecDeque::new(),
             reads: Vec::new(),
             change: None,
             handover: None,
-            has_called: false,
+            has_sent_timeout_now: false,
         });
         planted!(self, ProgressSurvivesLeadership => bugs::restore_progress(self));
         self.track_members(ctx, self.log.last_index() + 1);
@@ -223,7 +223,7 @@ impl Raft {
     /// rejoining hosts therefore cannot depose the leader.
     pub(super) fn has_active_leader(&self, ctx: &Ctx<'_>) -> bool {
         let shortest = self.params.election_timeout().0;
-        let is_recent = |at: Duration| ctx.elapsed().saturating_sub(at) < shortest;
+        let is_recent = |at: Duration| ctx.monotonic_clock().saturating_sub(at) < shortest;
         planted!(self, CandidatesDeposeLeaders => return false);
         self.params.has_leader_stickiness()
             && (self.is_leader() || self.heard_at.is_some_and(is_recent))
@@ -237,11 +237,11 @@ impl Raft {
         candidate: NodeId,
         message: &Message,
     ) {
-        let Message::PreVote { appeals, .. } = *message else { return };
+        let Message::PreVote { is_cut_off_from_leader, .. } = *message else { return };
         let (term, leader) = (self.term, self.leader());
         ctx.send(candidate, Message::PreVoteReply { term, granted: false, has_leader: true });
-        if let Some(leader) = leader.filter(|_| appeals) {
-            ctx.send(leader, Message::Unheard { term, host: candidate });
+        if let Some(leader) = leader.filter(|_| is_cut_off_from_leader) {
+            ctx.send(leader, Message::UnreachableVoter { term, host: candidate });
         }
     }
 
@@ -251,8 +251,8 @@ impl Raft {
         let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
         let term = self.term;
         self.send_to_voters(ctx, |host| {
-            let appeals = host != leader;
-            Message::PreVote { term, last_index, last_term, appeals }
+            let is_cut_off_from_leader = host != leader;
+            Message::PreVote { term, last_index, last_term, is_cut_off_from_leader }
         });
     }
 }

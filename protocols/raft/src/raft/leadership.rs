@@ -14,15 +14,15 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use seedbed_services::LogRet;
+use seedbed_common::LogRet;
 use seedbed_sim::{Answer, NodeId, OpId};
 use serde::Serialize;
 
-use super::basics::{Ctx, Leader, Raft, Timer};
 use super::bugs::{self, Bug};
 use super::message::Message;
 use super::metrics;
-use seedbed_services::planted;
+use super::node::{Ctx, Leader, Raft, Timer};
+use seedbed_common::planted;
 
 /// A sync counts as stalled after this multiple of the longest election timeout. Shorter latency
 /// spikes cause no election. The limit leaves time to elect a new leader within the liveness bound
@@ -38,7 +38,7 @@ impl Raft {
         if ctx.buggify("skip-heartbeat") {
             return;
         }
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let timeout = self.params.election_timeout().1;
         let heard = now.saturating_sub(self.leader_mut().rounds.confirmed_at());
         let lost_quorum = self.params.check_quorum && heard > timeout;
@@ -90,7 +90,7 @@ impl Raft {
 
     /// Starts a round and sends a heartbeat to every follower.
     pub(super) fn send_heartbeats(&mut self, ctx: &mut Ctx<'_>) {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         self.leader_mut().rounds.begin(now);
         for slot in 0..self.leader_mut().progress.len() {
             self.send_append(ctx, slot, 0);
@@ -202,13 +202,13 @@ impl Raft {
             return ctx.reply(id, LogRet::Done);
         }
         if !self.members().is_voter(to) || self.leader_mut().handover.is_some() {
-            return ctx.refuse(id, None);
+            return ctx.try_elsewhere(id, None);
         }
         self.begin_handover(ctx, to, Some(id));
     }
 
     fn begin_handover(&mut self, ctx: &mut Ctx<'_>, to: NodeId, client: Option<OpId>) {
-        let since = ctx.elapsed();
+        let since = ctx.monotonic_clock();
         self.leader_mut().handover = Some(Handover { to, since, client });
         ctx.note(|| format!("starts a leadership transfer to {to} and suspends client appends"));
         self.hand_over_if_ready(ctx);
@@ -236,7 +236,7 @@ impl Raft {
     }
 
     /// Handles a follower's report that the voter `host` cannot communicate with this leader.
-    pub(super) fn on_unheard(&mut self, ctx: &mut Ctx<'_>, from: NodeId, host: NodeId) {
+    pub(super) fn on_unreachable_voter(&mut self, ctx: &mut Ctx<'_>, from: NodeId, host: NodeId) {
         let timeout = self.params.election_timeout().1;
         let heartbeat = self.params.heartbeat();
         let is_voter = self.members().is_voter(host) && self.members().is_voter(from);
@@ -248,7 +248,7 @@ impl Raft {
     }
 
     fn send_timeout_now(&mut self, ctx: &mut Ctx<'_>, to: NodeId) {
-        self.leader_mut().has_called = true;
+        self.leader_mut().has_sent_timeout_now = true;
         ctx.reached(metrics::LEADERSHIP_HANDED_OVER);
         ctx.send(to, Message::TimeoutNow { term: self.term });
     }

@@ -4,7 +4,7 @@ use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::membership::Members;
-use seedbed_services::Command;
+use seedbed_common::Command;
 
 /// A term: Raft's logical clock. 0 is before the first election.
 pub type Term = u64;

@@ -13,17 +13,17 @@
 
 use std::fmt;
 
-use seedbed_services::LogRet;
+use seedbed_common::LogRet;
 use seedbed_sim::{Answer, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 
-use super::basics::{Ctx, Leader, Raft, Role};
 use super::bugs::Bug;
 use super::log::{Index, Payload};
 use super::metrics;
+use super::node::{Ctx, Leader, Raft, Role};
 use super::params::Membership;
 use super::pipelining::Progress;
-use seedbed_services::planted;
+use seedbed_common::planted;
 
 /// A cluster configuration: the voters and the learners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -202,7 +202,7 @@ impl Raft {
     /// could block all changes forever.
     pub(super) fn on_members_request(&mut self, ctx: &mut Ctx<'_>, client: OpId, target: Members) {
         if target.voters.is_empty() {
-            return ctx.refuse(client, None);
+            return ctx.try_elsewhere(client, None);
         }
         match &mut self.leader_mut().change {
             Some(change) if change.target == target => change.clients.push(client),

@@ -20,8 +20,8 @@ pub enum Message {
         /// The term of that entry, 0 if there is none.
         last_term: Term,
         /// Whether the sender knows of a leader but cannot communicate with it. The receiver then
-        /// sends [`Message::Unheard`] to the leader.
-        appeals: bool,
+        /// sends [`Message::UnreachableVoter`] to the leader.
+        is_cut_off_from_leader: bool,
     },
     /// The reply to [`Message::PreVote`]. It is neither binding nor persisted.
     PreVoteReply {
@@ -33,7 +33,7 @@ pub enum Message {
         has_leader: bool,
     },
     /// A follower tells its leader about a voter that can reach the follower but not the leader.
-    Unheard {
+    UnreachableVoter {
         /// The sender's term.
         term: Term,
         /// The voter.
@@ -189,7 +189,7 @@ impl Message {
         match self {
             Message::PreVote { term, .. }
             | Message::PreVoteReply { term, .. }
-            | Message::Unheard { term, .. }
+            | Message::UnreachableVoter { term, .. }
             | Message::Vote { term, .. }
             | Message::VoteReply { term, .. }
             | Message::AppendEntries(Append { term, .. })

@@ -1,11 +1,11 @@
 //! Raft's milestones and measures.
 
-use seedbed_services::leader::{LeaderCrashes, leaderless_time, longest_outage};
-use seedbed_services::measure::{Measure, Totals};
+use seedbed_common::leader::{LeaderCrashes, leaderless_time, longest_outage};
+use seedbed_common::measure::{Measure, Totals};
 use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
 
-use super::basics::{Raft, Role};
 use super::log::{Index, Term};
+use super::node::{Raft, Role};
 
 pub(super) const LEADER_DEPOSED: &str = "leader-deposed";
 pub(super) const UNCOMMITTED_ENTRY_TRUNCATED: &str = "uncommitted-entry-truncated";

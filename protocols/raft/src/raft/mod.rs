@@ -10,7 +10,7 @@
 //! |---|---|---|
 //! | `log.rs` | entries, terms and indices | 3.5 |
 //! | `message.rs` | the RPCs | figure 3.1 |
-//! | `basics.rs` | node state, dispatch and the term rules | 3.3 |
+//! | `node.rs` | node state, dispatch and the term rules | 3.3 |
 //! | `election.rs` | pre-vote, campaigning and voting | 3.4, 3.6.1, 9.6 |
 //! | `replication.rs` | AppendEntries and the commit rule | 3.5, 3.6.2 |
 //! | `persistence.rs` | writes, syncs and restarts | 3.8 |
@@ -143,7 +143,6 @@
 //! repair it. Members are identified only by name. A host that returns with a blank disk needs a
 //! new name, or it may vote twice.
 
-mod basics;
 mod bugs;
 mod clients;
 mod compaction;
@@ -154,6 +153,7 @@ mod log;
 mod membership;
 mod message;
 mod metrics;
+mod node;
 mod params;
 mod persistence;
 mod pipelining;
@@ -162,21 +162,21 @@ mod storage;
 
 use std::time::Duration;
 
-use seedbed_services::{FaultClass, Rank, Status, Tolerance};
+use seedbed_common::{FaultClass, RoleKind, Status, Tolerance};
 use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
 
-pub use basics::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use bugs::{BUGS, Bug};
 pub use compaction::{Content, Snapshot};
 pub use log::{Entry, Index, Log, LogCursor, Payload, Term};
 pub use membership::{ConfigHistory, Members};
 pub use message::{Append, AppendOutcome, Message, SnapshotChunk};
 pub use metrics::reported_milestones;
+pub use node::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use params::{Membership, RaftParams, Reads};
 pub use pipelining::{Flow, Install, Progress};
 
-use seedbed_services::measure::Measure;
-use seedbed_services::protocol::{self, CLIENTS_FINISHED, FileRange, Protocol, Schema, Selector};
+use seedbed_common::measure::Measure;
+use seedbed_common::protocol::{self, CLIENTS_FINISHED, FileRange, Protocol, Schema, Selector};
 
 /// The liveness bound, in multiples of the longest election timeout.
 const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
@@ -187,17 +187,17 @@ impl Protocol for Raft {
         "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
     const OPTIONS: fn() -> Schema = RaftParams::schema;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         vec![self.term(), self.commit(), self.log().last_index()]
     }
 
     fn status(&self) -> Status {
         let (name, rank) = match self.role() {
-            Role::Follower(_) => ("follower", Rank::Idle),
-            Role::Candidate(_) => ("candidate", Rank::Trying),
-            Role::Leader(_) => ("leader", Rank::Leading),
+            Role::Follower(_) => ("follower", RoleKind::Follower),
+            Role::Candidate(_) => ("candidate", RoleKind::Candidate),
+            Role::Leader(_) => ("leader", RoleKind::Leader),
         };
-        Status { name: name.into(), epoch: Some(self.term()), rank }
+        Status { name: name.into(), epoch: Some(self.term()), kind: rank }
     }
 
     fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
@@ -213,7 +213,7 @@ impl Protocol for Raft {
     }
 
     fn selectors() -> Vec<Selector<Self>> {
-        seedbed_services::leader::selectors()
+        seedbed_common::leader::selectors()
     }
 
     fn bugs() -> &'static [protocol::Bug] {
@@ -241,7 +241,11 @@ impl Protocol for Raft {
     /// Picks a random majority. With `pre_vote` and `check_quorum`, the other hosts cannot block
     /// this majority. Without these options, a host that can send but not receive deposes every
     /// leader (scenario `raft/faults/deaf-host`).
-    fn core(_: &RaftParams, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
+    fn liveness_core(
+        _: &RaftParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
         let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
         rng.shuffle(&mut core);
         core.truncate(hosts.len() / 2 + 1);
@@ -252,7 +256,11 @@ impl Protocol for Raft {
     /// Safety needs neither accurate clocks (section 5.6) nor a running majority. If disks lose
     /// data or messages are corrupted, two leaders may share a term, and only host-local invariants
     /// still hold.
-    fn promises_beyond(params: &RaftParams, fault_class: FaultClass, property: &str) -> bool {
+    fn holds_beyond_tolerance(
+        params: &RaftParams,
+        fault_class: FaultClass,
+        property: &str,
+    ) -> bool {
         let rests_on_clocks = ["lease-disjoint", "log-consistent"].contains(&property);
         let left: &[&str] = match fault_class {
             FaultClass::Crashes => return true,

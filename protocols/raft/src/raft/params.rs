@@ -8,8 +8,8 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::bugs::Bug;
-use seedbed_services::options::options;
-use seedbed_services::units::{Nanos, Size};
+use seedbed_common::options::options;
+use seedbed_common::units::{Nanos, Size};
 
 const DRIFT_PPM_MAX: u32 = 100_000;
 

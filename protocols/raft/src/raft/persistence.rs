@@ -2,15 +2,15 @@
 
 use seedbed_sim::{DiskResult, NodeId};
 
-use super::basics::{Ctx, Follower, Raft, Role};
 use super::bugs::Bug;
 use super::log::{Entry, Index, Log, Payload};
 use super::membership::{ConfigHistory, Members};
 use super::message::Message;
 use super::metrics;
+use super::node::{Ctx, Follower, Raft, Role};
 use super::params::{RaftParams, Reads};
 use super::storage::{self, Recovered, RecoveryError};
-use seedbed_services::planted;
+use seedbed_common::planted;
 
 /// Writing.
 impl Raft {
@@ -156,7 +156,7 @@ impl Raft {
             ctx.note(|| format!("recovers its log up to index {}", node.log.last_index()));
         }
         // A leader's lease may rely on a heartbeat that this host acknowledged before the crash.
-        node.heard_at = (restarted && params.reads == Reads::Lease).then(|| ctx.elapsed());
+        node.heard_at = (restarted && params.reads == Reads::Lease).then(|| ctx.monotonic_clock());
         planted!(node, LeaseForgottenByRestart => node.heard_at = None);
         node.deliver_up_to(ctx, node.commit);
         node.reset_election_timer(ctx);

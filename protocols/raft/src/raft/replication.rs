@@ -1,15 +1,15 @@
 //! Log replication (section 5.3) and the commit rule (section 5.4.2).
 
-use seedbed_services::Committed;
+use seedbed_common::Committed;
 use seedbed_sim::NodeId;
 
-use super::basics::{Ctx, Raft, Role};
 use super::bugs::{self, Bug};
 use super::log::{Entry, Index, Term};
 use super::message::{Append, AppendOutcome, Message};
 use super::metrics;
+use super::node::{Ctx, Raft, Role};
 use super::pipelining::Flow;
-use seedbed_services::planted;
+use seedbed_common::planted;
 
 /// The leader: sending entries.
 impl Raft {
@@ -100,12 +100,12 @@ impl Raft {
 
     /// Accepts `leader` as the leader of the current term.
     pub(super) fn follow(&mut self, ctx: &mut Ctx<'_>, leader: NodeId) {
-        self.heard_at = Some(ctx.elapsed());
+        self.heard_at = Some(ctx.monotonic_clock());
         match &mut self.role {
             Role::Follower(follower) => {
                 follower.leader = Some(leader);
                 follower.pre_votes = None;
-                follower.told.clear();
+                follower.hosts_with_leader.clear();
             }
             // Section 5.2: a candidate recognizes the leader of its own term.
             Role::Candidate(_) => {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use seedbed_common::units::{Nanos, Size};
+use seedbed_common::{CLIENTS_FINISHED, Protocol};
 use seedbed_raft::raft::{BUGS, Bug, Raft, RaftParams, Reads};
-use seedbed_services::units::{Nanos, Size};
-use seedbed_services::{CLIENTS_FINISHED, Protocol};
 use seedbed_sim::CrashModel;
 
 use crate::driver::{Plan, run};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_common::Protocol;
+use seedbed_common::{Command, LogOp};
 use seedbed_raft::raft::{Members, Raft, RaftParams, Role};
-use seedbed_services::Protocol;
-use seedbed_services::{Command, LogOp};
 use seedbed_sim::{
     Condition, Config, CrashModel, DiskFault, Distribution, FailureMode, Fault, HoldId,
     MessageAction, MessageRule, NodeId, Sim, Stop,

@@ -1,9 +1,9 @@
 //! Helpers for single-node tests: they set up a state and inspect the effects.
 
+use seedbed_common::{Command, Committed, LogOp, LogRet};
 use seedbed_raft::raft::{
     Append, AppendOutcome, Entry, Index, Message, Raft, RaftParams, Term, Timer,
 };
-use seedbed_services::{Command, Committed, LogOp, LogRet};
 use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
 use seedbed_sim::{Answer, NodeId, OpId};
 

@@ -3,10 +3,10 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use seedbed_common::units::{Nanos, Probability, Size};
+use seedbed_common::{CLIENTS_FINISHED, CleanupOps, Protocol, TestableService};
+use seedbed_common::{Log, LogOptions, log_violations};
 use seedbed_raft::raft::{Bug, Raft, RaftParams};
-use seedbed_services::units::{Chance, Nanos, Size};
-use seedbed_services::{CLIENTS_FINISHED, CleanupOps, Protocol, Tested};
-use seedbed_services::{Log, LogOptions, log_violations};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Config, CrashModel, Fault, HoldId, Invariant, NodeId, Rng, Sim, SimTime, Stop};
 use serde_json::json;
@@ -19,7 +19,7 @@ pub struct Plan {
     pub clients: u32,
     pub client_timeout: Nanos,
     /// The share of operations that are reads.
-    pub reads: Chance,
+    pub reads: Probability,
     /// Whether an operator changes the members and transfers leadership.
     pub operator: bool,
     /// The minimum size of a command. With `None`, commands are plain numbers.
@@ -40,7 +40,7 @@ impl Plan {
             params: RaftParams::default(),
             clients: 3,
             client_timeout: Nanos::from_millis(500),
-            reads: Chance::default(),
+            reads: Probability::default(),
             operator: false,
             payload: None,
             chaos: Duration::from_secs(6),
@@ -78,7 +78,7 @@ impl Plan {
     /// Adds reads, membership changes and leadership transfers.
     pub fn operated(mut self) -> Self {
         self.operator = true;
-        self.reads = Chance::from_ratio(0.3).expect("a chance");
+        self.reads = Probability::from_ratio(0.3).expect("a chance");
         self
     }
 
@@ -132,9 +132,9 @@ impl Run {
         config.clients = plan.clients + u32::from(plan.operator);
         if plan.rough {
             let link = &mut config.network.everywhere;
-            link.loss = seedbed_sim::Chance::from_ratio(1, 50);
-            link.duplicate = seedbed_sim::Chance::from_ratio(1, 20);
-            link.reorder = seedbed_sim::Chance::from_ratio(1, 20);
+            link.loss = seedbed_sim::Probability::from_ratio(1, 50);
+            link.duplicate = seedbed_sim::Probability::from_ratio(1, 20);
+            link.reorder = seedbed_sim::Probability::from_ratio(1, 20);
         }
         let mut sim = Sim::new(config, plan.params.clone());
         let mut invariants = Raft::invariants(&plan.params);
@@ -218,7 +218,7 @@ impl Run {
         self.sim.heal();
         let hosts = self.sim.members().to_vec();
         let mut finals: Vec<_> = self.cleanup.iter().flat_map(|cleanup| cleanup(&hosts)).collect();
-        finals.extend(Log::finals(&hosts));
+        finals.extend(Log::final_operations(&hosts));
         self.sim.finish_clients(finals);
         let mut bound = Raft::liveness_bound(&plan.params, plan.hosts as usize);
         // Pending operations must finish first, and clients detect lost messages only by timeout.

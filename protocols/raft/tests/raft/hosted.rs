@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use seedbed_common::Protocol;
+use seedbed_common::{Command, Log, LogOp, LogRet};
 use seedbed_raft::raft::{Bug, Message, Raft, RaftParams, Timer};
-use seedbed_services::Protocol;
-use seedbed_services::{Command, Log, LogOp, LogRet};
 use seedbed_sim::{
-    Answer, Config, Context, CrashModel, Fault, Hosted, HostedOutput, Hosts, Node, NodeId, Op,
+    Answer, Config, Context, CrashModel, Embedded, EmbeddedOutput, Embeds, Fault, Node, NodeId, Op,
     OpId, Sim, lift,
 };
 use serde::{Deserialize, Serialize};
@@ -14,13 +14,13 @@ use serde::{Deserialize, Serialize};
 /// A minimal wrapper around a Raft node.
 #[derive(Debug, Serialize)]
 struct Shell {
-    raft: Hosted<Raft>,
+    raft: Embedded<Raft>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 struct Wrapped(#[message(hosted = "raft")] Message);
 
-impl Hosts<Raft> for Shell {
+impl Embeds<Raft> for Shell {
     fn message(message: Message) -> Wrapped {
         Wrapped(message)
     }
@@ -34,12 +34,12 @@ impl Hosts<Raft> for Shell {
     }
 }
 
-fn pass_on(ctx: &mut Context<'_, Shell>, upward: Vec<HostedOutput<Raft>>) {
+fn pass_on(ctx: &mut Context<'_, Shell>, upward: Vec<EmbeddedOutput<Raft>>) {
     for event in upward {
         match event {
-            HostedOutput::Delivered(item) => ctx.deliver(item),
-            HostedOutput::Replied(id, answer) => ctx.answer(id, answer),
-            HostedOutput::Accepted(id, position) => ctx.accepted(id, position),
+            EmbeddedOutput::Delivered(item) => ctx.deliver(item),
+            EmbeddedOutput::Replied(id, answer) => ctx.answer(id, answer),
+            EmbeddedOutput::Accepted(id, position) => ctx.accepted(id, position),
         }
     }
 }
@@ -51,7 +51,7 @@ impl Node for Shell {
     type Params = RaftParams;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &RaftParams) -> Self {
-        let (raft, upward) = Hosted::boot(ctx, "raft", params);
+        let (raft, upward) = Embedded::boot(ctx, "raft", params);
         pass_on(ctx, upward);
         Shell { raft }
     }

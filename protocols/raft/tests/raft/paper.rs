@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_common::{Command, Committed, LogOp, LogRet};
 use seedbed_raft::raft::{AppendOutcome, Index, Message, Raft, RaftParams, Role, Term, Timer};
-use seedbed_services::{Command, Committed, LogOp, LogRet};
 use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Answer, CrashModel, NodeId};
 
@@ -369,7 +369,7 @@ fn a_late_answer_changes_nothing() {
 fn a_follower_names_the_leader() {
     let mut desk = follower(2, &[]);
     let effects = submit(&mut desk, 1);
-    assert_eq!(answers(&effects), [(client(1), &Answer::Refused { hint: Some(OTHERS[0]) })]);
+    assert_eq!(answers(&effects), [(client(1), &Answer::TryElsewhere { hint: Some(OTHERS[0]) })]);
 }
 
 /// A later leader may still commit the entries of a deposed leader.
@@ -391,7 +391,7 @@ fn a_leader_reads_when_a_majority_confirms_it() {
     let mut desk = leader(1, &[1]);
     let read = client(50);
     let refused = desk.request(read, LogOp::Read);
-    assert_eq!(answers(&refused), [(read, &Answer::Refused { hint: None })]);
+    assert_eq!(answers(&refused), [(read, &Answer::TryElsewhere { hint: None })]);
     submit(&mut desk, 2);
     persisted(&mut desk, 2);
     matched(&mut desk, OTHERS[0], 2);
@@ -429,7 +429,7 @@ fn a_follower_reads_at_the_read_index() {
     let effects = desk.message(OTHERS[0], append(2, (2, 2), vec![], 2));
     assert!(!sent(&effects).contains(&again));
     let effects = desk.message(OTHERS[3], append(3, (2, 2), vec![], 2));
-    assert_eq!(answers(&effects), [(second, &Answer::Refused { hint: None })]);
+    assert_eq!(answers(&effects), [(second, &Answer::TryElsewhere { hint: None })]);
 }
 
 #[test]

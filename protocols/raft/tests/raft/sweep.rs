@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_common::CLIENTS_FINISHED;
+use seedbed_common::units::Nanos;
 use seedbed_raft::raft::{Entry, LogCursor, Membership, Raft, Reads};
-use seedbed_services::CLIENTS_FINISHED;
-use seedbed_services::units::Nanos;
-use seedbed_sim::{Check, Invariant, NodeId, Observation, View, Watch, broken};
+use seedbed_sim::{Invariant, InvariantResult, NodeId, Observation, View, Watch, violation};
 
 use crate::driver::{Plan, run, run_with};
 
@@ -28,7 +28,7 @@ impl Invariant<Raft> for WholeLogs {
         Watch::HANDLED
     }
 
-    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) -> Check {
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) -> InvariantResult {
         let Observation::Handled { host, node } = *seen else {
             return Ok(());
         };
@@ -42,7 +42,7 @@ impl Invariant<Raft> for WholeLogs {
             let same_term = mine.iter().zip(&theirs).rposition(|(a, b)| a.term == b.term);
             let agreed = same_term.map_or(0, |last| last + 1);
             if mine[..agreed] != theirs[..agreed] {
-                return broken(format!("{host} and {other} differ at or below {agreed}"));
+                return violation(format!("{host} and {other} differ at or below {agreed}"));
             }
         }
         Ok(())

@@ -4,11 +4,11 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use seedbed_common::{Command, LogOp, LogRet};
 use seedbed_raft::raft::{
     AppendOutcome, Entry, Index, Members, Membership, Message, Payload, Raft, RaftParams, Reads,
     Role, SnapshotChunk, Timer,
 };
-use seedbed_services::{Command, LogOp, LogRet};
 use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Answer, NodeId};
 
@@ -112,7 +112,7 @@ fn snapshot() -> SnapshotChunk {
 }
 
 fn pre_vote(term: u64, last: (Index, u64)) -> Message {
-    Message::PreVote { term, last_index: last.0, last_term: last.1, appeals: false }
+    Message::PreVote { term, last_index: last.0, last_term: last.1, is_cut_off_from_leader: false }
 }
 
 fn calls(effects: &Effects) -> Vec<NodeId> {
@@ -337,7 +337,7 @@ fn a_leader_hands_over_when_the_target_has_its_log() {
     let effects = desk.request(client(50), LogOp::Lead(OTHERS[1]));
     assert_eq!(calls(&effects), []);
     let effects = submit(&mut desk, 4);
-    assert_eq!(answers(&effects), [(client(4), &Answer::Refused { hint: Some(OTHERS[1]) })]);
+    assert_eq!(answers(&effects), [(client(4), &Answer::TryElsewhere { hint: Some(OTHERS[1]) })]);
     assert_eq!(calls(&matched(&mut desk, OTHERS[0], 3)), []);
     assert_eq!(calls(&matched(&mut desk, OTHERS[1], 3)), [OTHERS[1]]);
 }

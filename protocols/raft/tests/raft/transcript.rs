@@ -3,13 +3,13 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use seedbed_common::{Command, LogRet};
 use seedbed_raft::raft::{
     Append, AppendOutcome, Entry as LogEntry, Message, Payload, Raft, SnapshotChunk,
 };
-use seedbed_services::{Command, LogRet};
 use seedbed_sim::{
-    Answer, Check, Invariant, NodeId, Observation, OpId, TraceEntry, TraceEvent, Tracer, View,
-    Watch,
+    Answer, Invariant, InvariantResult, NodeId, Observation, OpId, TraceEntry, TraceEvent, Tracer,
+    View, Watch,
 };
 
 /// The lines since the last command.
@@ -34,19 +34,19 @@ impl Invariant<Raft> for Recorder {
     }
 
     fn watches(&self) -> Watch {
-        Watch::LEFT.and(Watch::REPLIED).and(Watch::DELIVERED).and(Watch::BOOTED)
+        Watch::SENT.and(Watch::REPLIED).and(Watch::DELIVERED).and(Watch::BOOTED)
     }
 
-    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) -> Check {
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) -> InvariantResult {
         let named = |host: NodeId| match world.node(host) {
             Some(node) => format!("{host}@{}", node.term()),
             None => host.to_string(),
         };
         let line = match seen {
-            Observation::Left { from, to, message } if from == to => {
+            Observation::Sent { from, to, message } if from == to => {
                 format!("{from}@{} notes {}", message.term(), words(message))
             }
-            Observation::Left { from, to, message } => {
+            Observation::Sent { from, to, message } => {
                 format!("{from}@{} -> {to} {}", message.term(), words(message))
             }
             Observation::Replied { host, op, answer } => {
@@ -74,11 +74,13 @@ impl Recorder {
                 format!("answers `{asked}`: [{}]", log.join(" "))
             }
             Answer::Done(LogRet::Done) => format!("answers `{asked}`: done"),
-            Answer::Refused { hint: Some(hint) } => format!("refuses `{asked}`: ask {hint}"),
-            Answer::Refused { hint: None } => format!("refuses `{asked}`"),
+            Answer::TryElsewhere { hint: Some(hint) } => format!("refuses `{asked}`: ask {hint}"),
+            Answer::TryElsewhere { hint: None } => format!("refuses `{asked}`"),
             Answer::Rejected => format!("rejects `{asked}`"),
             Answer::Unknown => format!("does not know the outcome of `{asked}`"),
-            Answer::Once(ret) => panic!("unexpected `Answer::Once` from a log: {ret:?}"),
+            Answer::DoneWithoutDedup(ret) => {
+                panic!("unexpected `Answer::DoneWithoutDedup` from a log: {ret:?}")
+            }
         }
     }
 }
@@ -145,7 +147,7 @@ fn words(message: &Message) -> String {
         Message::PreVote { last_index, last_term, .. } => {
             format!("pre-vote last={last_index}@{last_term}")
         }
-        Message::Unheard { host, .. } => format!("unheard {host}"),
+        Message::UnreachableVoter { host, .. } => format!("unreachable-voter {host}"),
         Message::PreVoteReply { granted, .. } => format!("pre-vote-reply {}", decided(*granted)),
         Message::Vote { last_index, last_term, handover, .. } => {
             let why = if *handover { " handover" } else { "" };

@@ -14,8 +14,8 @@ use serde::Serialize;
 use super::message::{CallId, ChunkLocation, GfsMessage, Outcome, Piece, Reply, Request};
 use super::node::{Ctx, GfsTimer};
 use super::params::GfsParams;
-use seedbed_services::Content;
-use seedbed_services::files::{FileOp, FileRet};
+use seedbed_common::Content;
+use seedbed_common::files::{FileOp, FileRet};
 
 /// After this number of retries, read-only requests also go to the shadows.
 const RETRIES_BEFORE_SHADOWS: u32 = 2;
@@ -123,7 +123,8 @@ impl Client {
             FileOp::Read(name, offset, _) => {
                 let index = u32::try_from((offset + operation.done) / size).unwrap_or(u32::MAX);
                 let known = self.places.get(&(name.clone(), index));
-                let is_fresh = |at: &Duration| ctx.elapsed() - *at < self.params.cache.duration();
+                let is_fresh =
+                    |at: &Duration| ctx.monotonic_clock() - *at < self.params.cache.duration();
                 if let Some((place, _)) = known.filter(|(_, at)| is_fresh(at)) {
                     let place = place.clone();
                     return self.read(ctx, number, place, false);
@@ -222,7 +223,7 @@ impl Client {
             (FileOp::Length(_), Reply::Beyond(_)) => self.end(ctx, call.number, FileRet::Length(0)),
             (FileOp::Read(name, ..), Reply::Place(place)) => {
                 let key = (name.clone(), place.index);
-                self.places.insert(key, (place.clone(), ctx.elapsed()));
+                self.places.insert(key, (place.clone(), ctx.monotonic_clock()));
                 self.read(ctx, call.number, place, true);
             }
             (FileOp::Length(_), Reply::Place(place)) => {

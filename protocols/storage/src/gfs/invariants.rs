@@ -4,8 +4,8 @@
 //! holder's own clock.
 
 use seedbed_sim::{
-    Broken, Check, Cursor, DiskView, Invariant, NodeId, Observation, VecMap, View, Watch, broken,
-    ensure, invariant,
+    Cursor, DiskView, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap,
+    View, Watch, ensure, invariant, violation,
 };
 
 use super::chunkserver::path_of;
@@ -14,9 +14,9 @@ use super::message::{CallId, GfsMessage, Outcome, Piece, Reply, Request};
 use super::namespace::{ChunkId, Namespace};
 use super::node::Gfs;
 use crate::extents::{Extents, Integrity};
-use seedbed_services::Content;
-use seedbed_services::files::{FileOp, FileRet};
-use seedbed_services::journal;
+use seedbed_common::Content;
+use seedbed_common::files::{FileOp, FileRet};
+use seedbed_common::journal;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
     vec![
@@ -67,8 +67,8 @@ fn appends(about: AppendCheck) -> Box<dyn Invariant<Gfs>> {
             "every replica that the master lists has the chunk's last acknowledged record",
         ),
     };
-    invariant::<Gfs>(name, about, Watch::LEFT, move |seen, world| match *seen {
-        Observation::Left { from, message, .. } => records.on_left(from, message, world),
+    invariant::<Gfs>(name, about, Watch::SENT, move |seen, world| match *seen {
+        Observation::Sent { from, message, .. } => records.on_left(from, message, world),
         _ => Ok(()),
     })
 }
@@ -99,7 +99,7 @@ impl Records {
         primary: NodeId,
         call: CallId,
         offset: u64,
-    ) -> Check {
+    ) -> InvariantResult {
         let Some((record, Some(chunk))) = self.sent.remove(&call) else { return Ok(()) };
         if self.about == AppendCheck::Everywhere {
             let server = world.node(primary).and_then(Gfs::chunkserver);
@@ -110,8 +110,8 @@ impl Records {
                 // After a fault, the host may have found the replica corrupt and deleted it.
                 let excused = world.was_disturbed(host);
                 if !has(world, host, chunk, offset, &record).unwrap_or(excused) {
-                    return broken(
-                        Broken::new(format!(
+                    return violation(
+                        InvariantError::new(format!(
                             "the record at offset {offset} of chunk {chunk} was acknowledged, but \
                          {host} does not have it"
                         ))
@@ -125,7 +125,12 @@ impl Records {
         Ok(())
     }
 
-    fn on_left(&mut self, from: NodeId, message: &GfsMessage, world: &View<'_, Gfs>) -> Check {
+    fn on_left(
+        &mut self,
+        from: NodeId,
+        message: &GfsMessage,
+        world: &View<'_, Gfs>,
+    ) -> InvariantResult {
         match message {
             GfsMessage::Push(call, piece, _)
                 if call.host == from && piece.content.bytes().is_some() =>
@@ -155,8 +160,8 @@ impl Records {
                         "the master lists {host} for chunk {chunk}, but that replica lacks the \
                          record at offset {offset}"
                     );
-                    let violation = Broken::new(message).hosts(&[from, *host]);
-                    return broken(violation.item(format!("chunk {chunk}")));
+                    let error = InvariantError::new(message).hosts(&[from, *host]);
+                    return violation(error.item(format!("chunk {chunk}")));
                 }
             }
             _ => {}
@@ -169,18 +174,18 @@ impl Records {
 /// expires.
 fn one_primary() -> Box<dyn Invariant<Gfs>> {
     let about = "at most one chunkserver holds a chunk's lease at a time";
-    invariant::<Gfs>("one-primary", about, Watch::LEFT, |seen, world| {
-        let Observation::Left { from, message: GfsMessage::Granted(chunk, _), .. } = *seen else {
+    invariant::<Gfs>("one-primary", about, Watch::SENT, |seen, world| {
+        let Observation::Sent { from, message: GfsMessage::Granted(chunk, _), .. } = *seen else {
             return Ok(());
         };
         for (host, node) in world.nodes().filter(|(host, _)| *host != from) {
             let replica = node.chunkserver().and_then(|it| it.replicas.get(chunk));
             let lease = replica.and_then(|it| it.lease.as_ref());
-            ensure(lease.is_none_or(|lease| lease.until <= world.elapsed(host)), || {
+            ensure(lease.is_none_or(|lease| lease.until <= world.monotonic_clock(host)), || {
                 let message = format!(
                     "{from} accepted a lease on chunk {chunk} while {host} still holds one"
                 );
-                Broken::new(message).hosts(&[from, host]).item(format!("chunk {chunk}"))
+                InvariantError::new(message).hosts(&[from, host]).item(format!("chunk {chunk}"))
             })?;
         }
         Ok(())
@@ -192,36 +197,45 @@ fn names_durable() -> Box<dyn Invariant<Gfs>> {
     let mut asked: VecMap<CallId, FileOp> = VecMap::new();
     let mut disk = MasterDisk::default();
     let about = "an acknowledged namespace change is durable on the master";
-    invariant::<Gfs>("names-durable", about, Watch::LEFT.and(Watch::ARRIVED), move |seen, world| {
-        let (from, call) = match *seen {
-            Observation::Arrived { message: GfsMessage::Ask(call, Request::Names(op)), .. } => {
-                asked.insert(*call, op.clone());
-                return Ok(());
-            }
-            Observation::Left {
-                from,
-                message: GfsMessage::Told(call, Reply::Done(FileRet::Done)),
-                ..
-            } => (from, call),
-            _ => return Ok(()),
-        };
-        let Some(op) = asked.remove(call) else { return Ok(()) };
-        let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
-        let (now, durable) = (&master.names, disk.names(&world.durable(from)));
-        let (gone, there) = match &op {
-            FileOp::Create(name) | FileOp::Snapshot(_, name) => (None, Some(name)),
-            FileOp::Rename(from, to) => (Some(from), Some(to)),
-            FileOp::Remove(name) => (Some(name), None),
-            _ => return Ok(()),
-        };
-        // A later operation may have changed the same name.
-        let is_missing = |name: &String| durable.file(name).is_none() && now.file(name).is_some();
-        let is_left = |name: &String| durable.file(name).is_some() && now.file(name).is_none();
-        ensure(!there.is_some_and(is_missing) && !gone.is_some_and(is_left), || {
-            let message = format!("`{op}` was acknowledged, but is not durable on {from}");
-            Broken::new(message).hosts(&[from]).item(op.to_string())
-        })
-    })
+    invariant::<Gfs>(
+        "names-durable",
+        about,
+        Watch::SENT.and(Watch::RECEIVED),
+        move |seen, world| {
+            let (from, call) = match *seen {
+                Observation::Received {
+                    message: GfsMessage::Ask(call, Request::Names(op)),
+                    ..
+                } => {
+                    asked.insert(*call, op.clone());
+                    return Ok(());
+                }
+                Observation::Sent {
+                    from,
+                    message: GfsMessage::Told(call, Reply::Done(FileRet::Done)),
+                    ..
+                } => (from, call),
+                _ => return Ok(()),
+            };
+            let Some(op) = asked.remove(call) else { return Ok(()) };
+            let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
+            let (now, durable) = (&master.names, disk.names(&world.durable(from)));
+            let (gone, there) = match &op {
+                FileOp::Create(name) | FileOp::Snapshot(_, name) => (None, Some(name)),
+                FileOp::Rename(from, to) => (Some(from), Some(to)),
+                FileOp::Remove(name) => (Some(name), None),
+                _ => return Ok(()),
+            };
+            // A later operation may have changed the same name.
+            let is_missing =
+                |name: &String| durable.file(name).is_none() && now.file(name).is_some();
+            let is_left = |name: &String| durable.file(name).is_some() && now.file(name).is_none();
+            ensure(!there.is_some_and(is_missing) && !gone.is_some_and(is_left), || {
+                let message = format!("`{op}` was acknowledged, but is not durable on {from}");
+                InvariantError::new(message).hosts(&[from]).item(op.to_string())
+            })
+        },
+    )
 }
 
 /// The namespace that the master would recover if it crashed now. Reads the log incrementally.
@@ -267,10 +281,10 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
     invariant::<Gfs>(
         "last-replica-kept",
         about,
-        Watch::ARRIVED.and(Watch::HANDLED),
+        Watch::RECEIVED.and(Watch::HANDLED),
         move |seen, world| {
             match *seen {
-                Observation::Arrived { to, message: GfsMessage::Discard(list), .. } => {
+                Observation::Received { to, message: GfsMessage::Discard(list), .. } => {
                     let version_there = |(chunk, _): &(ChunkId, u64)| {
                         let server = world.node(to).and_then(Gfs::chunkserver)?;
                         Some((*chunk, server.replicas.get(chunk)?.extents.mark()))
@@ -297,7 +311,7 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
                             let message = format!(
                                 "{host} has deleted the last good replica of chunk {chunk}"
                             );
-                            Broken::new(message)
+                            InvariantError::new(message)
                                 .hosts(&[host, owner])
                                 .item(format!("chunk {chunk}"))
                         })?;

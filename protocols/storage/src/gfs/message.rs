@@ -8,8 +8,8 @@ use seedbed_sim::{NodeId, OpId, codec};
 use serde::{Deserialize, Serialize};
 
 use super::namespace::{Change, ChunkId, Namespace};
-use seedbed_services::Content;
-use seedbed_services::files::{FileOp, FileRet};
+use seedbed_common::Content;
+use seedbed_common::files::{FileOp, FileRet};
 
 /// Identifies one step of a client operation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -86,12 +86,14 @@ use chunkserver::{CHUNKS, Chunkserver, path_of};
 use master::log::IMAGE;
 use master::placement::{self, Candidate};
 use namespace::{Change, ChunkId, Namespace};
-use params::RoleKind;
-use seedbed_services::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
-use seedbed_services::protocol::{
+use params::GfsRole;
+use seedbed_common::files::{self, FileSystem, INPUT, StorageCosts, StoredPiece};
+use seedbed_common::protocol::{
     self, FileRange, HostInfo, InitialFile, Protocol, Schema, Selector,
 };
-use seedbed_services::{Content, FaultClass, InputFile, Measure, Rank, Status, Tolerance, journal};
+use seedbed_common::{
+    Content, FaultClass, InputFile, Measure, RoleKind, Status, Tolerance, journal,
+};
 
 impl Protocol for Gfs {
     const NAME: &'static str = "gfs";
@@ -99,7 +101,7 @@ impl Protocol for Gfs {
     const OPTIONS: fn() -> Schema = GfsParams::schema;
     const TAKES_INPUTS: bool = true;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         self.chunkserver().map(Chunkserver::counts).unwrap_or_default()
     }
 
@@ -124,14 +126,14 @@ impl Protocol for Gfs {
     }
 
     fn status(&self) -> Status {
-        let master = Status { name: params::MASTER.into(), epoch: None, rank: Rank::Leading };
+        let master = Status { name: params::MASTER.into(), epoch: None, kind: RoleKind::Leader };
         self.master().map_or_else(Status::default, |_| master)
     }
 
     fn selectors() -> Vec<Selector<Self>> {
         vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
             let leads = |(host, node): &(NodeId, &Gfs)| {
-                let now = world.elapsed(*host);
+                let now = world.monotonic_clock(*host);
                 node.chunkserver().is_some_and(|it| it.leads_at(now))
             };
             world.nodes().filter(leads).map(|(host, _)| host).collect()
@@ -152,13 +154,13 @@ impl Protocol for Gfs {
     }
 
     /// Splits the input files into chunks and places them as the master would.
-    fn deliver(
+    fn place_inputs(
         params: &GfsParams,
         inputs: &[InputFile],
         hosts: &[HostInfo<'_>],
     ) -> Vec<InitialFile> {
         let part = |it: &&HostInfo<'_>| params.role_kind(it.role);
-        let servers = hosts.iter().filter(|it| part(it) == RoleKind::Chunkserver);
+        let servers = hosts.iter().filter(|it| part(it) == GfsRole::Chunkserver);
         let mut candidates: Vec<Candidate> =
             servers.map(|it| Candidate { host: it.host, rack: it.zone, load: 0 }).collect();
         let (mut names, mut delivered) = (Namespace::default(), Vec::new());
@@ -183,7 +185,7 @@ impl Protocol for Gfs {
         let image: std::sync::Arc<[u8]> = journal::encoded(&names).into();
         let path = format!("{IMAGE}{}", names.changes());
         let masters =
-            hosts.iter().filter(|it| matches!(part(it), RoleKind::Master | RoleKind::Shadow));
+            hosts.iter().filter(|it| matches!(part(it), GfsRole::Master | GfsRole::Shadow));
         delivered.extend(masters.map(|it| (it.host, path.clone(), image.clone())));
         delivered
     }
@@ -207,7 +209,7 @@ impl Protocol for Gfs {
         Some(disk.list(CHUNKS).filter_map(range).collect())
     }
 
-    fn promises_beyond(_: &GfsParams, fault_class: FaultClass, _: &str) -> bool {
+    fn holds_beyond_tolerance(_: &GfsParams, fault_class: FaultClass, _: &str) -> bool {
         fault_class == FaultClass::Crashes
     }
 

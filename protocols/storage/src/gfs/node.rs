@@ -8,8 +8,8 @@ use super::client::Client;
 use super::master::Master;
 use super::message::GfsMessage;
 use super::namespace::ChunkId;
-use super::params::{GfsParams, RoleKind};
-use seedbed_services::files::{FileOp, Files};
+use super::params::{GfsParams, GfsRole};
+use seedbed_common::files::{FileOp, Files};
 
 pub(super) type Ctx<'a> = Context<'a, Gfs>;
 
@@ -53,22 +53,22 @@ impl Node for Gfs {
     type Params = GfsParams;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &GfsParams) -> Self {
-        let of = |part: RoleKind| -> Vec<NodeId> {
+        let of = |part: GfsRole| -> Vec<NodeId> {
             let is_it = |host: &&NodeId| params.role_kind(ctx.role_of(**host)) == part;
             ctx.members().iter().filter(is_it).copied().collect()
         };
-        let mut masters = of(RoleKind::Master);
-        masters.extend(of(RoleKind::Shadow));
-        let gateways = of(RoleKind::Client);
+        let mut masters = of(GfsRole::Master);
+        masters.extend(of(GfsRole::Shadow));
+        let gateways = of(GfsRole::Client);
         let master = masters.first().copied().unwrap_or(ctx.members()[0]);
         let client = Client::new(params, masters.clone(), ctx.incarnation());
         let role = match params.role_kind(ctx.role()) {
-            RoleKind::Client => Ok(Role::Client),
-            RoleKind::Chunkserver => {
+            GfsRole::Client => Ok(Role::Client),
+            GfsRole::Chunkserver => {
                 Chunkserver::boot(ctx, params, masters).map(|it| Role::Chunkserver(Box::new(it)))
             }
-            part @ (RoleKind::Master | RoleKind::Shadow) => {
-                let booted = Master::boot(ctx, params, part == RoleKind::Shadow);
+            part @ (GfsRole::Master | GfsRole::Shadow) => {
+                let booted = Master::boot(ctx, params, part == GfsRole::Shadow);
                 booted.map(|it| Role::Master(Box::new(it)))
             }
         };
@@ -134,7 +134,7 @@ impl Node for Gfs {
         let is_outside = id.client.is_client();
         if is_outside && !self.gateways.is_empty() && !self.gateways.contains(&ctx.me()) {
             let gateway = self.gateways[id.client.index() % self.gateways.len()];
-            return ctx.refuse(id, Some(gateway));
+            return ctx.try_elsewhere(id, Some(gateway));
         }
         self.client.begin(ctx, id, op);
     }

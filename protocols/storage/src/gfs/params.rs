@@ -1,8 +1,8 @@
 //! The options of the protocol.
 
 use super::bugs::Bug;
-use seedbed_services::options::options;
-use seedbed_services::units::{Nanos, Size, Throughput};
+use seedbed_common::options::options;
+use seedbed_common::units::{Nanos, Size, Throughput};
 
 options! {
     /// The options of GFS.
@@ -66,7 +66,7 @@ options! {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RoleKind {
+pub(super) enum GfsRole {
     Master,
     Shadow,
     Chunkserver,
@@ -79,15 +79,15 @@ pub(super) const CHUNKSERVER: &str = "chunkserver";
 pub(super) const CLIENT: &str = "client";
 
 impl GfsParams {
-    pub(super) fn role_kind(&self, role: &str) -> RoleKind {
+    pub(super) fn role_kind(&self, role: &str) -> GfsRole {
         match (self.master, role) {
-            (Some(master), role) if master == role => RoleKind::Master,
-            (Some(_), _) if self.chunkservers.is_some_and(|it| it != role) => RoleKind::Client,
-            (Some(_), _) => RoleKind::Chunkserver,
-            (None, MASTER) => RoleKind::Master,
-            (None, SHADOW) => RoleKind::Shadow,
-            (None, CLIENT) => RoleKind::Client,
-            (None, _) => RoleKind::Chunkserver,
+            (Some(master), role) if master == role => GfsRole::Master,
+            (Some(_), _) if self.chunkservers.is_some_and(|it| it != role) => GfsRole::Client,
+            (Some(_), _) => GfsRole::Chunkserver,
+            (None, MASTER) => GfsRole::Master,
+            (None, SHADOW) => GfsRole::Shadow,
+            (None, CLIENT) => GfsRole::Client,
+            (None, _) => GfsRole::Chunkserver,
         }
     }
 }

@@ -10,9 +10,9 @@ use super::message::{
     ServerHeartbeat,
 };
 use super::{Gfs, GfsParams, GfsTimer, path_of};
-use seedbed_services::Content;
-use seedbed_services::files::{FileOp, FileRet};
-use seedbed_services::units::{Nanos, Size};
+use seedbed_common::Content;
+use seedbed_common::files::{FileOp, FileRet};
+use seedbed_common::units::{Nanos, Size};
 
 const MASTER: NodeId = NodeId::host(0);
 const A: NodeId = NodeId::host(1);

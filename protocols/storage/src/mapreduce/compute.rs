@@ -4,7 +4,7 @@ use seedbed_sim::{VecMap, codec};
 use serde::{Deserialize, Serialize};
 
 use super::jobs::{Job, MapEmitter, Record, ReduceEmitter, SideEffects};
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 /// A byte range of a file. One map task processes the lines that start in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 //! They check files and delivered events, not the coordinator's record of progress.
 
 use seedbed_sim::{
-    Answer, Broken, Invariant, NodeId, Observation, OpId, VecMap, View, Watch, ensure, invariant,
+    Answer, Invariant, InvariantError, NodeId, Observation, OpId, VecMap, View, Watch, ensure,
+    invariant,
 };
 
 use super::compute::{self, Computation};
@@ -11,9 +12,9 @@ use super::final_name;
 use super::jobs::JobSet;
 use super::message::{AttemptId, FILES};
 use super::node::MapReduce;
-use seedbed_services::Content;
-use seedbed_services::files::{FileSystem, INPUT, OUTPUT};
-use seedbed_services::jobs::{JobEvent, JobRet, JobSpec, Task};
+use seedbed_common::Content;
+use seedbed_common::files::{FileSystem, INPUT, OUTPUT};
+use seedbed_common::jobs::{JobEvent, JobRet, JobSpec, Task};
 
 type Boxed<F, J> = Box<dyn Invariant<MapReduce<F, J>>>;
 
@@ -32,7 +33,7 @@ fn commit_once<F: FileSystem, J: JobSet>() -> Boxed<F, J> {
         let (first, other) = *committed.entry(task).or_insert((run, host));
         ensure(first == run, || {
             let message = format!("{task} was committed twice: by {first:?} and by {run:?}");
-            Broken::new(message).hosts(&[host, other]).item(task.to_string())
+            InvariantError::new(message).hosts(&[host, other]).item(task.to_string())
         })
     })
 }
@@ -96,12 +97,12 @@ fn outputs<F: FileSystem, J: JobSet>(whole: OutputCheck) -> Boxed<F, J> {
                                     "`{name}` differs from a sequential run (size \
                                  {found} B, expected {wanted} B)"
                                 );
-                                Broken::new(message).item(format!("reduce {part}"))
+                                InvariantError::new(message).item(format!("reduce {part}"))
                             })?
                         }
                         None if whole == OutputCheck::All => ensure(!over.contains(id), || {
                             let message = format!("the job has finished, but `{name}` is missing");
-                            Broken::new(message).item(format!("reduce {part}"))
+                            InvariantError::new(message).item(format!("reduce {part}"))
                         })?,
                         Some(_) | None => {}
                     }

@@ -4,9 +4,9 @@ use seedbed_sim::{NodeId, Observation, VecMap, VecSet, View, Watch};
 
 use super::jobs::JobSet;
 use super::node::MapReduce;
-use seedbed_services::files::FileSystem;
-use seedbed_services::jobs::{AttemptId, JobEvent, TaskKind};
-use seedbed_services::measure::{Measure, Totals};
+use seedbed_common::files::FileSystem;
+use seedbed_common::jobs::{AttemptId, JobEvent, TaskKind};
+use seedbed_common::measure::{Measure, Totals};
 
 pub(super) fn all<F: FileSystem, J: JobSet>() -> Vec<Box<dyn Measure<MapReduce<F, J>>>> {
     let kinds = [

@@ -4,9 +4,9 @@ use seedbed_sim::{NodeId, VecMap, codec};
 use serde::{Deserialize, Serialize};
 
 use super::compute::Split;
-use seedbed_services::Content;
-pub(super) use seedbed_services::jobs::AttemptId;
-use seedbed_services::jobs::{JobSpec, Task};
+use seedbed_common::Content;
+pub(super) use seedbed_common::jobs::AttemptId;
+use seedbed_common::jobs::{JobSpec, Task};
 
 /// The prefix of the embedded file system's paths and message kinds.
 pub(super) const FILES: &str = "files";

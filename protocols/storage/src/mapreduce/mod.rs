@@ -52,7 +52,7 @@
 //!
 //! A host at full speed processes data at `map_rate` and `reduce_rate`, and handles other events
 //! meanwhile. The scenario sets the speed of disks and the network. *Blank* files
-//! ([`seedbed_services::Content`]) have a size but no data. They take the same simulated time
+//! ([`seedbed_common::Content`]) have a size but no data. They take the same simulated time
 //! without the computation, so a terabyte sort can be simulated in a minute.
 
 mod bugs;
@@ -79,11 +79,11 @@ pub use params::MapReduceParams;
 
 use message::{AttemptId, FILES};
 use node::{COORDINATOR, WORKER};
-use seedbed_services::files::{self, FileSystem};
-use seedbed_services::jobs::{JobSpec, Programs, Task};
-use seedbed_services::measure::{Flow, Measure};
-use seedbed_services::protocol::{self, HostInfo, InitialFile, Protocol, Schema};
-use seedbed_services::{FaultClass, InputFile, Rank, Status, Tolerance};
+use seedbed_common::files::{self, FileSystem};
+use seedbed_common::jobs::{JobSpec, Programs, Task};
+use seedbed_common::measure::{Flow, Measure};
+use seedbed_common::protocol::{self, HostInfo, InitialFile, Protocol, Schema};
+use seedbed_common::{FaultClass, InputFile, RoleKind, Status, Tolerance};
 use worker::Worker;
 
 /// The names of a set of jobs, for the service.
@@ -120,7 +120,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     };
     const TAKES_INPUTS: bool = true;
 
-    fn standing(&self) -> Vec<u64> {
+    fn progress(&self) -> Vec<u64> {
         self.worker().map(Worker::counts).unwrap_or_default()
     }
 
@@ -148,11 +148,11 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
 
     fn status(&self) -> Status {
         let (name, rank) = match self.worker().map(Worker::has_attempts) {
-            None => ("coordinator", Rank::Leading),
-            Some(false) => ("idle", Rank::Idle),
-            Some(true) => ("busy", Rank::Trying),
+            None => ("coordinator", RoleKind::Leader),
+            Some(false) => ("idle", RoleKind::Follower),
+            Some(true) => ("busy", RoleKind::Candidate),
         };
-        Status { name: name.into(), epoch: None, rank }
+        Status { name: name.into(), epoch: None, kind: rank }
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {
@@ -166,13 +166,13 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         BUGS
     }
 
-    fn deliver(
+    fn place_inputs(
         params: &Self::Params,
         inputs: &[InputFile],
         hosts: &[HostInfo<'_>],
     ) -> Vec<InitialFile> {
         let options = F::hosted(&params.files, COORDINATOR);
-        let inner = F::deliver(&options, inputs, hosts).into_iter();
+        let inner = F::place_inputs(&options, inputs, hosts).into_iter();
         inner.map(|(host, path, bytes)| (host, format!("{FILES}/{path}"), bytes)).collect()
     }
 
@@ -184,8 +184,12 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         F::tolerance(&params.files, hosts)
     }
 
-    fn promises_beyond(params: &Self::Params, fault_class: FaultClass, property: &str) -> bool {
-        F::promises_beyond(&params.files, fault_class, property)
+    fn holds_beyond_tolerance(
+        params: &Self::Params,
+        fault_class: FaultClass,
+        property: &str,
+    ) -> bool {
+        F::holds_beyond_tolerance(&params.files, fault_class, property)
     }
 
     /// The time to detect failed workers and run the whole job again.

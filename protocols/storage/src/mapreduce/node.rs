@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 
 use seedbed_sim::{
-    Answer, Context, DiskError, Hosted, HostedOutput, Hosts, Node, NodeId, OpId, VecMap,
+    Answer, Context, DiskError, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId, VecMap,
 };
 use serde::Serialize;
 
@@ -15,8 +15,8 @@ use super::jobs::{JobSet, Standard};
 use super::message::{AttemptId, FILES, JobMessage};
 use super::params::MapReduceParams;
 use super::worker::{BytesTransferred, Worker};
-use seedbed_services::files::{FileOp, FileRet, FileSystem};
-use seedbed_services::jobs::{JobOp, Jobs, Task};
+use seedbed_common::files::{FileOp, FileRet, FileSystem};
+use seedbed_common::jobs::{JobOp, Jobs, Task};
 
 pub(super) const COORDINATOR: &str = "coordinator";
 pub(super) const WORKER: &str = "worker";
@@ -71,7 +71,7 @@ fn step<'a, 'c, F: FileSystem, J: JobSet>(
 pub struct MapReduce<F: FileSystem, J: JobSet = Standard> {
     #[serde(skip)]
     params: MapReduceParams<F::Params>,
-    files: Hosted<F>,
+    files: Embedded<F>,
     /// The pending file system requests.
     #[serde(skip)]
     calls: VecMap<u64, (Call, FileOp)>,
@@ -130,7 +130,7 @@ pub enum JobTimer<T> {
     Overdue(AttemptId),
 }
 
-impl<F: FileSystem, J: JobSet> Hosts<F> for MapReduce<F, J> {
+impl<F: FileSystem, J: JobSet> Embeds<F> for MapReduce<F, J> {
     fn message(message: F::Message) -> JobMessage<F::Message> {
         JobMessage::Files(message)
     }
@@ -155,7 +155,7 @@ impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self {
         let options = F::hosted(&params.files, COORDINATOR);
-        let (files, upward) = Hosted::boot(ctx, FILES, &options);
+        let (files, upward) = Embedded::boot(ctx, FILES, &options);
         let mut wants = FileRequests::default();
         let part = if ctx.role() == COORDINATOR {
             JobRole::Coordinator(Box::new(Coordinator::boot(&mut step(ctx, &mut wants, params))))
@@ -218,7 +218,7 @@ impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
             JobRole::Coordinator(it) => {
                 it.on_request(&mut step(ctx, &mut wants, &self.params), id, op);
             }
-            JobRole::Worker(it) => ctx.refuse(id, Some(it.coordinator())),
+            JobRole::Worker(it) => ctx.try_elsewhere(id, Some(it.coordinator())),
         }
         self.submit_requests(ctx, wants);
     }
@@ -275,15 +275,19 @@ impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
         &mut self,
         ctx: &mut Context<'_, Self>,
         wants: &mut FileRequests,
-        upward: Vec<HostedOutput<F>>,
+        upward: Vec<EmbeddedOutput<F>>,
     ) {
         for up in upward {
-            let HostedOutput::Replied(id, answer) = up else { continue };
+            let EmbeddedOutput::Replied(id, answer) = up else { continue };
             let Some((call, op)) = self.calls.remove(&id.number) else { continue };
             match answer {
-                Answer::Done(ret) | Answer::Once(ret) => self.on_file(ctx, wants, call, ret),
+                Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
+                    self.on_file(ctx, wants, call, ret)
+                }
                 // All of these requests are safe to retry.
-                Answer::Unknown | Answer::Refused { .. } | Answer::Rejected => wants.ask(call, op),
+                Answer::Unknown | Answer::TryElsewhere { .. } | Answer::Rejected => {
+                    wants.ask(call, op)
+                }
             }
         }
     }

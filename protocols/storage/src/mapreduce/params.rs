@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::bugs::Bug;
-use seedbed_services::options::options;
-use seedbed_services::units::{Chance, Nanos, Size, Throughput};
+use seedbed_common::options::options;
+use seedbed_common::units::{Nanos, Probability, Size, Throughput};
 
 options! {
     /// How jobs are run.
@@ -30,7 +30,7 @@ options! {
         pub backup_after: Option<Nanos> = Some(Nanos::from_secs(10)),
         /// The share of map tasks that must finish before reduce tasks start: 100% in the MIT lab.
         #[range("0%..100%", usual = "0%..100%")]
-        pub reduce_after: Chance = Chance::ALWAYS,
+        pub reduce_after: Probability = Probability::ALWAYS,
         /// The maximum number of concurrent fetches per reduce task.
         #[range("1..1000000", usual = "1..100")]
         pub fetches: u32 = 5,

@@ -13,7 +13,7 @@ use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, SpaceLimit};
 
 use super::holds::{FaultTarget, Hold, list};
 use super::select::Resolver;
-use crate::format::{self, Chance, Nanos, RandomKind, Size};
+use crate::format::{self, Nanos, Probability, RandomKind, Size};
 use crate::run::build::{chance, duration};
 use crate::text::count_of;
 
@@ -70,7 +70,7 @@ pub(super) fn operation_rate(trouble: &FailureMode) -> Option<(&'static str, &Ra
 fn describe(fault: &DiskFault) -> String {
     if let Some((what, rate)) = operation_rate(&fault.trouble) {
         let times = rate.times_max.map(|times| format!(", at most {times},")).unwrap_or_default();
-        let chance = Chance { parts: rate.chance.cases() }.ratio();
+        let chance = Probability { parts: rate.chance.cases() }.ratio();
         let chance = (chance * 1e7).round() / 1e7;
         return format!("{what} of {chance}{times}{}", in_files(fault));
     }
@@ -228,7 +228,7 @@ impl Resolver<'_> {
         let host = *rng.pick(pool)?;
         let mut rate = |percents| {
             let parts = (1 << 32) / 100 * rng.range(percents);
-            Rate { chance: chance(Chance { parts }), times_max: None }
+            Rate { chance: chance(Probability { parts }), times_max: None }
         };
         let (often, rarely) = (rate(5..51), rate(1..11));
         let (places, sticky, free) = (rng.range(1..4) as u32, rng.below(2) == 0, rng.below(4096));

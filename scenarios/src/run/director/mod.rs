@@ -20,9 +20,9 @@ mod waiting;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use seedbed_interface::Tolerance;
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
-use seedbed_terms::Tolerance;
 
 pub use self::decisions::Decision;
 use self::faults::FaultState;
@@ -167,7 +167,7 @@ impl Director {
         if scenario.end.as_ref().is_some_and(|end| end.core_only) {
             // No fault uses this stream, so the choice is independent of the faults.
             let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "core");
-            core = built.params.core(&topology.with_roles(), &mut rng);
+            core = built.params.liveness_core(&topology.with_roles(), &mut rng);
         }
         let off = swarm_off.iter().map(|kind| format!("swarm switched `{kind}` off"));
         let healed = core.iter().map(|core| format!("core {}", list(core)));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use seedbed_sim::rng::Rng;
 use seedbed_sim::{
-    Capacity, Chance, Distribution, Fault, Links, MessageRule, NodeId, NodeSet, Shaping,
+    Capacity, Distribution, Fault, Links, MessageRule, NodeId, NodeSet, Probability, Shaping,
 };
 
 use super::holds::{FaultTarget, links_of, list};
@@ -99,7 +99,7 @@ impl Resolver<'_> {
         }
         let what = match effect_of(&shaping) {
             ("delay", _) => "delay".to_owned(),
-            (what, of) => format!("{what} of {}", format::Chance { parts: of.cases() }),
+            (what, of) => format!("{what} of {}", format::Probability { parts: of.cases() }),
         };
         // The salt comes from the fault's own stream, so other faults do not change it.
         let shaping = Shaping { salt: self.rng.next(), kinds, ..shaping };
@@ -145,7 +145,7 @@ pub(super) fn target_clog(links: Links, text: &str) -> FaultTarget {
 }
 
 /// The name and probability of a shaping fault's effect. Each fault has only one effect.
-pub(super) fn effect_of(shaping: &Shaping) -> (&'static str, Chance) {
+pub(super) fn effect_of(shaping: &Shaping) -> (&'static str, Probability) {
     let harms = [
         ("loss", shaping.loss),
         ("duplicates", shaping.duplicate),
@@ -153,8 +153,8 @@ pub(super) fn effect_of(shaping: &Shaping) -> (&'static str, Chance) {
         ("corruption", shaping.corrupt),
         ("misdirection", shaping.misdirect),
     ];
-    let found = harms.into_iter().find(|(_, chance)| *chance != Chance::NEVER);
-    found.unwrap_or(("delay", Chance::ALWAYS))
+    let found = harms.into_iter().find(|(_, chance)| *chance != Probability::NEVER);
+    found.unwrap_or(("delay", Probability::ALWAYS))
 }
 
 pub(super) fn describe_delay(delay: &Distribution) -> String {

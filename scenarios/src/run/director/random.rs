@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{
-    Chance, ClockFault, Cpu, CrashPoint, CrashTiming, Distribution, Fault, Links, NodeId, NodeSet,
-    Shaping, SimTime,
+    ClockFault, Cpu, CrashPoint, CrashTiming, Distribution, Fault, Links, NodeId, NodeSet,
+    Probability, Shaping, SimTime,
 };
 use serde_json::json;
 
@@ -434,7 +434,7 @@ fn draw_shaping(kind: RandomKind, rng: &mut Rng) -> (Shaping, String) {
     }
     let is_rare = matches!(kind, RandomKind::Corrupt | RandomKind::Misdirect);
     let percent = if is_rare { rng.range(1..21) } else { rng.range(5..51) };
-    let chance = Chance::from_ratio(percent, 100);
+    let chance = Probability::from_ratio(percent, 100);
     let shaping = match kind {
         RandomKind::Loss => Shaping { loss: chance, ..plain },
         RandomKind::Duplicate => Shaping { duplicate: chance, ..plain },

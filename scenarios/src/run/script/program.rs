@@ -157,7 +157,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 Ok(())
             }
             Step::Repeat(step) => self.repeat(step, path).await,
-            Step::Chance(step) => {
+            Step::Probability(step) => {
                 let happens = self.rng.chance(chance(step.p));
                 self.either(happens, (&step.steps, &step.otherwise), path).await
             }

@@ -9,9 +9,9 @@ mod explore;
 mod moves;
 mod stage;
 
+use seedbed_interface::AnyService;
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{Input, InputEvent, NodeId, Retry, Stop};
-use seedbed_terms::AnyService;
 
 use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_interface::AnyRun;
 use seedbed_sim::rng::Draws;
 use seedbed_sim::{Input, Kernel, Stop, Taken, Value};
-use seedbed_terms::AnyRun;
 
 /// One entry of a schedule.
 #[derive(Clone, Debug)]

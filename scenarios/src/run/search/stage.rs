@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use seedbed_interface::{AnyService, Verdict};
 use seedbed_sim::{Input, InputEvent, Kernel, NodeId, Rng, Taken};
-use seedbed_terms::{AnyService, Verdict};
 
 use super::Findings;
 use super::adversary::Adversary;

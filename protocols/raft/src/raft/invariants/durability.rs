@@ -3,15 +3,16 @@
 use std::mem::replace;
 
 use seedbed_sim::{
-    Broken, Check, Invariant, NodeId, Observation, View, Watch, broken, ensure, invariant,
+    Invariant, InvariantError, InvariantResult, NodeId, Observation, View, Watch, ensure,
+    invariant, violation,
 };
 
 use super::history::History;
 use super::{SharedHistory, slot_for};
-use crate::raft::basics::{Leader, Raft};
 use crate::raft::log::{Index, Term};
 use crate::raft::membership::Members;
 use crate::raft::message::{AppendOutcome, Message};
+use crate::raft::node::{Leader, Raft};
 
 /// Persist before you send (figure 2: persistent state is "updated on stable storage before
 /// responding to RPCs").
@@ -26,10 +27,10 @@ use crate::raft::message::{AppendOutcome, Message};
 /// A host whose disk lost acknowledged writes is not checked any further.
 pub(super) fn persist_before_send(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut checker = AckChecker { shared, verified: Vec::new() };
-    let watches = Watch::LEFT.and(Watch::DURABLE).and(Watch::CRASHED);
+    let watches = Watch::SENT.and(Watch::DURABLE).and(Watch::CRASHED);
     let about = "a host persists votes and entries before it acknowledges them";
     invariant::<Raft>("persist-before-send", about, watches, move |seen, world| match *seen {
-        Observation::Left { from, to, message } => checker.check((from, to), message, world),
+        Observation::Sent { from, to, message } => checker.check((from, to), message, world),
         Observation::Durable { host } | Observation::Crashed { host } => {
             checker.shared.borrow_mut().disk_changed(host);
             *slot_for(&mut checker.verified, host) = None;
@@ -52,12 +53,12 @@ impl AckChecker {
         (from, to): (NodeId, NodeId),
         message: &Message,
         world: &View<'_, Raft>,
-    ) -> Check {
+    ) -> InvariantResult {
         let term = message.term();
         ensure(world.node(from).is_none_or(|node| node.term() >= term), || {
             let message =
                 format!("{from} sends a message with term {term} before reaching that term");
-            Broken::new(message).hosts(&[from]).item(format!("term {term}"))
+            InvariantError::new(message).hosts(&[from]).item(format!("term {term}"))
         })?;
         let found = match *message {
             Message::VoteReply { granted: true, .. } => self.check_vote((from, to), term, world),
@@ -72,7 +73,7 @@ impl AckChecker {
             | Message::InstallSnapshot(_)
             | Message::InstallReply { .. }
             | Message::TimeoutNow { .. }
-            | Message::Unheard { .. }
+            | Message::UnreachableVoter { .. }
             | Message::SnapshotSaved { .. }
             | Message::ReadIndex { .. }
             | Message::ReadIndexReply { .. } => Ok(()),
@@ -85,7 +86,7 @@ impl AckChecker {
         (host, candidate): (NodeId, NodeId),
         term: Term,
         world: &View<'_, Raft>,
-    ) -> Check {
+    ) -> InvariantResult {
         let state = self.shared.borrow_mut().durable_state(host, world);
         let kept = state.is_some_and(|state| {
             state.term > term || (state.term == term && state.voted_for == Some(candidate))
@@ -94,7 +95,7 @@ impl AckChecker {
             let message = format!(
                 "{host} votes for {candidate} in term {term}, but has not persisted the vote"
             );
-            Broken::new(message).hosts(&[host]).item(format!("term {term}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
         })
     }
 
@@ -103,7 +104,7 @@ impl AckChecker {
         (host, leader): (NodeId, NodeId),
         (term, index): (Term, Index),
         world: &View<'_, Raft>,
-    ) -> Check {
+    ) -> InvariantResult {
         let verified = slot_for(&mut self.verified, host);
         if *verified == Some((term, index)) {
             return Ok(());
@@ -115,14 +116,14 @@ impl AckChecker {
                 "{host} acknowledges entries in term {term}, but only term {durable_term} is on \
                  its disk"
             );
-            Broken::new(message).hosts(&[host]).item(format!("term {term}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
         })?;
         let len = history.durable(host, world).len();
         ensure(len >= index, || {
             let message = format!(
                 "{host} acknowledges entries up to {index}, but its durable log ends at {len}"
             );
-            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
         let leading = world.node(leader).filter(|node| node.is_leader() && node.term() == term);
         if let Some(node) = leading {
@@ -132,7 +133,7 @@ impl AckChecker {
                     "{host} acknowledges entries up to {index}, but its durable log differs from \
                      the log of {leader}"
                 );
-                Broken::new(message).hosts(&[host, leader]).item(format!("index {index}"))
+                InvariantError::new(message).hosts(&[host, leader]).item(format!("index {index}"))
             })?;
         }
         *verified = Some((term, index));
@@ -188,7 +189,12 @@ struct DurableCopies {
 }
 
 impl DurableCopies {
-    fn count(&mut self, history: &mut History, world: &View<'_, Raft>, commits: bool) -> Check {
+    fn count(
+        &mut self,
+        history: &mut History,
+        world: &View<'_, Raft>,
+        commits: bool,
+    ) -> InvariantResult {
         self.counted = history.committed();
         for host in self.members.hosts() {
             *slot_for(&mut self.holders, host) = holds_all(history, host, world);
@@ -207,7 +213,7 @@ impl DurableCopies {
                 "index {index} is committed, but is durable only on {holders:?}, which is not a \
                  quorum of {members}"
             );
-            Broken::new(message).item(format!("index {index}"))
+            InvariantError::new(message).item(format!("index {index}"))
         })
     }
 }
@@ -247,7 +253,7 @@ pub(super) fn monotone() -> Box<dyn Invariant<Raft>> {
             format!("the commit index of {host} fell from {commit} to {}", node.commit())
         })?;
         match node.as_leader().map(|leader| known.check_matches(leader, node.term())) {
-            Some(Err(what)) => broken(format!("{host} leads term {term}, and {what}")),
+            Some(Err(what)) => violation(format!("{host} leads term {term}, and {what}")),
             Some(Ok(())) | None => Ok(()),
         }
     })
@@ -327,7 +333,7 @@ pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
                     "{host} has next index {next} for {follower}, which is not above the match \
                      index {matched}"
                 );
-                Broken::new(message).hosts(&[host, follower])
+                InvariantError::new(message).hosts(&[host, follower])
             })?;
         }
         let mut history = shared.borrow_mut();
@@ -344,7 +350,7 @@ pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
                         "{host} has match index {matched} for {follower}, whose durable log does \
                          not match up to that index"
                     );
-                    Broken::new(message).hosts(&[host, follower])
+                    InvariantError::new(message).hosts(&[host, follower])
                 },
             )?;
         }

@@ -9,10 +9,10 @@ use seedbed_sim::digest::Digest;
 use seedbed_sim::{Cursor, DiskView, NodeId, View, codec};
 
 use super::slot_for;
-use crate::raft::basics::Raft;
 use crate::raft::compaction::{Content, Snapshot};
 use crate::raft::log::{Entry, Index, LogCursor, Payload, Term};
 use crate::raft::membership::Members;
+use crate::raft::node::Raft;
 use crate::raft::storage::{
     LOG, Record, SNAPSHOT, STATE, State, first_index_of, next_payload, read_segment_header,
     read_snapshot, read_state,
@@ -64,7 +64,7 @@ impl HashedLog {
     /// That protocol checks its own snapshots. If the ledger also lacks an entry, the log gets a
     /// placeholder that matches no real entry.
     pub(super) fn fill(&mut self, snapshot: &Snapshot, ledger: &Ledger, index: Index) {
-        let is_hosted = matches!(snapshot.content, Content::Hosted(_));
+        let is_hosted = matches!(snapshot.content, Content::Embedded(_));
         while self.len() < index {
             let slot = self.entries.len();
             match (snapshot.applied().get(slot), ledger.get(slot).filter(|_| is_hosted)) {
@@ -138,7 +138,7 @@ impl History {
     pub(super) fn snapshot_log(&self, snapshot: &Snapshot) -> HashedLog {
         let end = match &snapshot.content {
             Content::Applied(entries) => entries.len() as u64,
-            Content::Hosted(_) => snapshot.index,
+            Content::Embedded(_) => snapshot.index,
         };
         let mut log = HashedLog::default();
         log.fill(snapshot, &self.ledger, end);

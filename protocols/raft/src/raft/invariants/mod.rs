@@ -62,7 +62,7 @@ use std::rc::Rc;
 
 use seedbed_sim::Invariant;
 
-use super::basics::Raft;
+use super::node::Raft;
 use history::History;
 
 type SharedHistory = Rc<RefCell<History>>;

@@ -3,15 +3,15 @@
 use std::mem::replace;
 
 use seedbed_sim::{
-    Broken, Invariant, NodeId, Observation, VecMap, Watch, broken, codec, ensure, invariant,
-    state_invariant,
+    Invariant, InvariantError, NodeId, Observation, VecMap, Watch, codec, ensure, invariant,
+    state_invariant, violation,
 };
 
 use super::{SharedHistory, slot_for};
-use crate::raft::basics::Raft;
 use crate::raft::log::{Index, LogCursor, Payload, Term};
 use crate::raft::membership::Members;
 use crate::raft::message::Message;
+use crate::raft::node::Raft;
 
 /// Election Safety (figure 3): at most one leader can be elected in a given term.
 ///
@@ -29,7 +29,7 @@ pub(super) fn election_safety() -> Box<dyn Invariant<Raft>> {
         let first = *leaders.entry(term).or_insert(host);
         ensure(first == host, || {
             let message = format!("{first} and {host} were both elected leader in term {term}");
-            Broken::new(message).hosts(&[host, first])
+            InvariantError::new(message).hosts(&[host, first])
         })
     })
 }
@@ -41,15 +41,15 @@ pub(super) fn election_safety() -> Box<dyn Invariant<Raft>> {
 pub(super) fn one_vote() -> Box<dyn Invariant<Raft>> {
     let mut granted: VecMap<(NodeId, Term), NodeId> = VecMap::new();
     let about = "a host votes for at most one candidate in a term";
-    invariant::<Raft>("one-vote", about, Watch::LEFT, move |seen, _| {
-        let Observation::Left { from, to, message: &Message::VoteReply { term, granted: true } } =
+    invariant::<Raft>("one-vote", about, Watch::SENT, move |seen, _| {
+        let Observation::Sent { from, to, message: &Message::VoteReply { term, granted: true } } =
             *seen
         else {
             return Ok(());
         };
         let first = *granted.entry((from, term)).or_insert(to);
         ensure(first == to, || {
-            Broken::new(format!("{from} voted in term {term} for {first} and for {to}"))
+            InvariantError::new(format!("{from} voted in term {term} for {first} and for {to}"))
                 .hosts(&[from, first, to])
                 .item(format!("term {term}"))
         })
@@ -69,11 +69,11 @@ pub(super) fn lease_disjoint() -> Box<dyn Invariant<Raft>> {
         let Some(term) = leads.filter(|_| before != leads) else { return Ok(()) };
         // Check only earlier terms. A leader of a later term has already replaced `host`.
         for (other, rival) in world.nodes().filter(|(_, rival)| rival.term() < term) {
-            let now = world.elapsed(other);
+            let now = world.monotonic_clock(other);
             if let Some(until) = rival.lease_until().filter(|until| now < *until) {
                 let left = until - now;
-                return broken(
-                    Broken::new(format!(
+                return violation(
+                    InvariantError::new(format!(
                         "{host} leads term {term}, while the lease of {other} lasts for another \
                      {left:.1?}"
                     ))
@@ -106,7 +106,7 @@ pub(super) fn leader_append_only() -> Box<dyn Invariant<Raft>> {
                 "{host}, leader of term {term}, rewrote its log from index {from} (last \
                  index: {len})"
             );
-            Broken::new(message).hosts(&[host]).item(format!("index {from}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {from}"))
         })
     })
 }
@@ -141,7 +141,7 @@ pub(super) fn log_matching(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
                     "the log of {host} differs from {other} up to index {index}, although both \
                      have an entry of term {term} there"
                 );
-                Broken::new(message).hosts(&[host, first]).item(format!("index {index}"))
+                InvariantError::new(message).hosts(&[host, first]).item(format!("index {index}"))
             })?;
         }
         Ok(())
@@ -169,9 +169,11 @@ pub(super) fn commit_rule() -> Box<dyn Invariant<Raft>> {
                     "{host}, leader of term {term}, committed up to index {index}, an entry of \
                      term {other}"
                 );
-                broken(Broken::new(message).hosts(&[host]).item(format!("index {index}")))
+                violation(
+                    InvariantError::new(message).hosts(&[host]).item(format!("index {index}")),
+                )
             }
-            None => broken(format!("{host} committed up to index {index}, beyond its log")),
+            None => violation(format!("{host} committed up to index {index}, beyond its log")),
         }
     })
 }
@@ -199,7 +201,9 @@ pub(super) fn leader_completeness(shared: SharedHistory) -> Box<dyn Invariant<Ra
                 "{host} leads term {term}, but its log lacks entries up to index {index} that \
                  were committed by term {first}"
             );
-            Broken::new(message).hosts(&[host, committed.host]).item(format!("index {index}"))
+            InvariantError::new(message)
+                .hosts(&[host, committed.host])
+                .item(format!("index {index}"))
         })
     })
 }
@@ -239,7 +243,7 @@ pub(super) fn committed_prefix(shared: SharedHistory) -> Box<dyn Invariant<Raft>
                      different entries in term {term}"
                 ),
             };
-            Broken::new(message).hosts(&[host, first]).item(format!("index {index}"))
+            InvariantError::new(message).hosts(&[host, first]).item(format!("index {index}"))
         })
     })
 }
@@ -260,7 +264,7 @@ pub(super) fn state_machine_safety() -> Box<dyn Invariant<Raft>> {
         let (known, first) = *applied[index as usize].get_or_insert((digest, host));
         ensure(known == digest, || {
             let message = format!("{first} and {host} applied different entries at index {index}");
-            Broken::new(message).hosts(&[host, first]).item(format!("index {index}"))
+            InvariantError::new(message).hosts(&[host, first]).item(format!("index {index}"))
         })
     })
 }
@@ -304,7 +308,9 @@ pub(super) fn electable(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
                     "{host} commits up to index {index}, but {candidate} lacks that entry and \
                      could be elected"
                 );
-                Broken::new(message).hosts(&[host, candidate]).item(format!("index {index}"))
+                InvariantError::new(message)
+                    .hosts(&[host, candidate])
+                    .item(format!("index {index}"))
             })?;
         }
         Ok(())
@@ -328,7 +334,7 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
         };
         let later = (from.max(used + 1)..=log.last_index()).find(|index| is_members(*index));
         if let Some(later) = later {
-            return broken(format!(
+            return violation(format!(
                 "{host} uses the configuration from index {used}, but its log has a newer one at \
                  index {later}"
             ));
@@ -336,7 +342,7 @@ pub(super) fn members_from_log() -> Box<dyn Invariant<Raft>> {
         ensure(used <= log.base() || is_members(used), || {
             let message =
                 format!("{host} uses the configuration from index {used}, which is not in its log");
-            Broken::new(message).hosts(&[host]).item(format!("index {used}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {used}"))
         })
     })
 }
@@ -363,13 +369,13 @@ pub(super) fn members_change_in_order() -> Box<dyn Invariant<Raft>> {
         ensure(*previous <= node.commit(), || {
             let message =
                 format!("{start} at index {index}, before the change at {previous} is committed");
-            Broken::new(message).hosts(&[host]).item(format!("index {previous}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {previous}"))
         })?;
         ensure(node.log().term_at(node.commit()) == Some(term), || {
             let message = format!(
                 "{start} at index {index}, before it has committed an entry of its own term {term}"
             );
-            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
         ensure(quorums_overlap(old, new), || {
             format!("{start} from {old} to {new}, whose quorums need not overlap")
@@ -419,7 +425,7 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
             let message = format!(
                 "{host} has a snapshot up to index {index} that differs from the committed log"
             );
-            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })?;
         let Some(members) = history.members_at(index).or(first.as_ref()) else { return Ok(()) };
         ensure(*members == snapshot.members, || {
@@ -428,7 +434,7 @@ pub(super) fn snapshot_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
                 "{host} has a snapshot up to index {index} with the members {wrong}, but the \
                  members at that index are {members}"
             );
-            Broken::new(message).hosts(&[host]).item(format!("index {index}"))
+            InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
         })
     })
 }

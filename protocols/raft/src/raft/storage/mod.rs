@@ -31,14 +31,14 @@
 //! Two cases cannot be detected locally. Several flipped bits in the last record look like a torn
 //! write. A write that the disk acknowledged but dropped leaves no trace.
 
-use seedbed_services::protocol::FileRange;
+use seedbed_common::protocol::FileRange;
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{Context, DiskError, DiskHandle, DiskResult, DiskView, Node, NodeId};
 
 use crate::raft::bugs::{self, Bug};
 use crate::raft::compaction::Snapshot;
 use crate::raft::log::{Entry, Index, Term};
-use seedbed_services::planted;
+use seedbed_common::planted;
 use segment::Segment;
 
 mod segment;

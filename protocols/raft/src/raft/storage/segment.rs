@@ -1,7 +1,7 @@
 //! The log on disk: segment files, each named after its first index.
 //!
 //! A segment starts with the term of the preceding entry and a checksum seed. One record per entry
-//! follows ([`seedbed_services::journal`]). Checksums are chained across records and segments, so a
+//! follows ([`seedbed_common::journal`]). Checksums are chained across records and segments, so a
 //! record is valid only after its original predecessors.
 //!
 //! The node never overwrites a byte. After a truncation, the log continues in a new segment. That
@@ -18,9 +18,9 @@ use seedbed_sim::{DiskHandle, DiskResult, codec};
 use super::{RecoveryError, with_one_bit_flipped};
 use crate::raft::bugs::Bug;
 use crate::raft::log::{Entry, Index, Term};
-use seedbed_services::journal::{self, HEADER_BYTES, checksum_of, read_header};
-use seedbed_services::planted;
-use seedbed_services::protocol::FileRange;
+use seedbed_common::journal::{self, HEADER_BYTES, checksum_of, read_header};
+use seedbed_common::planted;
+use seedbed_common::protocol::FileRange;
 
 /// The file name prefix of segments.
 pub(in crate::raft) const LOG: &str = "log-";

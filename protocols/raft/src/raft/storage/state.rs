@@ -9,7 +9,7 @@ use seedbed_sim::{DiskHandle, DiskResult, NodeId};
 
 use super::{RecoveryError, with_one_bit_flipped};
 use crate::raft::log::Term;
-use seedbed_services::protocol::FileRange;
+use seedbed_common::protocol::FileRange;
 
 pub(in crate::raft) const STATE: &str = "state";
 

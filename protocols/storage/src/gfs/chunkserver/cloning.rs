@@ -10,7 +10,7 @@ use crate::extents::Extents;
 use crate::gfs::message::GfsMessage;
 use crate::gfs::namespace::ChunkId;
 use crate::gfs::node::GfsTimer;
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 #[derive(Debug, Serialize)]
 pub(super) struct IncomingClone {
@@ -47,7 +47,7 @@ impl Chunkserver {
                 ctx.disk().remove(&path)?;
             }
         }
-        let (extents, since) = (Extents::default(), ctx.elapsed());
+        let (extents, since) = (Extents::default(), ctx.monotonic_clock());
         self.copying.insert(chunk, IncomingClone { version, source, extents, since });
         self.ask_for_piece(ctx, chunk);
         Ok(())
@@ -55,7 +55,7 @@ impl Chunkserver {
 
     pub(in crate::gfs) fn ask_for_piece(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) {
         let Some(copy) = self.copying.get_mut(&chunk) else { return };
-        copy.since = ctx.elapsed();
+        copy.since = ctx.monotonic_clock();
         ctx.send(copy.source, GfsMessage::Copy(chunk, copy.version, copy.extents.len()));
         // Retry on a timeout. If the source has failed, the master picks another.
         ctx.set_timer(GfsTimer::Copy(chunk), 4 * self.params.retry.duration());
@@ -90,7 +90,7 @@ impl Chunkserver {
                 let nanos = u128::from(content.len()) * 1_000_000_000 / u128::from(rate.0.max(1));
                 Duration::from_nanos(nanos as u64)
             });
-            let waits = due.saturating_sub(ctx.elapsed() - copy.since);
+            let waits = due.saturating_sub(ctx.monotonic_clock() - copy.since);
             if waits.is_zero() {
                 self.ask_for_piece(ctx, chunk);
             } else {

@@ -18,7 +18,7 @@ use super::namespace::ChunkId;
 use super::node::{Ctx, GfsTimer};
 use super::params::GfsParams;
 use crate::extents::{ChecksumError, Extents, Integrity};
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 /// The path prefix of the replicas on disk.
 pub(super) const CHUNKS: &str = "chunks/";
@@ -155,7 +155,7 @@ impl Chunkserver {
 
     /// Sends a heartbeat with a full or partial report of the replicas.
     pub(super) fn beat(&mut self, ctx: &mut Ctx<'_>) {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let holds: Vec<(ChunkId, u64, bool)> = if self.has_told_all {
             let rest = self.replicas.range(self.named + 1..).chain(self.replicas.range(..));
             let count = CHUNKS_PER_REPORT.min(self.replicas.len());
@@ -223,7 +223,7 @@ impl Chunkserver {
             GfsMessage::Durable(call) => self.on_applied(ctx, ctx.me(), call, true),
             GfsMessage::Prepare(chunk, version, origin) => {
                 let is_ready = self.prepare(ctx, chunk, version, origin)?;
-                let at = ctx.elapsed();
+                let at = ctx.monotonic_clock();
                 ctx.sync();
                 ctx.send(from, GfsMessage::Prepared(chunk, version, is_ready, at));
             }
@@ -365,7 +365,7 @@ impl Chunkserver {
         let Some(replica) = self.replicas.get_mut(&chunk) else { return };
         // The lease may have been revoked or may have expired while the grant was in flight.
         let until = since + self.params.lease.duration();
-        let is_over = replica.revoked >= version || until <= ctx.elapsed();
+        let is_over = replica.revoked >= version || until <= ctx.monotonic_clock();
         if replica.extents.mark() != version || is_over {
             return;
         }

@@ -10,7 +10,7 @@ use crate::gfs::bugs::Bug;
 use crate::gfs::message::{CallId, GfsMessage, Mutation, Outcome, Piece};
 use crate::gfs::namespace::ChunkId;
 use crate::gfs::node::GfsTimer;
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 /// How many times the primary sends a mutation to a secondary before giving up.
 const SEND_ATTEMPTS: u32 = 3;
@@ -104,7 +104,7 @@ impl Chunkserver {
         if self.pending.contains_key(&call) {
             return Ok(());
         }
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let replica = self.replicas.get_mut(&chunk);
         let replica = replica.filter(|replica| replica.extents.mark() == version);
         let lease = replica.and_then(|replica| {
@@ -208,7 +208,7 @@ impl Chunkserver {
         if change.missing.is_empty() {
             let (order, outcome) = (change.order, change.outcome);
             // If the lease has ended, new replicas may have been cloned without this mutation.
-            let is_primary = self.leads(order.chunk, order.version, ctx.elapsed())
+            let is_primary = self.leads(order.chunk, order.version, ctx.monotonic_clock())
                 // planted bug version-not-compared
                 || self.params.bug == Some(Bug::VersionNotCompared);
             self.complete(ctx, call, if is_primary { outcome } else { Outcome::Failed });
@@ -241,7 +241,7 @@ impl Chunkserver {
 
     /// Fails the mutations that have timed out.
     pub(in crate::gfs) fn check_mutations(&mut self, ctx: &mut Ctx<'_>) {
-        let (now, timeout) = (ctx.elapsed(), self.params.answer_timeout.duration());
+        let (now, timeout) = (ctx.monotonic_clock(), self.params.answer_timeout.duration());
         let is_late = |(_, change): &(&CallId, &PendingMutation)| now - change.since >= timeout;
         let late: Vec<CallId> =
             self.pending.iter().filter(is_late).map(|(call, _)| *call).collect();

@@ -75,7 +75,7 @@ impl Master {
                 ctx.send(primary, GfsMessage::Revoke(chunk, version));
                 return Ok(());
             }
-            if until > ctx.elapsed() {
+            if until > ctx.monotonic_clock() {
                 self.answer_waiting(ctx, chunk);
                 return Ok(());
             }
@@ -89,7 +89,7 @@ impl Master {
         let candidates = self.candidates(ctx, &[]);
         let count = self.params.replicas as usize;
         // Right after boot, some chunkservers have not reported yet.
-        if candidates.len() < count && ctx.elapsed() < self.params.dead_after.duration() {
+        if candidates.len() < count && ctx.monotonic_clock() < self.params.dead_after.duration() {
             return Vec::new();
         }
         placement::choose(&candidates, Default::default(), count, self.placed)
@@ -107,7 +107,7 @@ impl Master {
 
     /// Starts a version change if clients are waiting and the chunk is idle.
     pub(super) fn prepare(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> DiskResult {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let (before, quiet) =
             (self.names.chunk(chunk).map_or(0, |it| it.version), self.quiet_until);
         let plan_again = self
@@ -148,7 +148,8 @@ impl Master {
         let before = self.names.chunk(chunk).map_or(0, |it| it.version);
         let Some(state) = self.chunk_states.get_mut(&chunk) else { return Ok(()) };
         let missing = hosts.iter().copied().collect();
-        state.work = Activity::Prepares { since: ctx.elapsed(), missing, ready: Vec::new() };
+        state.work =
+            Activity::Prepares { since: ctx.monotonic_clock(), missing, ready: Vec::new() };
         self.at_work.insert(chunk);
         let lowest = u64::from(ctx.incarnation()) << VERSION_BITS;
         // planted bug version-kept
@@ -210,7 +211,7 @@ impl Master {
         if !missing.is_empty() && self.params.bug != Some(Bug::VersionKept) {
             return self.offer_version(ctx, chunk, hosts, None);
         }
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let until = now + safe_lease(&self.params);
         state.work = Activity::Grants { since: now, primary, until };
         self.change(ctx, Change::Version(chunk, version))?;
@@ -286,7 +287,7 @@ impl Master {
     /// Returns whether the chunk is idle. If it is leased, starts revoking the lease.
     pub(super) fn try_quiesce(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId) -> bool {
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
-        let (now, quiet) = (ctx.elapsed(), self.quiet_until);
+        let (now, quiet) = (ctx.monotonic_clock(), self.quiet_until);
         let Some(state) = self.chunk_states.get_mut(&chunk) else { return true };
         match state.work {
             Activity::Nothing => now >= quiet,
@@ -310,7 +311,7 @@ impl Master {
 
     /// Handles timeouts of version changes, grants and revocations.
     pub(super) fn check_leases(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
-        let (now, timeout) = (ctx.elapsed(), self.params.answer_timeout.duration());
+        let (now, timeout) = (ctx.monotonic_clock(), self.params.answer_timeout.duration());
         let chunk_states = &self.chunk_states;
         self.at_work.retain(|chunk| chunk_states.get(chunk).is_some_and(ChunkState::is_busy));
         for chunk in self.at_work.clone() {
@@ -343,7 +344,7 @@ impl Master {
         host: NodeId,
         wanted: Vec<(ChunkId, u64)>,
     ) -> Vec<(ChunkId, u64)> {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let names = &self.names;
         let mut extended = Vec::new();
         for (chunk, version) in wanted {

@@ -20,7 +20,7 @@ use crate::gfs::bugs::Bug;
 use crate::gfs::message::{GfsMessage, LogUpdate};
 use crate::gfs::namespace::{Change, Namespace};
 use crate::gfs::params::GfsParams;
-use seedbed_services::journal;
+use seedbed_common::journal;
 
 pub(in crate::gfs) const IMAGE: &str = "image-";
 pub(in crate::gfs) const LOG: &str = "log-";
@@ -193,7 +193,7 @@ impl Log {
 
     /// Drops silent shadows and sends the others their missing changes.
     pub(super) fn replicate(&mut self, ctx: &mut Ctx<'_>, params: &GfsParams, names: &Namespace) {
-        let (now, patience) = (ctx.elapsed(), params.dead_after.duration());
+        let (now, patience) = (ctx.monotonic_clock(), params.dead_after.duration());
         self.shadows.retain(|_, it| now - it.heard < patience);
         for shadow in self.shadows.keys().copied().collect::<Vec<_>>() {
             self.send_rest(ctx, shadow, Some(names));
@@ -226,7 +226,7 @@ impl Log {
         shadow: NodeId,
         has: u64,
     ) {
-        let heard = ctx.elapsed();
+        let heard = ctx.monotonic_clock();
         let known = self.shadows.insert(shadow, Follower { has, sent: has, heard });
         if known.is_none_or(|before| before.has != has) && has < names.changes() {
             self.send_rest(ctx, shadow, Some(names));

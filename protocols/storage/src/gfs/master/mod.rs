@@ -21,7 +21,7 @@ use super::message::{CallId, ChunkLocation, GfsMessage, Reply, Request, ServerHe
 use super::namespace::{Change, ChunkId, Namespace};
 use super::node::{Ctx, GfsTimer};
 use super::params::GfsParams;
-use seedbed_services::files::{FileOp, FileRet, Listed};
+use seedbed_common::files::{FileOp, FileRet, Listed};
 
 /// A master, or a shadow of one.
 #[derive(Debug, Serialize)]
@@ -73,7 +73,7 @@ impl Master {
         // planted bug lease-not-waited-out
         let may_grant = params.bug == Some(Bug::LeaseNotWaitedOut) || ctx.incarnation() == 1;
         let quiet_until =
-            if may_grant { Duration::ZERO } else { ctx.elapsed() + safe_lease(params) };
+            if may_grant { Duration::ZERO } else { ctx.monotonic_clock() + safe_lease(params) };
         let chunk_states = names.chunks().map(|(id, _)| (id, ChunkState::default())).collect();
         Ok(Master {
             params: params.clone(),
@@ -150,7 +150,7 @@ impl Master {
     /// Runs periodic maintenance: failure detection, leases, garbage collection and repair.
     pub(super) fn run_maintenance(&mut self, ctx: &mut Ctx<'_>, master: NodeId) -> DiskResult {
         ctx.set_timer(GfsTimer::Beat, self.params.heartbeat.duration());
-        let (now, patience) = (ctx.elapsed(), self.params.dead_after.duration());
+        let (now, patience) = (ctx.monotonic_clock(), self.params.dead_after.duration());
         let is_silent = |(_, server): &(&NodeId, &Server)| now - server.heard >= patience;
         let gone: Vec<NodeId> =
             self.servers.iter().filter(is_silent).map(|(host, _)| *host).collect();
@@ -170,7 +170,7 @@ impl Master {
     }
 
     fn empty_trash(&mut self, ctx: &mut Ctx<'_>) -> DiskResult {
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let numbers: Vec<u64> = self.names.trash().collect();
         for number in numbers {
             let since = *self.trash.entry(number).or_insert(now);
@@ -362,7 +362,7 @@ impl Master {
             }
         }
         let server = self.servers.get_mut(&from).expect("inserted above");
-        server.heard = ctx.elapsed();
+        server.heard = ctx.monotonic_clock();
         if beat.all {
             let named: VecSet<ChunkId> = beat.holds.iter().map(|(chunk, ..)| *chunk).collect();
             let missing: Vec<ChunkId> = server.chunks.difference(&named).copied().collect();
@@ -396,5 +396,5 @@ impl Master {
 }
 
 fn safe_lease(params: &GfsParams) -> Duration {
-    seedbed_services::lease_with_drift(params.lease.duration())
+    seedbed_common::lease_with_drift(params.lease.duration())
 }

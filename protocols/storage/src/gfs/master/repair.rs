@@ -71,7 +71,7 @@ impl Master {
         }
         let version = self.names.chunk(chunk).map_or(0, |it| it.version);
         let source = holders[self.placed as usize % holders.len()];
-        let since = ctx.elapsed();
+        let since = ctx.monotonic_clock();
         if let Some(state) = self.chunk_states.get_mut(&chunk) {
             state.work = Activity::Copies { since, target };
             self.at_work.insert(chunk);
@@ -136,7 +136,7 @@ impl Master {
     /// Resends requests for slow clones in case a message was lost, and cancels clones that time
     /// out.
     fn check_clones(&mut self, ctx: &mut Ctx<'_>) {
-        let (now, beat) = (ctx.elapsed(), self.params.heartbeat.duration());
+        let (now, beat) = (ctx.monotonic_clock(), self.params.heartbeat.duration());
         let mut expired = Vec::new();
         for ActiveClone { chunk, since, target } in self.copies() {
             let version = self.names.chunk(chunk).map_or(0, |it| it.version);

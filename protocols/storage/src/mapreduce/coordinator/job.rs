@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::tasks::Tasks;
 use crate::mapreduce::compute::Split;
 use crate::mapreduce::message::Ended;
-use seedbed_services::files::Listed;
-use seedbed_services::jobs::{JobSpec, TaskKind};
+use seedbed_common::files::Listed;
+use seedbed_common::jobs::{JobSpec, TaskKind};
 
 #[derive(Debug, Serialize)]
 pub(super) struct JobState {

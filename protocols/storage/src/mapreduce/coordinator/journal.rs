@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::mapreduce::message::Ended;
 use crate::mapreduce::node::{Setup, Step};
-use seedbed_services::jobs::JobSpec;
-use seedbed_services::journal;
+use seedbed_common::jobs::JobSpec;
+use seedbed_common::journal;
 
 const JOURNAL: &str = "jobs";
 

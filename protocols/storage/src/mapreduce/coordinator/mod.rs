@@ -22,8 +22,8 @@ use super::message::{Assignment, AttemptId, Ended, JobMessage, TaskInput};
 use super::node::{Call, FileRequests, HostMessage, JobTimer, Setup, Step};
 use super::params::MapReduceParams;
 use super::{final_name, temporary_folder, temporary_name};
-use seedbed_services::files::{FileOp, FileRet, INPUT};
-use seedbed_services::jobs::{JobEvent, JobOp, JobRet, JobSpec, Task, TaskKind};
+use seedbed_common::files::{FileOp, FileRet, INPUT};
+use seedbed_common::jobs::{JobEvent, JobOp, JobRet, JobSpec, Task, TaskKind};
 
 /// A line is skipped after it has caused this number of crashes.
 const CRASHES_BEFORE_SKIP: u32 = 2;
@@ -240,10 +240,10 @@ impl Coordinator {
 impl Coordinator {
     /// Fills a worker's free slots.
     fn assign<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>, worker: NodeId) {
-        while let Some(task) = self.next_task(ctx.params, worker, ctx.elapsed()) {
+        while let Some(task) = self.next_task(ctx.params, worker, ctx.monotonic_clock()) {
             self.runs_made += 1;
             let run = AttemptId(u64::from(self.boot) << 32 | u64::from(self.runs_made));
-            let now = ctx.elapsed();
+            let now = ctx.monotonic_clock();
             let job = &mut self.jobs[task.job as usize];
             let tasks = job.tasks(task.kind).expect("only jobs that run have tasks");
             tasks.begin(task.number, run, worker, now);

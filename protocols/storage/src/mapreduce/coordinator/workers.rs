@@ -12,7 +12,7 @@ use crate::mapreduce::message::{
     AttemptId, CrashReport, JobMessage, OutputLocations, WorkerHeartbeat,
 };
 use crate::mapreduce::node::{JobTimer, Setup, Step};
-use seedbed_services::jobs::{Task, TaskKind};
+use seedbed_common::jobs::{Task, TaskKind};
 
 impl Coordinator {
     pub(super) fn on_beat<S: Setup>(
@@ -26,7 +26,7 @@ impl Coordinator {
             self.remove_worker(from);
         }
         let is_new = !self.workers.contains_key(&from);
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let fresh = || WorkerState {
             incarnation: beat.incarnation,
             heard: now,
@@ -78,7 +78,7 @@ impl Coordinator {
         if known.runs.contains_key(&run) {
             return;
         }
-        let now = ctx.elapsed();
+        let now = ctx.monotonic_clock();
         let job = self.jobs.get_mut(task.job as usize);
         match job.map(|job| (&job.stage, task)) {
             // The next heartbeat reports the attempt again.
@@ -114,7 +114,7 @@ impl Coordinator {
 
     /// Removes the workers that have timed out.
     pub(in crate::mapreduce) fn check_workers<S: Setup>(&mut self, ctx: &mut Step<'_, '_, S>) {
-        let (now, timeout) = (ctx.elapsed(), ctx.params.worker_timeout.duration());
+        let (now, timeout) = (ctx.monotonic_clock(), ctx.params.worker_timeout.duration());
         let is_silent = |(_, known): &(&NodeId, &WorkerState)| now - known.heard > timeout;
         let gone: Vec<NodeId> =
             self.workers.iter().filter(is_silent).map(|(worker, _)| *worker).collect();

@@ -42,7 +42,7 @@
 //! }
 //!
 //! // seedbed::main(Registry::standard().with::<MapReduce<Directory, Mine>>())
-//! # fn is_a_protocol<P: seedbed_services::Protocol>() {}
+//! # fn is_a_protocol<P: seedbed_common::Protocol>() {}
 //! # is_a_protocol::<MapReduce<Directory, Mine>>();
 //! ```
 

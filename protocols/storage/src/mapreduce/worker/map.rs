@@ -6,8 +6,8 @@ use crate::mapreduce::jobs::JobSet;
 use crate::mapreduce::message::{AttemptId, JobMessage, TaskInput};
 use crate::mapreduce::node::{Call, FileRequests, JobTimer, Setup, Step};
 use crate::mapreduce::params::time_for;
-use seedbed_services::Content;
-use seedbed_services::files::FileOp;
+use seedbed_common::Content;
+use seedbed_common::files::FileOp;
 
 /// The size of each extra read past the end of a split. The worker reads on until the last line
 /// ends.

@@ -21,9 +21,9 @@ use super::message::{
     WorkerHeartbeat,
 };
 use super::node::{Call, HostMessage, JobTimer, Setup, Step};
-use seedbed_services::Content;
-use seedbed_services::files::FileRet;
-use seedbed_services::jobs::{JobEvent, Task, TaskKind};
+use seedbed_common::Content;
+use seedbed_common::files::FileRet;
+use seedbed_common::jobs::{JobEvent, Task, TaskKind};
 
 #[derive(Debug, Serialize)]
 pub(super) struct Worker {

@@ -13,9 +13,9 @@ use crate::mapreduce::message::{
 use crate::mapreduce::node::{Call, FileRequests, JobTimer, Setup, Step};
 use crate::mapreduce::params::{MapReduceParams, time_for};
 use crate::mapreduce::{final_name, temporary_name};
-use seedbed_services::Content;
-use seedbed_services::files::FileOp;
-use seedbed_services::jobs::{Task, TaskKind};
+use seedbed_common::Content;
+use seedbed_common::files::FileOp;
+use seedbed_common::jobs::{Task, TaskKind};
 
 pub(super) fn output_name(bug: Option<Bug>, assignment: &Assignment) -> String {
     match bug {
@@ -96,7 +96,8 @@ impl Worker {
         }
         let was_idle = fetching.asked.is_empty();
         while is_told && fetching.asked.len() < ctx.params.fetches.max(1) as usize {
-            let Some((worker, maps)) = fetching.next(ctx.elapsed(), twice, &self.places) else {
+            let Some((worker, maps)) = fetching.next(ctx.monotonic_clock(), twice, &self.places)
+            else {
                 break;
             };
             ctx.send(worker, JobMessage::Fetch(Fetch { run, task: *task, maps }));
@@ -146,7 +147,7 @@ impl Worker {
             return;
         };
         let timeout = ctx.params.fetch_timeout.duration();
-        for (worker, maps) in fetching.expire(ctx.elapsed(), timeout) {
+        for (worker, maps) in fetching.expire(ctx.monotonic_clock(), timeout) {
             for number in maps {
                 let map = Task { job: task.job, kind: TaskKind::Map, number };
                 ctx.send(self.coordinator, JobMessage::Lost(map, worker));

@@ -7,7 +7,7 @@ use seedbed_sim::{NodeId, VecMap, VecSet};
 
 use super::locations::KnownLocations;
 use crate::mapreduce::message::{AttemptId, Fetched};
-use seedbed_services::Content;
+use seedbed_common::Content;
 
 /// The number of consecutive timeouts after which a map output is reported as lost.
 const TRIES: u32 = 3;

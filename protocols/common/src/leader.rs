@@ -1,0 +1,123 @@
+//! Selectors and measures for protocols with a leader. They read [`Protocol::status`].
+
+use std::cmp::Reverse;
+
+use seedbed_sim::{NodeId, Observation, SimTime, View, Watch};
+
+use crate::{Measure, Protocol, RoleKind, Selector, Totals};
+
+/// The term of a node that considers itself leader.
+pub fn leading_term<P: Protocol>(node: &P) -> Option<u64> {
+    let status = node.status();
+    status.epoch.filter(|_| status.kind == RoleKind::Leader)
+}
+
+/// The selectors `leader` and `follower`.
+pub fn selectors<P: Protocol>() -> Vec<Selector<P>> {
+    let about = "hosts that consider themselves leader, highest term first";
+    let leader = Selector::<P>::new("leader", about, |world| {
+        let terms = world.nodes().filter_map(|(host, node)| Some((leading_term(node)?, host)));
+        by_falling_term(terms.collect())
+    });
+    let follower = Selector::<P>::new("follower", "running hosts that are not leaders", |world| {
+        let others = world.nodes().filter(|(_, node)| leading_term(*node).is_none());
+        others.map(|(host, _)| host).collect()
+    });
+    vec![leader, follower]
+}
+
+fn by_falling_term(mut leaders: Vec<(u64, NodeId)>) -> Vec<NodeId> {
+    leaders.sort_by_key(|(term, host)| (Reverse(*term), *host));
+    leaders.into_iter().map(|(_, host)| host).collect()
+}
+
+/// Tracks the current leader and records when it crashes. Ignores partitions, because the outage of
+/// a partitioned leader has no clear start.
+#[derive(Clone, Debug, Default)]
+pub struct LeaderCrashes {
+    /// The leader with the highest term.
+    leader: Option<(u64, NodeId)>,
+    /// The crashed leader's term and the time of the crash. Clear it when the cluster recovers.
+    pub missed: Option<(u64, SimTime)>,
+}
+
+impl LeaderCrashes {
+    /// The observations that [`LeaderCrashes::observe`] needs.
+    pub const WATCHES: Watch = Watch::HANDLED.and(Watch::CRASHED);
+
+    /// Processes one observation.
+    pub fn observe<P: Protocol>(&mut self, seen: &Observation<'_, P>, now: SimTime) {
+        if let Observation::Handled { host, node } = *seen {
+            match (self.leader, leading_term(node)) {
+                (Some((_, leader)), None) if leader == host => self.leader = None,
+                (Some((highest, _)), Some(term)) if term <= highest => {}
+                (_, Some(term)) => self.leader = Some((term, host)),
+                (_, None) => {}
+            }
+        } else if let Observation::Crashed { host } = *seen
+            && let Some((term, _)) = self.leader.take_if(|(_, leader)| *leader == host)
+        {
+            self.missed.get_or_insert((term, now));
+        }
+    }
+}
+
+/// The measure `leaderless_time_ns`, as in figure 16 of the extended Raft paper.
+pub fn leaderless_time<P: Protocol>() -> Box<dyn Measure<P>> {
+    let about = "the longest time from a leader's crash until a new leader was elected";
+    longest_outage("leaderless_time_ns", about, |crashed, node| leading_term(node) > Some(crashed))
+}
+
+/// Measures the longest outage after a leader's crash. `has_ended` gets the crashed leader's term
+/// and a node that has just taken a step. An open outage lasts until the end of the run.
+pub fn longest_outage<P: Protocol>(
+    name: &'static str,
+    about: &'static str,
+    has_ended: fn(u64, &P) -> bool,
+) -> Box<dyn Measure<P>> {
+    let crashes = LeaderCrashes::default();
+    Box::new(LongestOutage { name, about, has_ended, crashes, longest_ns: None })
+}
+
+struct LongestOutage<P> {
+    name: &'static str,
+    about: &'static str,
+    has_ended: fn(u64, &P) -> bool,
+    crashes: LeaderCrashes,
+    longest_ns: Option<u64>,
+}
+
+impl<P> LongestOutage<P> {
+    fn longest(&self, until: SimTime) -> Option<u64> {
+        let open = self.crashes.missed.map(|(_, since)| (until - since).as_nanos() as u64);
+        self.longest_ns.max(open)
+    }
+}
+
+impl<P: Protocol> Measure<P> for LongestOutage<P> {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn about(&self) -> &'static str {
+        self.about
+    }
+
+    fn watches(&self) -> Watch {
+        LeaderCrashes::WATCHES
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) {
+        self.crashes.observe(seen, world.now());
+        if let Observation::Handled { node, .. } = seen
+            && self.crashes.missed.is_some_and(|(term, _)| (self.has_ended)(term, node))
+        {
+            self.longest_ns = self.longest(world.now());
+            self.crashes.missed = None;
+        }
+    }
+
+    fn value(&self, run: &Totals<'_>, _: &View<'_, P>) -> Option<f64> {
+        self.longest(run.end).map(|time| time as f64)
+    }
+}

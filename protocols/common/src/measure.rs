@@ -1,0 +1,143 @@
+//! Protocol-specific measures.
+
+use std::fmt;
+
+use seedbed_sim::{MessageCounts, Node, NodeId, Observation, SimTime, View, Watch};
+
+/// A protocol-specific metric of a run, such as the time without a leader. A measure observes
+/// events like an invariant. It runs only if the scenario names it in `measures` or `checks`.
+///
+/// ```
+/// # use {seedbed_common::{Measure, Totals}, seedbed_sim::*};
+/// struct Syncs(u32);
+///
+/// impl<N: Node> Measure<N> for Syncs {
+///     fn name(&self) -> &'static str { "syncs" }
+///     fn about(&self) -> &'static str { "the number of completed syncs" }
+///     fn watches(&self) -> Watch { Watch::DURABLE }
+///
+///     fn observe(&mut self, _: &Observation<'_, N>, _: &View<'_, N>) {
+///         self.0 += 1;
+///     }
+///
+///     fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+///         Some(self.0.into())
+///     }
+/// }
+/// ```
+pub trait Measure<N: Node> {
+    /// The name, in snake case and ending in the unit: `leaderless_time_ns`.
+    fn name(&self) -> &'static str;
+
+    /// A one-line description.
+    fn about(&self) -> &'static str;
+
+    /// The kinds of observation that the measure receives.
+    fn watches(&self) -> Watch;
+
+    /// Processes one observation.
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>);
+
+    /// The result at the end of the run, or `None` if there was nothing to measure.
+    fn value(&self, run: &Totals<'_>, world: &View<'_, N>) -> Option<f64>;
+}
+
+/// The name and description of a measure, and the function that computes it from a tally.
+pub type Reading<T> = (&'static str, &'static str, fn(&T) -> Option<f64>);
+
+/// Measures that are computed from the same kind of tally. `observe` updates the tally.
+pub fn tallied<N: Node, T: Default + 'static>(
+    watches: Watch,
+    observe: fn(&mut T, &Observation<'_, N>, &View<'_, N>),
+    readings: &[Reading<T>],
+) -> Vec<Box<dyn Measure<N>>> {
+    let measure = |&reading| -> Box<dyn Measure<N>> {
+        Box::new(Tallied { watches, observe, reading, tally: T::default() })
+    };
+    readings.iter().map(measure).collect()
+}
+
+struct Tallied<N: Node, T> {
+    watches: Watch,
+    observe: fn(&mut T, &Observation<'_, N>, &View<'_, N>),
+    reading: Reading<T>,
+    tally: T,
+}
+
+impl<N: Node, T> Measure<N> for Tallied<N, T> {
+    fn name(&self) -> &'static str {
+        self.reading.0
+    }
+
+    fn about(&self) -> &'static str {
+        self.reading.1
+    }
+
+    fn watches(&self) -> Watch {
+        self.watches
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
+        (self.observe)(&mut self.tally, seen, world);
+    }
+
+    fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+        (self.reading.2)(&self.tally)
+    }
+}
+
+/// A byte counter for one activity, such as reading input. Plots show it as a rate over time. Each
+/// node keeps its own count. The runner samples the counts after each bin of a time series.
+pub struct Flow<N> {
+    /// The name, in kebab case.
+    pub name: &'static str,
+    /// Returns the bytes that a node has transferred since it booted.
+    pub moved: fn(&N) -> u64,
+}
+
+impl<N> fmt::Debug for Flow<N> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Flow").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// A set of hosts, stored as a bitmap.
+#[derive(Clone, Debug, Default)]
+pub struct Hosts {
+    words: Vec<u64>,
+    count: usize,
+}
+
+impl Hosts {
+    /// Adds a host. Returns false if it was already in the set.
+    pub fn add(&mut self, host: NodeId) -> bool {
+        let (word, bit) = (host.index() / 64, 1 << (host.index() % 64));
+        if self.words.len() <= word {
+            self.words.resize(word + 1, 0);
+        }
+        let is_new = self.words[word] & bit == 0;
+        self.words[word] |= bit;
+        self.count += usize::from(is_new);
+        is_new
+    }
+
+    /// Whether the set contains `host`.
+    pub fn has(&self, host: NodeId) -> bool {
+        let word = self.words.get(host.index() / 64).copied().unwrap_or_default();
+        word & (1 << (host.index() % 64)) != 0
+    }
+
+    /// The number of hosts in the set.
+    pub fn count(&self) -> usize {
+        self.count
+    }
+}
+
+/// The totals of a finished run.
+#[derive(Clone, Copy, Debug)]
+pub struct Totals<'a> {
+    /// The time at which the run ended.
+    pub end: SimTime,
+    /// How many messages were sent.
+    pub messages: &'a MessageCounts,
+}

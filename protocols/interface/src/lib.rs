@@ -1,0 +1,22 @@
+//! Types shared by protocols and scenario files: registry entries, units, input files, fault
+//! tolerance, and JSON decoding.
+
+pub mod decode;
+mod encode;
+mod inputs;
+pub mod path;
+mod protocol;
+pub mod ranges;
+mod tolerance;
+pub mod units;
+
+pub use decode::{DecodeError, DecodeErrorKind, decode};
+pub use encode::{encode, encode_readable};
+pub use inputs::{Content, InputFile};
+pub use path::{Path, Segment};
+pub use protocol::{
+    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, Bug, CLIENTS_FINISHED, CleanupOps,
+    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
+    RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
+};
+pub use tolerance::{FaultClass, Tolerance};

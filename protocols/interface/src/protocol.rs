@@ -1,0 +1,369 @@
+//! Type-erased interfaces to a protocol, its service and its runs.
+//!
+//! Protocols implement generic traits, and one adapter wraps them in the traits of this module. The
+//! runner, director, sweeps and reports are therefore compiled once for all protocols.
+
+use std::any::Any;
+use std::borrow::Cow;
+use std::fmt;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use seedbed_sim::{
+    AnyWorkload, ClientConfig, Config, Kernel, NodeId, Record, Retry, Rng, Subject, Target, Value,
+};
+use serde::Serialize;
+use serde_json::Value as Json;
+
+use crate::{DecodeError, DecodeErrorKind, FaultClass, InputFile, Tolerance};
+
+/// A name used in scenario files, and its one-line description.
+pub type NameAndAbout = (&'static str, &'static str);
+
+/// An operation of a service, and the host to try first.
+pub type TargetedOp = (Value, Target);
+
+/// Given the available hosts, returns the operations that undo a workload's changes.
+pub type CleanupOps = Box<dyn Fn(&[NodeId]) -> Vec<TargetedOp>>;
+
+/// The history of client operations, in order.
+pub type ClientHistory = [Record<Value, Value>];
+
+/// A protocol in the registry.
+pub trait AnyProtocol: Sync {
+    /// Its name in scenario files, lower case with hyphens.
+    fn name(&self) -> &'static str;
+    /// A one-line description.
+    fn about(&self) -> &'static str;
+    /// The JSON schema of its `params`, with their [ranges](crate::ranges).
+    fn options(&self) -> Json;
+    /// Published bugs that `params.bug` plants.
+    fn bugs(&self) -> &'static [Bug];
+    /// The service that it offers to clients.
+    fn service(&self) -> &'static dyn AnyService;
+    /// The names that it adds to scenario files.
+    fn vocabulary(&self) -> Vocabulary;
+    /// Reads the `params` of a scenario; `null` stands for the defaults.
+    ///
+    /// # Errors
+    /// Returns the first decoding error. [`AnyParams::check`] checks consistency.
+    fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>>;
+    /// Builds a simulation at time zero.
+    fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun>;
+    /// The status of one of its nodes.
+    fn status(&self, node: &dyn Any) -> Status;
+    /// The state of one of its nodes; see [`encode_readable`](crate::encode_readable).
+    fn state(&self, node: &dyn Any, items_max: usize) -> Json;
+}
+
+/// The current role of a node. Diagrams show it as a band in the host's lane.
+///
+/// ```
+/// # use seedbed_interface::*;
+/// let status = Status { name: "leader".into(), epoch: Some(3), kind: RoleKind::Leader };
+/// assert_eq!(status.to_string(), "leader in term 3");
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Status {
+    /// A word or two, such as `candidate`. If the name is empty, diagrams show the host's role from
+    /// the scenario. Prefer a string literal, so that sweeps can list the message kinds that nodes
+    /// never received in this status. For a computed name, sweeps group by the host's role instead.
+    pub name: Cow<'static, str>,
+    /// The node's term (also called view or ballot), if the protocol has one. The script steps
+    /// `expect_leader`, `expect_one_term` and `in_one_term` use it too.
+    pub epoch: Option<u64>,
+    /// Determines how diagrams draw this status.
+    #[serde(rename = "rank")]
+    pub kind: RoleKind,
+}
+
+/// The kind of role that a [`Status`] names. See [`Status`] for an example.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub enum RoleKind {
+    /// The node only responds, like a follower.
+    #[default]
+    #[serde(rename = "idle")]
+    Follower,
+    /// The node works towards a result, like a candidate or a busy worker.
+    #[serde(rename = "trying")]
+    Candidate,
+    /// The node decides for others, like a leader or a coordinator.
+    #[serde(rename = "leading")]
+    Leader,
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)?;
+        self.epoch.map_or(Ok(()), |epoch| write!(f, " in term {epoch}"))
+    }
+}
+
+/// The names that a protocol adds to scenario files.
+#[derive(Clone, Debug, Default)]
+pub struct Vocabulary {
+    /// Host roles; none if all hosts are alike.
+    pub roles: Vec<NameAndAbout>,
+    /// Selectors that match hosts by state, such as `leader`.
+    pub selectors: Vec<NameAndAbout>,
+    /// The milestones that a run may reach.
+    pub milestones: Vec<NameAndAbout>,
+    /// The invariants, which hold after every event.
+    pub invariants: Vec<NameAndAbout>,
+    /// The measures of a run, including those of the service.
+    pub measures: Vec<NameAndAbout>,
+    /// Message kinds.
+    pub kinds: Vec<String>,
+    /// The message kinds that each role must receive in a sweep.
+    pub receives: &'static [(&'static str, &'static [&'static str])],
+    /// Whether the protocol reads a scenario's `inputs`.
+    pub takes_inputs: bool,
+}
+
+/// A published bug that can be planted, to test that a check finds it.
+///
+/// The prelude exports this type as `BugInfo`. The macro `bugs!` lists a protocol's bugs in `BUGS`:
+///
+/// ```
+/// # use seedbed_interface::Bug as BugInfo;
+/// fn is_tested(property: &str, bugs: &[BugInfo]) -> bool {
+///     bugs.iter().any(|bug| bug.property == property)
+/// }
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bug {
+    /// The value of `params.bug`.
+    pub name: &'static str,
+    /// A one-sentence description of the defect.
+    pub about: &'static str,
+    /// The property that is expected to break first.
+    pub property: &'static str,
+    /// Where the bug was found.
+    pub source: &'static str,
+}
+
+/// The liveness property of every service: after the heal, every client completes its final
+/// operations in time.
+pub const CLIENTS_FINISHED: &str = "clients-finished";
+
+/// The input of a simulation.
+pub struct Setup<'a> {
+    /// Hosts, network and limits.
+    pub config: Config,
+    /// The scenario's params, which determine the invariants to check.
+    pub params: Rc<dyn AnyParams>,
+    /// The params of each host.
+    pub host_params: Vec<Rc<dyn AnyParams>>,
+    /// Whether an invariant is checked in this run.
+    pub is_judged: &'a dyn Fn(&str) -> bool,
+    /// Whether a measure is taken in this run.
+    pub is_measured: &'a dyn Fn(&str) -> bool,
+}
+
+/// The params of a protocol, and the guarantees that depend on them.
+pub trait AnyParams {
+    /// The params, for downcasting.
+    fn as_any(&self) -> &dyn Any;
+    /// Checks that the options are consistent.
+    ///
+    /// # Errors
+    /// Returns the first inconsistency.
+    fn check(&self) -> Result<(), OptionsError>;
+    /// Checks the number of hosts with each role.
+    ///
+    /// # Errors
+    /// Says which hosts are missing or too many.
+    fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String>;
+    /// The history checks that the protocol claims to pass.
+    fn guarantees(&self) -> Vec<&'static str>;
+    /// The faults that the protocol tolerates.
+    fn tolerance(&self, hosts: usize) -> Tolerance;
+    /// Chooses a random core: hosts that can make progress regardless of the others. Returns `None`
+    /// if the protocol defines no core. `hosts` pairs each host with its role.
+    fn liveness_core(&self, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>>;
+    /// The files on the disks of hosts before the first boot.
+    fn place_inputs(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile>;
+    /// Whether a property still holds when faults of this class exceed the tolerance.
+    fn holds_beyond_tolerance(&self, fault_class: FaultClass, property: &str) -> bool;
+    /// The maximum time for hosts to converge after the heal.
+    fn convergence_bound(&self, hosts: usize) -> Duration;
+    /// The time that clients get for their final operations, after the convergence bound.
+    fn liveness_bound(&self, hosts: usize) -> Duration;
+}
+
+/// A host's role and zone, used to place input files.
+#[derive(Clone, Copy, Debug)]
+pub struct HostInfo<'a> {
+    /// The host.
+    pub host: NodeId,
+    /// Its role in the scenario.
+    pub role: &'a str,
+    /// The number of its zone, if it is in one.
+    pub zone: Option<u16>,
+}
+
+/// A file placed on a disk before the first boot: host, file name and bytes.
+pub type InitialFile = (NodeId, String, Arc<[u8]>);
+
+/// A range of the bytes of a file.
+pub type FileRange = (String, std::ops::Range<u64>);
+
+/// A running simulation. The kernel provides everything that does not depend on protocol types.
+pub trait AnyRun {
+    /// The simulation.
+    fn kernel(&self) -> &Kernel;
+    /// Mutable access to the simulation.
+    fn kernel_mut(&mut self) -> &mut Kernel;
+    /// Records when each host first reaches a milestone. Call it before the first event.
+    fn keep_host_times(&mut self);
+    /// The hosts that a protocol selector matches now, best match first.
+    fn select(&self, selector: &str) -> Vec<NodeId>;
+
+    /// The size of the host's encoded node state, or 0 while the host is down.
+    fn memory(&self, host: NodeId) -> u64;
+    /// Counters that summarize a node's progress, such as its term. The novelty search uses them to
+    /// find rare states. Empty while the host is down.
+    fn progress(&self, host: NodeId) -> Vec<u64>;
+
+    /// Sets the params that a host uses from its next boot on. The run's digest includes `text` in
+    /// place of the params.
+    fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str);
+    /// The byte ranges on `host` in which the contract allows bit rot. `None` means anywhere.
+    fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>>;
+    /// The output files of the run, by name.
+    fn outputs(&self) -> Vec<(String, Vec<u8>)>;
+    /// The bytes that each running host has transferred in its current incarnation, by purpose.
+    fn flows(&self) -> Vec<(&'static str, Vec<(NodeId, u64)>)>;
+    /// The measures that were taken.
+    fn measures(&self) -> Vec<(&'static str, f64)>;
+}
+
+/// A service: the operations that clients can request, and the checkers for the resulting history.
+pub trait AnyService: Sync {
+    /// Its name in scenario files.
+    fn name(&self) -> &'static str;
+    /// A one-line description.
+    fn about(&self) -> &'static str;
+    /// How clients retry after a timeout.
+    fn retry(&self) -> Retry;
+    /// The workloads, each with the JSON schema of its options.
+    fn workloads(&self) -> Vec<(NameAndAbout, Json)>;
+    /// Reads the options of a workload; `None` for an unknown workload.
+    fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>>;
+    /// The final operations. After the heal, every client retries each one until it ends `ok`.
+    fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp>;
+    /// The history checkers.
+    fn checks(&self) -> Vec<NameAndAbout>;
+    /// The verdicts of these checkers on a history; `None` for an unknown checker.
+    fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
+    /// The measures that can be computed from a history.
+    fn history_measures(&self) -> Vec<NameAndAbout>;
+    /// Computes the requested measures from a history.
+    fn read(
+        &self,
+        history: &ClientHistory,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Vec<(&'static str, f64)>;
+    /// The availability that clients observed.
+    fn availability(&self, history: &ClientHistory) -> Option<Availability>;
+    /// A history as JSON Lines.
+    fn history_text(&self, history: &ClientHistory) -> String;
+    /// Parses an operation from a script.
+    ///
+    /// # Errors
+    /// Fails if the service has no such operation.
+    fn parse_op(&self, op: &Json) -> Result<Value, OptionsError>;
+    /// An operation in its canonical JSON form.
+    fn op_json(&self, op: &Value) -> Json;
+    /// The result of an operation as JSON.
+    fn ret_json(&self, ret: &Value) -> Json;
+    /// Validates the `ret` of a script step.
+    ///
+    /// # Errors
+    /// Fails if the value is not a valid result of an operation.
+    fn check_ret(&self, ret: &Json) -> Result<(), Box<DecodeError>>;
+    /// The hosts that an operation names.
+    fn hosts_named(&self, op: &Value) -> Vec<NodeId>;
+    /// For replicated logs: the index (from 1) and operation of a delivered item.
+    fn committed(&self, item: &dyn Any) -> Option<(u64, Json)>;
+    /// For replicated logs: the log index that a host skips to when it delivers this item, such as
+    /// a snapshot. Returns `None` for an item that skips nothing.
+    fn caught_up(&self, item: &dyn Any) -> Option<u64>;
+}
+
+/// A group of clients that run the same program.
+pub struct ClientPlan {
+    /// How many clients.
+    pub clients: u32,
+    /// Their settings.
+    pub config: ClientConfig,
+    /// Creates the program for a client. Clients are numbered across all workloads.
+    pub program: Box<dyn Fn(u32) -> Box<dyn AnyWorkload>>,
+    /// The operations that undo the workload's changes. Each client runs them after the heal,
+    /// before its final operations.
+    pub cleanup: CleanupOps,
+}
+
+/// The verdict of a history checker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The property holds.
+    Pass,
+    /// The property is violated, with an explanation.
+    Fail(String, Subject),
+    /// The checker could not decide, with the reason.
+    Unknown(String),
+}
+
+/// The availability that clients observed. Final operations do not count.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Availability {
+    /// The share of operations that ended `ok`, from 0 to 1.
+    pub share: f64,
+    /// The longest time without an answer, in nanoseconds.
+    pub longest_silence_ns: u64,
+}
+
+/// An error in the options of a protocol or workload.
+///
+/// ```
+/// # use seedbed_interface::OptionsError;
+/// let error = OptionsError::new("quorum", "use at most the number of hosts");
+/// assert_eq!(error.to_string(), "quorum: use at most the number of hosts");
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OptionsError {
+    /// The path within the options, such as `keys` or `sizes[2]`. Empty for the root.
+    pub path: String,
+    /// The error message.
+    pub message: String,
+    /// The decoding error that `message` describes, if decoding failed.
+    pub cause: Option<Box<DecodeErrorKind>>,
+}
+
+impl OptionsError {
+    /// An error at a path within the options.
+    pub fn new(path: impl Into<String>, message: impl Into<String>) -> Self {
+        OptionsError { path: path.into(), message: message.into(), cause: None }
+    }
+}
+
+impl fmt::Display for OptionsError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.path.is_empty() {
+            f.write_str(&self.message)
+        } else {
+            write!(f, "{}: {}", self.path, self.message)
+        }
+    }
+}
+
+impl std::error::Error for OptionsError {}
+
+impl From<Box<DecodeError>> for OptionsError {
+    fn from(error: Box<DecodeError>) -> OptionsError {
+        let (path, message) = (error.path.to_string(), error.kind.to_string());
+        OptionsError { path, message, cause: Some(Box::new(error.kind)) }
+    }
+}

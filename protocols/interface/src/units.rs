@@ -1,0 +1,563 @@
+//! Values with units, as scenario files write them: `"10ms"`, `"1%"`, `"64KiB"`, `"50/s"`,
+//! `"20ppm"`.
+//!
+//! Values are parsed to integers, so they are identical on all machines. Only probabilities are
+//! rounded, once, to a multiple of 2^-32. Formatting a value and parsing it again gives the same
+//! value. See [`Nanos`] for an example.
+
+mod bandwidth;
+mod throughput;
+
+use std::fmt;
+use std::time::Duration;
+
+use seedbed_sim::Distribution;
+use serde::de::{self, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+pub use self::bandwidth::Bandwidth;
+pub use self::throughput::Throughput;
+
+/// A duration or a point of virtual time, in nanoseconds. Written `"10ms"`; `"0"` needs no unit.
+///
+/// ```
+/// # use seedbed_interface::units::Nanos;
+/// let heartbeat = Nanos::from_millis(50);
+/// assert_eq!(Nanos::parse("50ms"), Ok(heartbeat));
+/// assert_eq!(heartbeat.duration().as_millis(), 50); // Timers take a `Duration`.
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Nanos(pub u64);
+
+/// A duration that may be negative, in nanoseconds: a clock's offset. Written `"-5ms"`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SignedNanos(pub i64);
+
+/// A probability in units of 2^-32. The kernel uses it without rounding. Written `0.01` or `"1%"`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Probability {
+    /// The probability multiplied by 2^32. The maximum, 2^32, means always.
+    pub parts: u64,
+}
+
+/// A clock's drift in parts per million. Written `"20ppm"` or `"-20ppm"`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Drift {
+    /// Parts per million. A positive value means that the clock runs fast.
+    pub ppm: i64,
+}
+
+/// A number of bytes. Written `"64KiB"`, `"2kB"`, `"512B"`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Size(pub u64);
+
+/// A count per duration. Written `"50/s"`, `"3/10ms"`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Rate {
+    /// The number of events.
+    pub count: u64,
+    /// The duration.
+    pub per: Nanos,
+}
+
+impl Rate {
+    /// The interval between one client's operations when several clients share the rate. The
+    /// interval is exponentially distributed, so the clients together form a Poisson process.
+    #[must_use]
+    pub fn interval(&self, clients: u32) -> Distribution {
+        let mean = self.per.0.saturating_mul(u64::from(clients)) / self.count.max(1);
+        Distribution::Exponential { mean, min: 0 }
+    }
+}
+
+/// A count or a number of bytes: an integer, or a size such as `"200kB"`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Amount(pub u64);
+
+/// A value to compare a measure with: a number, or a duration in nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+pub struct Quantity(pub f64);
+
+/// The units of a quantity, and the words that error messages use for the quantity.
+struct Notation {
+    name: &'static str,
+    /// The word that fills the gap in the error message "unknown ... unit".
+    quantity: &'static str,
+    example: &'static str,
+    /// The units to suggest for a bare number.
+    suggested: [&'static str; 2],
+    /// The main units, largest first, each as a multiple of `smallest`.
+    units: &'static [(&'static str, u64)],
+    /// Other spellings, which are read but never written.
+    spellings: &'static [(&'static str, u64)],
+    smallest: &'static str,
+}
+
+const TIME: Notation = Notation {
+    name: "duration",
+    quantity: "time",
+    example: "10ms",
+    suggested: ["ms", "s"],
+    units: &[
+        ("h", 3_600_000_000_000),
+        ("min", 60_000_000_000),
+        ("s", 1_000_000_000),
+        ("ms", 1_000_000),
+        ("us", 1_000),
+        ("ns", 1),
+    ],
+    spellings: &[("m", 60_000_000_000), ("µs", 1_000), ("μs", 1_000)],
+    smallest: "nanoseconds",
+};
+
+const SIZE: Notation = Notation {
+    name: "size",
+    quantity: "size",
+    example: "64KiB",
+    suggested: ["B", "KiB"],
+    units: &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)],
+    spellings: &[("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000), ("KB", 1_000)],
+    smallest: "bytes",
+};
+
+impl Notation {
+    /// Reads `"1.5ms"`.
+    fn parse(&self, text: &str) -> Result<u64, String> {
+        let Notation { name, quantity, example, suggested: [one, other], .. } = self;
+        let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+        let (number, unit) = text.split_at(end);
+        let unit = unit.trim();
+        if number.is_empty() {
+            return Err(format!(
+                "invalid {name} `{text}`: write a number and a unit, such as `{example}`"
+            ));
+        }
+        if unit.is_empty() {
+            return Err(format!("`{text}` has no unit: write `{text}{one}` or `{text}{other}`"));
+        }
+        let mut known = self.units.iter().chain(self.spellings);
+        let Some((_, scale)) = known.find(|(name, _)| *name == unit) else {
+            let units: Vec<String> =
+                self.units.iter().rev().map(|(name, _)| format!("`{name}`")).collect();
+            let (last, others) = units.split_last().expect("every quantity has units");
+            let others = others.join(", ");
+            return Err(format!("unknown {quantity} unit `{unit}`: use {others} or {last}"));
+        };
+        scale_decimal(number, *scale, self.smallest)
+            .map_err(|why| format!("invalid {name} `{text}`: {why}"))
+    }
+
+    /// Writes an amount in the largest unit that gives a whole number: `90s`, not `1.5min`.
+    fn write(&self, amount: u64, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let divides = |(_, scale): &&(&str, u64)| amount != 0 && amount.is_multiple_of(*scale);
+        let (unit, scale) = self.units.iter().find(divides).unwrap_or(&("", 1));
+        write!(formatter, "{}{unit}", amount / scale)
+    }
+}
+
+const CHANCE_ONE: u64 = 1 << 32;
+
+impl Nanos {
+    /// Converts it to a `Duration`.
+    #[must_use]
+    pub const fn duration(self) -> Duration {
+        Duration::from_nanos(self.0)
+    }
+
+    /// Zero.
+    pub const ZERO: Nanos = Nanos(0);
+
+    /// Converts from milliseconds.
+    #[must_use]
+    pub const fn from_millis(milliseconds: u64) -> Nanos {
+        Nanos(milliseconds.saturating_mul(1_000_000))
+    }
+
+    /// Converts from seconds.
+    #[must_use]
+    pub const fn from_secs(seconds: u64) -> Nanos {
+        Nanos(seconds.saturating_mul(1_000_000_000))
+    }
+
+    /// Reads `"10ms"`.
+    ///
+    /// # Errors
+    /// Returns a message if the text is invalid.
+    pub fn parse(text: &str) -> Result<Nanos, String> {
+        if text == "0" {
+            return Ok(Nanos::ZERO);
+        }
+        if text.starts_with('-') {
+            return Err(format!("invalid duration `{text}`: must not be negative"));
+        }
+        TIME.parse(text).map(Nanos)
+    }
+}
+
+impl SignedNanos {
+    /// Reads `"-5ms"`.
+    ///
+    /// # Errors
+    /// Returns a message if the text is invalid.
+    pub fn parse(text: &str) -> Result<SignedNanos, String> {
+        let (negative, rest) = split_sign(text);
+        let size = i64::try_from(Nanos::parse(rest)?.0)
+            .map_err(|_| format!("`{text}` is too large for a clock offset"))?;
+        Ok(SignedNanos(if negative { -size } else { size }))
+    }
+}
+
+impl Probability {
+    /// Never.
+    pub const NEVER: Probability = Probability { parts: 0 };
+    /// Always.
+    pub const ALWAYS: Probability = Probability { parts: CHANCE_ONE };
+
+    /// Rounds a number from 0 to 1 to a multiple of 2^-32.
+    ///
+    /// # Errors
+    /// Returns a message if the number is out of range.
+    pub fn from_ratio(ratio: f64) -> Result<Probability, String> {
+        if !ratio.is_finite() || ratio < 0.0 {
+            return Err(format!("invalid probability {ratio}: must be from 0 to 1"));
+        }
+        if ratio > 1.0 {
+            let hint = if ratio <= 100.0 {
+                format!("; did you mean \"{ratio}%\"?")
+            } else {
+                String::new()
+            };
+            return Err(format!("invalid probability {ratio}: must be from 0 to 1{hint}"));
+        }
+        Ok(Probability { parts: (ratio * CHANCE_ONE as f64).round() as u64 })
+    }
+
+    /// Reads `"1%"`, or the text of a number.
+    ///
+    /// # Errors
+    /// Returns a message if the text is invalid.
+    pub fn parse(text: &str) -> Result<Probability, String> {
+        let Some(percent) = text.strip_suffix('%') else {
+            let ratio = parse_plain_number(text);
+            let ratio = ratio
+                .ok_or_else(|| format!("invalid probability `{text}`: write 0.05 or \"5%\""))?;
+            return Probability::from_ratio(ratio);
+        };
+        let percent = parse_plain_number(percent)
+            .ok_or_else(|| format!("invalid probability `{text}`: write 0.05 or \"5%\""))?;
+        if percent > 100.0 {
+            return Err(format!("invalid probability `{text}`: must be at most 100%"));
+        }
+        Probability::from_ratio(percent / 100.0)
+    }
+
+    /// The probability as a number from 0 to 1.
+    #[must_use]
+    pub fn ratio(self) -> f64 {
+        self.parts as f64 / CHANCE_ONE as f64
+    }
+}
+
+impl Drift {
+    /// Reads `"20ppm"`.
+    ///
+    /// # Errors
+    /// Returns a message if the text is invalid.
+    pub fn parse(text: &str) -> Result<Drift, String> {
+        let (negative, rest) = split_sign(text);
+        let Some(number) = rest.strip_suffix("ppm") else {
+            return Err(format!(
+                "invalid drift `{text}`: write parts per million, such as `20ppm`"
+            ));
+        };
+        let number = number.trim_end();
+        let ppm = Some(number).filter(|number| is_digits(number));
+        let ppm = ppm.and_then(|number| number.parse::<i64>().ok());
+        let ppm = ppm.filter(|ppm| *ppm < 1_000_000);
+        let ppm = ppm.ok_or_else(|| {
+            format!("invalid drift `{text}`: write a whole number below 1000000, followed by `ppm`")
+        })?;
+        Ok(Drift { ppm: if negative { -ppm } else { ppm } })
+    }
+}
+
+impl Size {
+    /// Reads `"64KiB"`.
+    ///
+    /// # Errors
+    /// Returns a message if the text is invalid.
+    pub fn parse(text: &str) -> Result<Size, String> {
+        SIZE.parse(text).map(Size)
+    }
+}
+
+impl Rate {
+    /// Reads `"50/s"`.
+    ///
+    /// # Errors
+    /// Returns a message if the text is invalid.
+    pub fn parse(text: &str) -> Result<Rate, String> {
+        let wrong = || format!("invalid rate `{text}`: write `50/s` or `3/10ms`");
+        let (count, per) = text.split_once('/').ok_or_else(wrong)?;
+        let count = count.trim();
+        if !is_digits(count) {
+            return Err(wrong());
+        }
+        let count = count.parse::<u64>().map_err(|_| wrong())?;
+        let per = per.trim();
+        let per = if per.starts_with(|c: char| c.is_ascii_digit()) {
+            Nanos::parse(per)?
+        } else {
+            Nanos::parse(&format!("1{per}"))?
+        };
+        if count == 0 || per == Nanos::ZERO {
+            return Err(format!(
+                "invalid rate `{text}`: count and duration must be greater than 0"
+            ));
+        }
+        Ok(Rate { count, per })
+    }
+
+    /// The mean interval between events, rounded down.
+    #[must_use]
+    pub fn mean_interval(self) -> Nanos {
+        Nanos(self.per.0 / self.count.max(1))
+    }
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn split_sign(text: &str) -> (bool, &str) {
+    match text.strip_prefix('-') {
+        Some(rest) => (true, rest),
+        None => (false, text.strip_prefix('+').unwrap_or(text)),
+    }
+}
+
+/// Parses digits with at most one decimal point. Rejects exponents, signs, `inf` and `NaN`.
+fn parse_plain_number(text: &str) -> Option<f64> {
+    let plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    if !plain { None } else { text.parse::<f64>().ok().filter(|number| number.is_finite()) }
+}
+
+/// Computes `number * scale` exactly. Fails unless the result is an integer.
+fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, String> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+    if !is_digits(whole) || !is_digits(fraction) {
+        return Err(format!("`{number}` is not a number"));
+    }
+    let too_large = || format!("`{number}` is too large");
+    let whole = whole.parse::<u64>().map_err(|_| too_large())?;
+    let whole = whole.checked_mul(scale).ok_or_else(too_large)?;
+    let fraction = fraction.trim_end_matches('0');
+    if fraction.is_empty() {
+        return Ok(whole);
+    }
+    let too_fine = || format!("`{number}` does not give a whole number of {unit_name}");
+    let power = u32::try_from(fraction.len()).ok().and_then(|digits| 10_u64.checked_pow(digits));
+    let power = power.ok_or_else(too_fine)?;
+    let digits = fraction.parse::<u64>().map_err(|_| too_fine())?;
+    let scaled = u128::from(digits) * u128::from(scale);
+    if scaled % u128::from(power) != 0 {
+        return Err(too_fine());
+    }
+    let part = u64::try_from(scaled / u128::from(power)).map_err(|_| too_large())?;
+    whole.checked_add(part).ok_or_else(too_large)
+}
+
+impl Nanos {
+    /// The duration with at most three decimals, such as `2.852s`. Use `Display` for the exact
+    /// value.
+    #[must_use]
+    pub fn approximate(self) -> String {
+        let (unit, thousandths) = match self.0 {
+            ..1_000 => return self.to_string(),
+            1_000..1_000_000 => ("us", self.0),
+            1_000_000..10_000_000 => ("ms", self.0 / 1_000),
+            10_000_000..1_000_000_000 => return format!("{}ms", self.0 / 1_000_000),
+            _ => ("s", self.0 / 1_000_000),
+        };
+        format!("{}{unit}", thousandths as f64 / 1e3)
+    }
+}
+
+impl fmt::Display for Nanos {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0 == 0 { formatter.write_str("0s") } else { TIME.write(self.0, formatter) }
+    }
+}
+
+impl fmt::Display for SignedNanos {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.0 < 0 { "-" } else { "" };
+        write!(formatter, "{sign}{}", Nanos(self.0.unsigned_abs()))
+    }
+}
+
+impl fmt::Display for Probability {
+    /// Writes the shortest decimal that parses back to the same probability.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for digits in 0..=12 {
+            let text = format!("{:.digits$}", self.ratio());
+            if Probability::parse(&text) == Ok(*self) {
+                return formatter.write_str(&text);
+            }
+        }
+        write!(formatter, "{}", self.ratio())
+    }
+}
+
+impl fmt::Display for Drift {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}ppm", self.ppm)
+    }
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0 == 0 { formatter.write_str("0B") } else { SIZE.write(self.0, formatter) }
+    }
+}
+
+impl fmt::Display for Rate {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let per = self.per.to_string();
+        let one = per.strip_prefix('1').filter(|unit| !unit.starts_with(char::is_numeric));
+        write!(formatter, "{}/{}", self.count, one.unwrap_or(&per))
+    }
+}
+
+/// A JSON scalar. All units deserialize through this type, so they need only one serde visitor.
+enum Scalar {
+    Text(String),
+    Whole(u64),
+    /// A number below 0, or with a fraction.
+    Number(f64),
+}
+
+impl Scalar {
+    fn read<'de, D: Deserializer<'de>>(
+        deserializer: D,
+        expected: &'static str,
+    ) -> Result<Scalar, D::Error> {
+        struct ScalarVisitor(&'static str);
+        impl Visitor<'_> for ScalarVisitor {
+            type Value = Scalar;
+            fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+                formatter.write_str(self.0)
+            }
+            fn visit_str<E>(self, text: &str) -> Result<Scalar, E> {
+                Ok(Scalar::Text(text.to_owned()))
+            }
+            fn visit_u64<E>(self, number: u64) -> Result<Scalar, E> {
+                Ok(Scalar::Whole(number))
+            }
+            fn visit_i64<E>(self, number: i64) -> Result<Scalar, E> {
+                Ok(Scalar::Number(number as f64))
+            }
+            fn visit_f64<E>(self, number: f64) -> Result<Scalar, E> {
+                Ok(Scalar::Number(number))
+            }
+        }
+        deserializer.deserialize_any(ScalarVisitor(expected))
+    }
+
+    /// Parses a string. Rejects a bare number, and suggests `unit`.
+    fn parse<T>(self, parse: fn(&str) -> Result<T, String>, unit: &str) -> Result<T, String> {
+        let number = match self {
+            Scalar::Text(text) => return parse(&text),
+            Scalar::Whole(number) => number.to_string(),
+            Scalar::Number(number) => number.to_string(),
+        };
+        Err(format!("{number} has no unit: write \"{number}{unit}\""))
+    }
+
+    /// Takes a number as it is, and parses a string.
+    fn number_or<T>(
+        self,
+        of_number: fn(f64) -> Result<T, String>,
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<T, String> {
+        match self {
+            Scalar::Text(text) => parse(&text),
+            Scalar::Whole(number) => of_number(number as f64),
+            Scalar::Number(number) => of_number(number),
+        }
+    }
+}
+
+/// Implements `Deserialize` and `Serialize` for a unit that is always a string.
+macro_rules! string_unit {
+    ($type:ident, $expected:literal, $unit:literal) => {
+        impl<'de> Deserialize<'de> for $type {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let scalar = Scalar::read(deserializer, $expected)?;
+                scalar.parse($type::parse, $unit).map_err(de::Error::custom)
+            }
+        }
+        impl Serialize for $type {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.collect_str(self)
+            }
+        }
+    };
+}
+
+string_unit!(Nanos, "a duration such as \"10ms\"", "ms");
+string_unit!(SignedNanos, "a duration such as \"-5ms\"", "ms");
+string_unit!(Drift, "a drift such as \"20ppm\"", "ppm");
+string_unit!(Size, "a size such as \"64KiB\"", "B");
+string_unit!(Rate, "a rate such as \"50/s\"", "/s");
+string_unit!(Bandwidth, "a bandwidth such as \"1mbit\"", "kbit");
+string_unit!(Throughput, "a throughput such as \"100MB/s\"", "MB/s");
+
+impl<'de> Deserialize<'de> for Probability {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let scalar = Scalar::read(deserializer, "a probability such as 0.05 or \"5%\"")?;
+        scalar.number_or(Probability::from_ratio, Probability::parse).map_err(de::Error::custom)
+    }
+}
+
+impl Serialize for Probability {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let shortest = self.to_string().parse::<f64>();
+        serializer.serialize_f64(shortest.unwrap_or_else(|_| self.ratio()))
+    }
+}
+
+impl<'de> Deserialize<'de> for Amount {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        const EXPECTED: &str = "a whole number, or a size such as \"200kB\"";
+        match Scalar::read(deserializer, EXPECTED)? {
+            Scalar::Whole(number) => Ok(Amount(number)),
+            Scalar::Text(text) => {
+                Size::parse(&text).map(|size| Amount(size.0)).map_err(de::Error::custom)
+            }
+            Scalar::Number(number) => {
+                Err(de::Error::invalid_type(de::Unexpected::Float(number), &EXPECTED))
+            }
+        }
+    }
+}
+
+impl Serialize for Amount {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u64(self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Quantity {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let scalar = Scalar::read(deserializer, "a number, or a duration such as \"287ms\"")?;
+        let parse = |text: &str| Nanos::parse(text).map(|time| Quantity(time.0 as f64));
+        scalar.number_or(|number| Ok(Quantity(number)), parse).map_err(de::Error::custom)
+    }
+}
+
+impl Serialize for Quantity {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_f64(self.0)
+    }
+}

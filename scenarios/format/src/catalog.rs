@@ -1,0 +1,163 @@
+//! Describes protocols and services as plain data, so that validation can look up their names. The
+//! registry builds this catalog.
+
+use std::fmt;
+use std::sync::Arc;
+
+use seedbed_interface::Tolerance;
+use seedbed_sim::VecMap;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::document::Document;
+use super::error::Error;
+use super::path::Path;
+use super::units::Nanos;
+
+/// Validates the raw JSON options of a workload, check, verb or `params`. Returns errors with their
+/// source locations.
+pub type OptionsCheck = Callback<dyn Fn(&Document, &Path, &Value) -> Vec<Error> + Send + Sync>;
+
+impl OptionsCheck {
+    /// Wraps a validation function.
+    pub fn new(
+        find: impl Fn(&Document, &Path, &Value) -> Vec<Error> + Send + Sync + 'static,
+    ) -> OptionsCheck {
+        Callback(Arc::new(find))
+    }
+}
+
+/// A check that the options deserialize as `T`.
+#[must_use]
+pub fn options_of<T: DeserializeOwned>() -> OptionsCheck {
+    let read = |value: &Value| seedbed_interface::decode::<T>(value).err();
+    OptionsCheck::new(move |document, path, value| document.errors_at(path, value, &read))
+}
+
+/// Computes the liveness bound from `params` and the number of hosts.
+pub type BoundOf = dyn Fn(&Value, u64) -> Option<Nanos> + Send + Sync;
+
+/// The tolerance of a protocol, for its `params` and a number of hosts.
+pub type ToleranceOf = dyn Fn(&Value, u64) -> Tolerance + Send + Sync;
+
+/// Returns the problem, if any, with the number of hosts that have each role.
+pub type RolesCheck = dyn Fn(&Value, &dyn Fn(&str) -> u64) -> Option<String> + Send + Sync;
+
+/// The hosts that an operation names.
+pub type HostsOf = dyn Fn(&Value) -> Vec<u32> + Send + Sync;
+
+/// A shared function that a protocol or service supplies.
+pub struct Callback<F: ?Sized>(pub Arc<F>);
+
+impl<F: ?Sized> Clone for Callback<F> {
+    fn clone(&self) -> Self {
+        Callback(self.0.clone())
+    }
+}
+
+impl<F: ?Sized> fmt::Debug for Callback<F> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Callback")
+    }
+}
+
+/// A named item in the catalog.
+#[derive(Clone, Debug, Default)]
+pub struct Entry {
+    /// Its name in scenarios.
+    pub name: String,
+    /// A one-line description.
+    pub about: String,
+    /// Validates its options. If `None`, any options are accepted.
+    pub options: Option<OptionsCheck>,
+    /// The JSON schema of its options, with their ranges; `null` if it has none.
+    pub schema: Value,
+}
+
+impl Entry {
+    /// An entry whose options, if it has any, are not checked.
+    #[must_use]
+    pub fn new(name: impl Into<String>, about: impl Into<String>) -> Entry {
+        Entry { name: name.into(), about: about.into(), ..Entry::default() }
+    }
+
+    /// Requires the options to deserialize as `T`.
+    #[must_use]
+    pub fn with_options<T: DeserializeOwned>(mut self) -> Entry {
+        self.options = Some(options_of::<T>());
+        self
+    }
+}
+
+/// All names that a scenario can use.
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    /// The protocols by name.
+    pub protocols: VecMap<String, ProtocolEntry>,
+    /// The services by name.
+    pub services: VecMap<String, ServiceEntry>,
+    /// Checks that every protocol has, beside `milestone` and `without`.
+    pub checks: Vec<Entry>,
+    /// Measures that every protocol has.
+    pub measures: Vec<Entry>,
+    /// Invariants that every protocol has, beside its own.
+    pub invariants: Vec<Entry>,
+    /// Properties that every protocol can violate (`node-panicked`).
+    pub properties: Vec<Entry>,
+}
+
+/// The catalog entry of a protocol.
+#[derive(Clone, Debug, Default)]
+pub struct ProtocolEntry {
+    /// A one-line description.
+    pub about: String,
+    /// Its host roles. Empty if all hosts are alike.
+    pub roles: Vec<Entry>,
+    /// Its own selectors (`leader`).
+    pub selectors: Vec<Entry>,
+    /// Its milestones.
+    pub milestones: Vec<Entry>,
+    /// Its message kinds, including nested ones (`raft/vote`). Client message kinds are common to
+    /// all protocols.
+    pub kinds: Vec<String>,
+    /// Its planted bugs, the values of `params.bug`.
+    pub bugs: Vec<Entry>,
+    /// Its invariants, including those of embedded protocols.
+    pub invariants: Vec<Entry>,
+    /// Its own measures.
+    pub measures: Vec<Entry>,
+    /// Validates `params`.
+    pub params: Option<OptionsCheck>,
+    /// The JSON schema of `params`, with their ranges; `null` if it has none.
+    pub schema: Value,
+    /// Whether it reads a scenario's `inputs`.
+    pub takes_inputs: bool,
+    /// The service that it offers.
+    pub service: Option<String>,
+    /// The faults that it tolerates for a given number of hosts. If `None`, it tolerates all
+    /// faults.
+    pub tolerance: Option<Callback<ToleranceOf>>,
+    /// Validates the roles in `nodes`, for its `params`.
+    pub check_roles: Option<Callback<RolesCheck>>,
+    /// Whether it defines cores, which `core_only` requires.
+    pub names_cores: bool,
+    /// Its liveness bound, from its `params` and the number of hosts.
+    pub liveness_bound: Option<Callback<BoundOf>>,
+}
+
+/// The catalog entry of a service, shared by all protocols that offer it.
+#[derive(Clone, Debug, Default)]
+pub struct ServiceEntry {
+    /// Its workloads.
+    pub workloads: Vec<Entry>,
+    /// Its history checkers and bounds.
+    pub checks: Vec<Entry>,
+    /// Its script verbs.
+    pub verbs: Vec<Entry>,
+    /// Validates an operation (`op` of `submit` and `agree`).
+    pub operation: Option<OptionsCheck>,
+    /// Validates an operation's result (`ret` of `ask` and `submit`).
+    pub ret: Option<OptionsCheck>,
+    /// Returns the hosts that an operation names, numbered from 1. Empty for an invalid operation.
+    pub hosts_named: Option<Callback<HostsOf>>,
+}

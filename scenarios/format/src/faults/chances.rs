@@ -1,0 +1,225 @@
+//! Link faults that affect each message independently: loss, duplication, delay and corruption.
+
+use seedbed_interface::FaultClass;
+use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+
+use super::kind::{Area, FaultKind, fault};
+use crate::latency::Latency;
+use crate::selector::{Selector, Targets};
+use crate::units::Probability;
+use crate::validate::{Cursor, NameKind, check_correlation, check_latency};
+
+const AREA: Area = Area::Network;
+
+/// Declares a link fault, and appends the fields `from`, `to` and `kinds`.
+macro_rules! shaping_fault {
+    (
+        $(#[doc = $about:literal])+
+        pub struct $name:ident {
+            $($(#[doc = $doc:literal])+ $field:ident: $type:ty,)+
+        }
+        $($manual:tt)+
+    ) => {
+        fault! {
+            $(#[doc = $about])+
+            pub struct $name {
+                $($(#[doc = $doc])+ $field: $type,)+
+                /// The senders. Defaults to all hosts and clients.
+                from: Option<Targets>,
+                /// The receivers. Defaults to all hosts and clients.
+                to: Option<Targets>,
+                /// The affected message kinds. Defaults to all. Client messages have the kinds
+                /// `client-request` and `client-reply`.
+                kinds: Option<Vec<String>>,
+            }
+            lasts: "The duration. By default the fault lasts until a heal.",
+            $($manual)+
+        }
+
+        impl $name {
+            /// The affected messages.
+            #[must_use]
+            pub fn traffic(&self) -> Traffic<'_> {
+                let (from, to, kinds) = (self.from.as_ref(), self.to.as_ref(), &self.kinds);
+                Traffic { from, to, kinds: kinds.as_deref().unwrap_or_default() }
+            }
+        }
+    };
+}
+
+/// The messages that a link fault affects.
+#[derive(Clone, Copy, Debug)]
+pub struct Traffic<'a> {
+    /// The senders. `None` means all hosts and clients.
+    pub from: Option<&'a Targets>,
+    /// The receivers. `None` means all hosts and clients.
+    pub to: Option<&'a Targets>,
+    /// The kinds; all if empty.
+    pub kinds: &'a [String],
+}
+
+/// Rejects unknown message kinds and an empty list.
+pub(crate) fn check_kinds(kinds: Option<&Vec<String>>, at: &Cursor<'_>) {
+    let (Some(kinds), at) = (kinds, at.key("kinds")) else { return };
+    at.each(kinds).for_each(|(kind, at)| at.require(NameKind::Kind, kind));
+    if kinds.is_empty() {
+        at.error_with_help("`kinds` is empty", "omit it to match all messages");
+    }
+}
+
+pub(super) fn check_chance(chance: Probability, at: &Cursor<'_>) {
+    at.key("chance").error_if(chance == Probability::NEVER, "`chance` must be greater than 0");
+}
+
+fn check_delay(by: &Latency, at: &Cursor<'_>) {
+    check_latency(by, at);
+    at.error_if(by.is_always_zero(), "`by` must be greater than 0");
+}
+
+/// Rejects a host-to-host fault that selects only client traffic.
+fn check_between_hosts(traffic: Traffic<'_>, at: &Cursor<'_>) {
+    const HELP: &str = "it affects only messages between hosts";
+    let of_client = |kind: &String| [CLIENT_REQUEST, CLIENT_REPLY].contains(&kind.as_str());
+    if !traffic.kinds.is_empty() && traffic.kinds.iter().all(of_client) {
+        let message = "this fault does not apply to client requests and replies";
+        at.key("kinds").error_with_help(message, HELP);
+    }
+    let is_client =
+        |selector: &Selector| matches!(selector, Selector::Clients | Selector::Client(_));
+    for (key, targets) in [("from", traffic.from), ("to", traffic.to)] {
+        if targets.is_some_and(|it| !it.0.is_empty() && it.0.iter().all(is_client)) {
+            let message = "this fault does not apply to clients";
+            at.key(key).error_with_help(message, HELP);
+        }
+    }
+}
+
+shaping_fault! {
+    /// Loses messages at random, in addition to `network.loss`.
+    pub struct Loss {
+        /// The probability per message.
+        chance: Probability,
+        /// How bursty the losses are. See `network.correlation`.
+        correlation: Option<Probability>,
+    }
+    models: "A congested or broken link that drops packets, singly or in bursts. Uses a \
+         two-state Markov chain (Gilbert 1960); compare tc-netem's `loss 20% 25%`.",
+    example: r#"{ "loss": { "at": "2s", "chance": "30%", "correlation": "50%", "for": "2s" } }"#,
+    evidence: "`messages.lost`.",
+}
+
+impl FaultKind for Loss {
+    fn check(&self, at: &Cursor<'_>) {
+        check_kinds(self.kinds.as_ref(), at);
+        check_chance(self.chance, at);
+        if let Some(correlation) = self.correlation {
+            check_correlation(correlation, &at.key("correlation"));
+        }
+    }
+}
+
+shaping_fault! {
+    /// Delivers random messages twice, in addition to `network.duplicate`.
+    pub struct Duplicate {
+        /// The probability per message.
+        chance: Probability,
+    }
+    models: "A sender or switch that retransmits a packet that has already arrived.",
+    example: r#"{ "duplicate": { "at": "2s", "chance": "30%", "for": "2s" } }"#,
+    evidence: "`messages.duplicated`.",
+}
+
+impl FaultKind for Duplicate {
+    fn check(&self, at: &Cursor<'_>) {
+        check_kinds(self.kinds.as_ref(), at);
+        check_chance(self.chance, at);
+        check_between_hosts(self.traffic(), at);
+    }
+}
+
+shaping_fault! {
+    /// Delays messages at random, so that later ones overtake them.
+    pub struct Reorder {
+        /// The probability per message.
+        chance: Probability,
+        /// The extra delay. Defaults to a random time of up to eight times the link's mean latency.
+        by: Option<Latency>,
+    }
+    models: "Several routes of different length between two hosts. `longReordering` in the MIT \
+         6.5840 labs delays two thirds of the replies by 0.2 to 2.2 s.",
+    example: r#"{ "reorder": { "at": "2s", "chance": "30%", "by": { "uniform": ["50ms", "500ms"] },
+        "for": "2s" } }"#,
+    evidence: "The trace shows later messages of a link arriving before earlier ones.",
+}
+
+impl FaultKind for Reorder {
+    fn check(&self, at: &Cursor<'_>) {
+        check_kinds(self.kinds.as_ref(), at);
+        check_chance(self.chance, at);
+        if let Some(by) = &self.by {
+            check_delay(by, &at.key("by"));
+        }
+    }
+}
+
+shaping_fault! {
+    /// Adds a delay to the network latency.
+    pub struct Delay {
+        /// The extra delay.
+        by: Latency,
+    }
+    models: "A long queue or a longer route that delays every message.",
+    example: r#"{ "delay": { "at": "2s", "by": { "uniform": ["10ms", "50ms"] }, "for": "2s" } }"#,
+    evidence: "The trace shows longer delivery times on the link.",
+}
+
+impl FaultKind for Delay {
+    fn check(&self, at: &Cursor<'_>) {
+        check_kinds(self.kinds.as_ref(), at);
+        check_delay(&self.by, &at.key("by"));
+    }
+}
+
+shaping_fault! {
+    /// Flips one to eight bits in random messages between hosts. See `network.corrupt`.
+    pub struct Corrupt {
+        /// The probability per message.
+        chance: Probability,
+    }
+    models: "Bit errors from a bad cable, memory or network card that checksums miss (Stone and \
+         Partridge, SIGCOMM 2000: one TCP segment in 16 million to 10 billion).",
+    example: r#"{ "corrupt": { "at": "2s", "chance": "10%", "for": "2s" } }"#,
+    needs: r#""network": { "checksum": true }"#,
+    evidence: "`messages.corrupted` counts the messages; `messages.undecodable` counts those \
+         that were dropped.",
+    fault_class: FaultClass::Corruption,
+}
+
+impl FaultKind for Corrupt {
+    fn check(&self, at: &Cursor<'_>) {
+        check_kinds(self.kinds.as_ref(), at);
+        check_chance(self.chance, at);
+        check_between_hosts(self.traffic(), at);
+    }
+}
+
+shaping_fault! {
+    /// Delivers random messages between hosts to the wrong host. See `network.misdirect`.
+    pub struct Misdirect {
+        /// The probability per message.
+        chance: Probability,
+    }
+    models: "A reassigned address, or a wrong entry in a routing or port table.",
+    example: r#"{ "misdirect": { "at": "2s", "chance": "10%", "for": "2s" } }"#,
+    needs: r#""network": { "addressee": true }"#,
+    evidence: "`messages.misdirected`. With `addressee`, also `messages.undecodable`.",
+    fault_class: FaultClass::Misdirection,
+}
+
+impl FaultKind for Misdirect {
+    fn check(&self, at: &Cursor<'_>) {
+        check_kinds(self.kinds.as_ref(), at);
+        check_chance(self.chance, at);
+        check_between_hosts(self.traffic(), at);
+    }
+}

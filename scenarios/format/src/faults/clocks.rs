@@ -1,0 +1,126 @@
+//! Clock faults. Each host has a wall clock, which can jump, and a monotonic clock, which drives
+//! timers and never jumps.
+
+use seedbed_interface::FaultClass;
+
+use super::kind::{Area, FaultKind, fault};
+use crate::json::words;
+use crate::selector::Targets;
+use crate::units::{Drift, Nanos, SignedNanos};
+use crate::validate::Cursor;
+
+const AREA: Area = Area::Clocks;
+
+/// Every protocol must tolerate this much drift. It is the most that NTP corrects (RFC 5905).
+const GOOD_DRIFT_PPM: i64 = 500;
+
+fault! {
+    /// Steps the wall clock of hosts once, permanently. Timers are not affected. A clock with
+    /// `uncertainty` is corrected at its next poll.
+    pub struct ClockStep {
+        /// The affected hosts.
+        select: Targets,
+        /// The size of the step. A negative value steps backwards.
+        by: SignedNanos,
+    }
+    models: "A wrong time server, a manual clock change, or a resumed virtual machine (Jepsen's \
+         clock nemesis: bump).",
+    example: r#"{ "clock_step": { "at": "2s", "select": "leader", "by": "-500ms" } }"#,
+    evidence: "The counter `faults.clock_step`. The trace shows the host and the size of the step.",
+    fault_class: FaultClass::Clocks,
+}
+
+impl FaultKind for ClockStep {
+    fn check(&self, at: &Cursor<'_>) {
+        at.key("by").error_if(self.by.0 == 0, "`by` must not be 0");
+    }
+}
+
+fault! {
+    /// Makes the wall clock, monotonic clock and timers of hosts run faster or slower. The
+    /// accumulated offset remains when the fault ends.
+    pub struct ClockDrift {
+        /// The affected hosts.
+        select: Targets,
+        /// The drift added to the host's own. A negative value slows the clocks.
+        drift: Drift,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A faulty or overheated oscillator. Quartz drifts by about 20 ppm, and Spanner \
+         assumes 200 ppm (Corbett et al. 2012, section 3). Much larger values model a broken \
+         clock.",
+    example: r#"{ "clock_drift": { "at": "2s", "select": "follower", "drift": "300000ppm", "for":
+        "2s" } }"#,
+    evidence: "The counter `faults.clock_drift`. The trace shows the start, and the host's \
+         timers fire early or late.",
+    fault_class: FaultClass::Clocks,
+}
+
+impl FaultKind for ClockDrift {
+    fn fault_class(&self) -> Option<FaultClass> {
+        (self.drift.ppm.abs() > GOOD_DRIFT_PPM).then_some(FaultClass::Clocks)
+    }
+
+    fn check(&self, at: &Cursor<'_>) {
+        at.key("drift").error_if(self.drift.ppm == 0, "`drift` must not be 0");
+    }
+}
+
+fault! {
+    /// Makes the wall clock of hosts jump back and forth: wrong for one period, correct for the
+    /// next.
+    pub struct ClockStrobe {
+        /// The affected hosts.
+        select: Targets,
+        /// The size of each jump. With a negative value, the first jump is backwards.
+        by: SignedNanos,
+        /// The time from one jump to the next.
+        #[range("1ns..87600h", usual = "1ms..1min")]
+        period: Nanos,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "Two time servers that disagree, or a broken time daemon (Jepsen's clock nemesis: \
+             strobe).",
+    example: r#"{ "clock_strobe": { "at": "2s", "select": "all", "by": "200ms", "period": "10ms",
+        "for": "2s" } }"#,
+    evidence: "The counter `faults.clock_strobe`. The trace shows the start.",
+    fault_class: FaultClass::Clocks,
+}
+
+impl FaultKind for ClockStrobe {
+    fn check(&self, at: &Cursor<'_>) {
+        at.key("by").error_if(self.by.0 == 0, "`by` must not be 0");
+        let at = at.key("period");
+        let is_too_long = self.duration.is_some_and(|lasts| lasts < self.period);
+        at.error_if(is_too_long, "`period` must be at most `for`, or the clock never jumps back");
+    }
+}
+
+fault! {
+    /// Freezes the clocks of hosts. They later resume from the frozen value.
+    pub struct ClockFreeze {
+        /// The affected hosts.
+        select: Targets,
+        /// The clocks to freeze. With `both`, no timer fires.
+        clock: WhichClocks = WhichClocks::default(),
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A hung time source, or a running virtual machine whose clock has stopped. If both \
+         clocks freeze, no election starts and no lease expires on the host.",
+    example: r#"{ "clock_freeze": { "at": "2s", "select": "leader", "for": "1s" } }"#,
+    evidence: "The counter `faults.clock_freeze`. The trace shows no timer on the host during \
+         the freeze.",
+    fault_class: FaultClass::Clocks,
+}
+
+impl FaultKind for ClockFreeze {}
+
+words! {
+    /// The clocks to freeze.
+    pub enum WhichClocks default Both {
+        /// The wall clock and the monotonic clock.
+        Both = "both",
+        /// Only the wall clock. Timers keep running.
+        Wall = "wall",
+    }
+}

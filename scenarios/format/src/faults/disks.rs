@@ -1,0 +1,239 @@
+//! Disk faults: lost writes, corruption, I/O errors, and full or slow disks.
+//!
+//! Some of these faults damage stored data. With `"contract": "within"`, they damage at most as
+//! many hosts as the protocol tolerates.
+
+use seedbed_interface::FaultClass;
+
+use super::chances::check_chance;
+use super::kind::{Area, FaultKind, fault};
+use crate::selector::Targets;
+use crate::units::{Nanos, Probability, Size};
+use crate::validate::Cursor;
+
+const AREA: Area = Area::Disks;
+
+/// Declares a fault that affects random disk operations, and adds the shared fields.
+macro_rules! disk_operation_fault {
+    (
+        $(#[doc = $about:literal])+
+        pub struct $name:ident {
+            $($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:expr,)*
+        }
+        $($manual:tt)+
+    ) => {
+        fault! {
+            $(#[doc = $about])+
+            pub struct $name {
+                /// The hosts whose disks are affected.
+                select: Targets,
+                /// The probability per operation.
+                chance: Probability,
+                /// The maximum number of affected operations per disk.
+                #[range("1..1000000000", usual = "1..1000")]
+                times: Option<u32>,
+                /// Affects only files whose names have this prefix. Defaults to all files.
+                files: Option<String>,
+                $($(#[doc = $doc])+ $field: $type = $default,)*
+            }
+            lasts: "The duration. By default the fault lasts until a heal.",
+            $($manual)+
+        }
+
+        impl FaultKind for $name {
+            fn check(&self, at: &Cursor<'_>) {
+                check_chance(self.chance, at);
+                check_files(self.files.as_ref(), at);
+            }
+        }
+    };
+}
+
+disk_operation_fault! {
+    /// Loses writes that a sync has acknowledged. The host still reads them from its cache until it
+    /// crashes.
+    pub struct LostWrites {}
+    models: "A device that acknowledges a flush but loses the data, because of a firmware bug or \
+         a cache without power-loss protection (Zheng et al., FAST 2013).",
+    example: r#"{ "lost_writes": { "at": "2s", "select": "n1", "chance": "50%", "files": "log",
+        "for": "2s" } }"#,
+    needs: r#""contract": "beyond""#,
+    evidence: "`faults.lost_writes` counts disks that lost a write. After a crash, acknowledged \
+         data is missing on the host.",
+    fault_class: FaultClass::Disks,
+}
+
+disk_operation_fault! {
+    /// Persists only some sectors of a write, although the sync succeeds. A write within one
+    /// 512-byte sector is never torn.
+    pub struct TornWrites {}
+    models: "A device that acknowledges a multi-sector write after persisting only part of it.",
+    example: r#"{ "torn_writes": { "at": "1s", "select": "n1", "chance": "100%", "for": "3500ms" }
+        }"#,
+    needs: r#""contract": "beyond""#,
+    evidence: "`faults.torn_writes` counts disks that tore a write of two sectors or more.",
+    fault_class: FaultClass::Disks,
+}
+
+disk_operation_fault! {
+    /// Persists a write at the wrong location on the same disk, although the sync succeeds. The
+    /// intended location keeps its old data.
+    pub struct MisdirectedWrites {}
+    models: "A write that firmware or a driver sends to another block (Bairavasundaram et al., \
+             FAST 2008; TigerBeetle's simulator found two bugs with it).",
+    example: r#"{ "misdirected_writes": { "at": "2s", "select": "n1", "chance": "50%", "times": 1,
+        "for": "2s" } }"#,
+    needs: r#""contract": "beyond""#,
+    evidence: "`faults.misdirected_writes` counts disks on which a write landed elsewhere.",
+    fault_class: FaultClass::Disks,
+}
+
+disk_operation_fault! {
+    /// Fails writes, truncations, renames and removals. Half of the failed writes are partly
+    /// applied.
+    pub struct WriteErrors {}
+    models: "A bad cable or a failing disk: write sometimes returns EIO, possibly after a \
+         partial write.",
+    example: r#"{ "write_errors": { "at": "2s", "select": "n1", "chance": "20%", "for": "2s" } }"#,
+    evidence: "`faults.write_errors` counts disks on which a write failed. A Raft host then \
+         crashes and restarts.",
+}
+
+disk_operation_fault! {
+    /// Fails syncs. The data is marked clean but is not persisted. The host can still read it until
+    /// it crashes.
+    pub struct FailedSync {}
+    models: "EIO from fsync, after which the kernel marks the pages clean: ext4, XFS and Btrfs all \
+             do (Rebello et al., ATC 2020; PostgreSQL's fsyncgate).",
+    example: r#"{ "failed_sync": { "at": "2s", "select": "n1", "chance": "50%", "for": "2s" } }"#,
+    evidence: "`faults.failed_sync` counts disks on which a sync failed. Messages that wait for \
+         the sync are never sent, and by default the host crashes.",
+}
+
+disk_operation_fault! {
+    /// Fails reads.
+    pub struct ReadErrors {
+        /// Whether a failed sector stays unreadable until it is rewritten. Otherwise the next read
+        /// may succeed.
+        sticky: bool = false,
+    }
+    models: "Latent sector errors, found when a sector is read (Bairavasundaram et al., SIGMETRICS \
+             2007: 3 % of disks in 32 months).",
+    example: r#"{ "read_errors": { "at": "2s", "select": "n1", "chance": "50%", "sticky": true,
+        "for": "3s" } }, { "crash": { "at": "2.5s", "select": "n1", "for": "200ms" } }"#,
+    evidence: "`faults.read_errors` counts disks on which a read failed. Raft reads only at \
+         boot, so combine this fault with a crash.",
+}
+
+fault! {
+    /// Flips bits on disk. They stay flipped until they are overwritten. A heal does not repair
+    /// them.
+    pub struct BitRot {
+        /// The hosts whose disks are affected.
+        select: Targets,
+        /// The number of bits to flip. Defaults to 1. If `contract` is `within`, each bit is in a
+        /// different record.
+        #[range("1..10000", usual = "1..100")]
+        places: u32 = 1 => omitted,
+        /// Affects only files whose names have this prefix. Defaults to all files.
+        files: Option<String>,
+        /// Affects only the byte offsets `[start, end]`, excluding `end`.
+        #[range("0..1000000000000", usual = "0..1073741824")]
+        bytes: Option<(u64, u64)>,
+    }
+    lasts: "The time until the original bits are restored. By default the damage is permanent.",
+    models: "Silent media corruption: the disk consistently returns different bytes than were \
+         written (Bairavasundaram et al., FAST 2008).",
+    example: r#"{ "bit_rot": { "at": "2s", "select": "n1", "files": "log" } }, { "crash": { "at":
+        "3s", "select": "n1", "for": "200ms" } }"#,
+    evidence: "Raft's milestone `disk-damage-noticed`. Raft reads the data only after a crash.",
+    fault_class: FaultClass::Rot,
+}
+
+impl FaultKind for BitRot {
+    fn check(&self, at: &Cursor<'_>) {
+        check_files(self.files.as_ref(), at);
+        if let Some((start, end)) = self.bytes
+            && start >= end
+        {
+            at.key("bytes").error(format!(
+                "the byte range from {start} to {end} is empty; the \
+                 end must be greater than the start"
+            ));
+        }
+    }
+}
+
+fault! {
+    /// Fills disks. A write stores the part that fits and then fails. Truncating or removing a file
+    /// frees space again.
+    pub struct DiskFull {
+        /// The hosts whose disks are affected.
+        select: Targets,
+        /// The free space left when the fault starts.
+        free: Option<Size>,
+        /// The total capacity. An alternative to `free`.
+        capacity: Option<Size>,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "ENOSPC: an unrotated log, or another process that fills the volume.",
+    example: r#"{ "disk_full": { "at": "2s", "select": "n1", "free": "100B", "for": "2s" } }"#,
+    evidence: "The milestone `restarted`: a Raft host crashes when a write does not fit.",
+}
+
+impl FaultKind for DiskFull {
+    fn check(&self, at: &Cursor<'_>) {
+        if self.free.is_some() == self.capacity.is_some() {
+            let help = "`free` is the remaining space, and `capacity` is the total size";
+            at.error_with_help("exactly one of `free` and `capacity` is required", help);
+        }
+    }
+}
+
+fault! {
+    /// Slows disks down: every sync and every read takes longer.
+    pub struct DiskSlow {
+        /// The hosts whose disks are affected.
+        select: Targets,
+        /// The latency multiplier, with a precision of 0.01.
+        #[range("1..1000000", usual = "1..10000")]
+        factor: Option<f64>,
+        /// Extra latency, added after `factor` is applied.
+        by: Option<Nanos>,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "Fail-slow hardware: a disk that works, but 10 to 1000 times slower (Gunawi et al., \
+             FAST 2018).",
+    example: r#"{ "disk_slow": { "at": "2s", "select": "leader", "factor": 50, "for": "2s" } }"#,
+    evidence: "The counter `faults.disk_slow`. Operations take longer.",
+}
+
+impl FaultKind for DiskSlow {
+    fn check(&self, at: &Cursor<'_>) {
+        let factor = self.factor.is_none_or(|factor| factor == 1.0);
+        if factor && self.by.is_none_or(|by| by == Nanos::ZERO) {
+            let help = "set `factor` above 1, or `by` above 0";
+            at.error_with_help("this fault does not slow the disk", help);
+        }
+    }
+}
+
+fault! {
+    /// The disk stops responding. Syncs and reads block until the fault ends.
+    pub struct DiskStuck {
+        /// The hosts whose disks are affected.
+        select: Targets,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A hung controller or an unreachable network volume: no response and no error.",
+    example: r#"{ "disk_stuck": { "at": "2s", "select": "n1", "for": "1s" } }"#,
+    evidence: "The counter `faults.disk_stuck`. Messages that wait for a sync are not sent.",
+}
+
+impl FaultKind for DiskStuck {}
+
+fn check_files(files: Option<&String>, at: &Cursor<'_>) {
+    if files.is_some_and(String::is_empty) {
+        at.key("files").error_with_help("`files` is empty", "omit it to match all files");
+    }
+}

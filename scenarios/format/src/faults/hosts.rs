@@ -1,0 +1,270 @@
+//! Host faults (crash, restart, pause, slow, leave, join), and `heal`.
+
+use seedbed_interface::FaultClass;
+use serde_json::Value;
+
+use super::kind::{Area, FaultKind, fault};
+use super::{Fault, RandomKind};
+use crate::json::words;
+use crate::path::Path;
+use crate::selector::{Selector, Targets};
+use crate::speed::Speed;
+use crate::units::Nanos;
+use crate::validate::{Cursor, NameKind};
+
+const AREA: Area = Area::Hosts;
+
+fault! {
+    /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
+    pub struct Crash {
+        /// The affected hosts.
+        select: Targets,
+        /// The crash model: which unsynced writes are lost. `everything` erases the whole disk.
+        lose: CrashLoss = CrashLoss::default(),
+        /// Delays the crash until the host reaches this point in its work. The fault waits up to 5
+        /// s. By default the host crashes immediately.
+        moment as "in": Option<CrashMoment>,
+        /// The message kind for `"in": "send"`. Defaults to any kind.
+        kind: Option<String>,
+    }
+    lasts: "The downtime. By default the host stays down until a restart or a heal.",
+    models: "A power failure or kernel panic. `lose: everything` models a replaced machine. `in` \
+         targets the moments at which crashes tend to expose bugs.",
+    example: r#"{ "crash": { "at": "2s", "select": "leader", "for": "1s" } }"#,
+    evidence: "`messages.host_down`, and the milestone `unsynced-data-lost` if writes were lost.",
+    fault_class: FaultClass::Crashes,
+}
+
+impl FaultKind for Crash {
+    fn fault_class(&self) -> Option<FaultClass> {
+        let blank = self.lose == CrashLoss::Everything;
+        Some(if blank { FaultClass::Amnesia } else { FaultClass::Crashes })
+    }
+
+    fn check(&self, at: &Cursor<'_>) {
+        if let Some(kind) = &self.kind {
+            if self.moment == Some(CrashMoment::Send) {
+                at.key("kind").require(NameKind::Kind, kind);
+            } else {
+                let message = "`kind` applies only to a crash after sending a message";
+                at.key("kind").key_error(message, Some("add `\"in\": \"send\"`"));
+            }
+        }
+    }
+}
+
+fault! {
+    /// Restarts hosts that have crashed, stopped or left.
+    pub struct Restart {
+        /// The affected hosts.
+        select: Targets,
+        /// The state of the disk at boot. Defaults to `kept`.
+        disk: RestartDisk = RestartDisk::Kept => omitted,
+        /// Overrides fields of `params` on these hosts from the restart on.
+        params: Option<Value>,
+    }
+    models: "A supervisor or an operator who starts the machine again.",
+    example: r#"{ "crash": { "at": "2s", "select": "n1" } }, { "restart": { "at": "3s", "select":
+        "n1" } }"#,
+    evidence: "The counter `faults.restart`. The trace shows the boot.",
+    repairs: true,
+}
+
+impl FaultKind for Restart {
+    fn params(&self) -> Option<&Value> {
+        self.params.as_ref()
+    }
+
+    fn fault_class(&self) -> Option<FaultClass> {
+        (self.disk == RestartDisk::Blank).then_some(FaultClass::Amnesia)
+    }
+}
+
+fault! {
+    /// Slows the CPUs of hosts. Handlers take longer, and their messages are sent when they finish.
+    /// Disk and network latencies do not change.
+    pub struct Slow {
+        /// The affected hosts.
+        select: Targets,
+        /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
+        /// protocol reports no CPU time, also set `step`, here or in `hosts`. Otherwise there is
+        /// nothing to slow down.
+        factor: Speed = Speed::FULL => omitted,
+        /// Extra time per handler call, added before `factor` is applied. Defaults to 0.
+        step: Nanos = Nanos::ZERO => omitted,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A throttled, overcommitted or busy CPU. The host works but cannot keep up.",
+    example: r#"{ "slow": { "at": "2s", "select": "leader", "step": "5ms", "factor": 0.5, "for":
+        "1s" } }"#,
+    evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
+}
+
+impl FaultKind for Slow {
+    fn check(&self, at: &Cursor<'_>) {
+        if self.factor == Speed::FULL && self.step == Nanos::ZERO {
+            let help = "set `step` (the time per handler call), or `factor` below 1";
+            at.error_with_help("this fault does not slow the host", help);
+        }
+    }
+}
+
+fault! {
+    /// Shuts hosts down gracefully. Pending syncs finish and their messages are sent first. A heal
+    /// does not bring the hosts back, but `join` and `restart` do.
+    pub struct Leave {
+        /// The affected hosts.
+        select: Targets,
+    }
+    models: "A planned decommissioning: SIGTERM, drain, power off.",
+    example: r#"{ "leave": { "at": "2s", "select": "leader" } }"#,
+    evidence: "The counters `faults.leave` and `messages.host_down`. The trace shows the shutdown.",
+    fault_class: FaultClass::Crashes,
+}
+
+impl FaultKind for Leave {}
+
+fault! {
+    /// Boots spare hosts, or hosts that have left.
+    pub struct Join {
+        /// The affected hosts.
+        select: Targets,
+    }
+    models: "A new machine (see `spare`), or a machine that returns to service. A protocol \
+         without membership changes ignores spare hosts.",
+    example: r#"{ "join": { "at": "2s", "select": "n6" } }"#,
+    needs: "\"spare\": 1",
+    evidence: "The counter `faults.join`. The trace shows the boot.",
+    repairs: true,
+}
+
+impl FaultKind for Join {
+    fn check(&self, at: &Cursor<'_>) {
+        let (at, scenario) = (at.key("select"), at.scenario);
+        let leaves = |(_, fault): &(Path, &Fault)| matches!(fault, Fault::Leave(_));
+        if scenario.spare == 0 && !scenario.all_faults().iter().any(leaves) {
+            let help = "add `spare` hosts, or an earlier `leave`";
+            at.error_with_help("no host is available to join", help);
+        }
+        // Selectors such as `all` match only hosts that have already joined.
+        for (selector, at) in at.each(&self.select.0) {
+            if !matches!(selector, Selector::Host(_) | Selector::Bound { .. }) {
+                let message = format!("`{selector}` matches only hosts that have already joined");
+                at.error_with_help(message, "name the host: `n6`");
+            }
+        }
+    }
+}
+
+fault! {
+    /// Restarts hosts one at a time, as in an upgrade. Each host shuts down gracefully, stays down
+    /// for `down`, and boots, optionally with new `params`.
+    pub struct RollingRestart {
+        /// The hosts, in restart order.
+        select: Targets,
+        /// Overrides fields of `params` on each host from its restart on.
+        params: Option<Value>,
+        /// The downtime of each host.
+        #[range("1ns..87600h", usual = "1ms..1h")]
+        down: Nanos = Nanos::from_millis(500),
+        /// The time between one host's boot and the next host's shutdown.
+        gap: Nanos = Nanos::from_secs(2),
+    }
+    models: "A rolling upgrade or configuration change, during which old and new settings coexist.",
+    example: r#"{ "rolling_restart": { "at": "1s", "select": ["n1", "n2"], "params": { "heartbeat":
+        "40ms" }, "down": "200ms", "gap": "300ms" } }"#,
+    evidence: "The milestone `restarted`. The trace shows each shutdown and boot.",
+}
+
+impl FaultKind for RollingRestart {
+    fn params(&self) -> Option<&Value> {
+        self.params.as_ref()
+    }
+}
+
+fault! {
+    /// Ends the active faults on some hosts.
+    pub struct Heal {
+        /// The hosts to heal. Defaults to all.
+        select: Option<Targets>,
+        /// Ends only faults of these kinds. Defaults to all. For example, `["partition"]`
+        /// reconnects hosts but keeps a `loss` fault active.
+        kinds: Option<Vec<RandomKind>>,
+    }
+    models: "An operator who repairs all hosts, or some of them.",
+    example: r#"{ "pause": { "at": "2s", "select": "n1" } }, { "heal": { "at": "4s", "select": "n1"
+        } }"#,
+    evidence: "`faults.heal` counts the heals that ended a fault.",
+    repairs: true,
+}
+
+impl FaultKind for Heal {
+    fn check(&self, at: &Cursor<'_>) {
+        if self.kinds.as_ref().is_some_and(Vec::is_empty) {
+            let help = "omit it to heal all kinds";
+            at.key("kinds").error_with_help("`kinds` is empty", help);
+        }
+    }
+}
+
+fault! {
+    /// Pauses the process on hosts.
+    pub struct Pause {
+        /// The affected hosts.
+        select: Targets,
+    }
+    lasts: "The duration. By default the fault lasts until a heal.",
+    models: "A process pause: garbage collection, virtual machine migration, or SIGSTOP.",
+    example: r#"{ "pause": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
+    evidence: "The trace shows pause and resume; timers of the host fire late.",
+}
+
+impl FaultKind for Pause {}
+
+words! {
+    /// The crash model: which unsynced writes survive a crash.
+    pub enum CrashLoss default Torn {
+        /// No unsynced write survives.
+        Strict = "strict",
+        /// A random prefix of the writes survives.
+        Ordered = "ordered",
+        /// A random prefix survives, and its last write is cut at a sector boundary.
+        Torn = "torn",
+        /// A random subset of the writes survives.
+        Reorder = "reorder",
+        /// The whole disk is lost, including synced data. The host restarts with a blank disk.
+        Everything = "everything",
+    }
+}
+
+words! {
+    /// The point at which a host crashes.
+    pub enum CrashMoment {
+        /// During the next handler call that sends a message or uses the disk. Only a random prefix
+        /// of its effects is applied.
+        Step = "step",
+        /// While the next sync is in flight.
+        Write = "write",
+        /// Right after the next message (of `kind`, if set) or client reply is sent. The remaining
+        /// effects of that handler call are discarded.
+        Send = "send",
+    }
+}
+
+words! {
+    /// The state of the disk after a restart.
+    pub enum RestartDisk default Kept {
+        /// The disk keeps the data that survived.
+        Kept = "kept",
+        /// The disk is empty.
+        Blank = "blank",
+    }
+}
+
+impl Heal {
+    /// Whether it ends faults of this kind.
+    #[must_use]
+    pub fn ends(&self, kind: &str) -> bool {
+        self.kinds.as_ref().is_none_or(|kinds| kinds.iter().any(|known| known.key() == kind))
+    }
+}

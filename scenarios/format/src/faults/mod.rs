@@ -1,0 +1,282 @@
+//! Faults in scenario files. Each is an object whose single key names the kind.
+//!
+//! # Adding a fault kind
+//!
+//! 1. Declare it with `fault!` and implement `FaultKind`, in the file of its area.
+//! 2. Add it to [`Fault`] below, and to [`RandomKind`] if it needs no settings.
+//! 3. Implement its effect in the director. The compiler reports the missing match arm.
+//!
+//! The doc comments of structs and fields appear in the schema and in the fault catalogue.
+
+mod chances;
+mod clocks;
+mod composite;
+mod disks;
+mod hosts;
+mod kind;
+mod network;
+mod partitions;
+
+use seedbed_interface::FaultClass;
+use serde_json::Value;
+
+pub use self::chances::*;
+pub use self::clocks::*;
+pub use self::composite::*;
+pub use self::disks::*;
+pub use self::hosts::*;
+use self::kind::FaultKind;
+pub use self::kind::{Area, CommonFields, Manual};
+pub use self::network::*;
+pub use self::partitions::*;
+use super::json::{one_key, words};
+use super::units::Nanos;
+use super::validate::Cursor;
+
+/// Declares the kinds of faults.
+macro_rules! faults {
+    ($($(#[doc = $doc:literal])+ $variant:ident($type:ident) = $name:literal,)+) => {
+        one_key! {
+            /// A fault. One object with one key, which names its kind.
+            pub enum Fault: "a fault" {
+                $($(#[doc = $doc])+ $variant($type) = $name,)+
+            }
+        }
+
+        impl Fault {
+            /// The catalogue entry of each kind.
+            pub const MANUALS: &'static [(&'static str, Manual)] = &[$(($name, $type::MANUAL)),+];
+
+            fn kind(&self) -> &dyn FaultKind {
+                match self { $(Fault::$variant(fault) => fault,)+ }
+            }
+        }
+    };
+}
+
+faults! {
+    /// Partitions the network: into groups or halves, around a bridge, as a ring, or from clients.
+    Partition(Partition) = "partition",
+    /// Buffers the messages on links, and delivers them when the clog ends.
+    Clog(Clog) = "clog",
+    /// Clogs hosts one by one, and unclogs them in another order.
+    SwizzleClog(SwizzleClog) = "swizzle_clog",
+    /// Releases the messages buffered on clogged links.
+    Unclog(Unclog) = "unclog",
+    /// Ends active faults, such as partitions, clogs and pauses. Crashed hosts restart.
+    Heal(Heal) = "heal",
+    /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
+    Crash(Crash) = "crash",
+    /// Restarts hosts that are down, with their old disk or a blank one.
+    Restart(Restart) = "restart",
+    /// Pauses a host's process. Its disk and clocks keep running.
+    Pause(Pause) = "pause",
+    /// Slows the CPUs of hosts.
+    Slow(Slow) = "slow",
+    /// Shuts hosts down gracefully. A heal does not restart them.
+    Leave(Leave) = "leave",
+    /// Boots spare hosts, or hosts that have left.
+    Join(Join) = "join",
+    /// Restarts hosts one at a time, optionally with new `params`.
+    RollingRestart(RollingRestart) = "rolling_restart",
+    /// Steps the wall clock of hosts once.
+    ClockStep(ClockStep) = "clock_step",
+    /// Makes the clocks of hosts run faster or slower.
+    ClockDrift(ClockDrift) = "clock_drift",
+    /// Makes the wall clock of hosts jump back and forth.
+    ClockStrobe(ClockStrobe) = "clock_strobe",
+    /// Freezes the clocks of hosts.
+    ClockFreeze(ClockFreeze) = "clock_freeze",
+    /// Loses writes that a sync has acknowledged.
+    LostWrites(LostWrites) = "lost_writes",
+    /// Persists only some sectors of a write, although the sync succeeds.
+    TornWrites(TornWrites) = "torn_writes",
+    /// Persists writes at the wrong location, although the sync succeeds.
+    MisdirectedWrites(MisdirectedWrites) = "misdirected_writes",
+    /// Flips bits on disk.
+    BitRot(BitRot) = "bit_rot",
+    /// Fails disk reads.
+    ReadErrors(ReadErrors) = "read_errors",
+    /// Fails disk writes.
+    WriteErrors(WriteErrors) = "write_errors",
+    /// Fails syncs. The data is marked clean but is not persisted.
+    FailedSync(FailedSync) = "failed_sync",
+    /// Fills a disk up.
+    DiskFull(DiskFull) = "disk_full",
+    /// Slows a disk down.
+    DiskSlow(DiskSlow) = "disk_slow",
+    /// The disk stops responding.
+    DiskStuck(DiskStuck) = "disk_stuck",
+    /// Loses messages.
+    Loss(Loss) = "loss",
+    /// Delivers messages twice.
+    Duplicate(Duplicate) = "duplicate",
+    /// Delays some messages, so that later ones overtake them.
+    Reorder(Reorder) = "reorder",
+    /// Adds a delay to the network latency.
+    Delay(Delay) = "delay",
+    /// Flips bits of messages.
+    Corrupt(Corrupt) = "corrupt",
+    /// Delivers messages to the wrong host.
+    Misdirect(Misdirect) = "misdirect",
+    /// Limits the bandwidth of links.
+    Bandwidth(Throttle) = "bandwidth",
+    /// Loses, duplicates or delays one specific message.
+    Message(MessageFault) = "message",
+    /// Runs a list of steps in order. Each step is a fault or a `wait`.
+    Sequence(Sequence) = "sequence",
+    /// Injects random faults. Each run chooses their number, kinds, times and targets.
+    Random(RandomFaults) = "random",
+}
+
+words! {
+    /// A fault kind that `random` can choose, because it needs no settings.
+    #[derive(PartialOrd, Ord)]
+    pub enum RandomKind {
+        /// A host crashes and restarts.
+        Crash = "crash",
+        /// A host's process pauses and resumes.
+        Pause = "pause",
+        /// The handlers of a host take longer.
+        Slow = "slow",
+        /// The wall clock of a host jumps once.
+        ClockStep = "clock_step",
+        /// The clocks of a host run faster or slower.
+        ClockDrift = "clock_drift",
+        /// The wall clock of a host jumps back and forth.
+        ClockStrobe = "clock_strobe",
+        /// The clocks of a host freeze.
+        ClockFreeze = "clock_freeze",
+        /// The partition cuts off a random minority or one host. It may cut off a single host in
+        /// one direction only.
+        Partition = "partition",
+        /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
+        PartialPartition = "partial_partition",
+        /// A host's links are clogged.
+        Clog = "clog",
+        /// A disk loses acknowledged writes.
+        LostWrites = "lost_writes",
+        /// A disk tears acknowledged writes.
+        TornWrites = "torn_writes",
+        /// A disk misdirects acknowledged writes.
+        MisdirectedWrites = "misdirected_writes",
+        /// Bits on a disk flip, and are restored when the fault ends.
+        BitRot = "bit_rot",
+        /// Reads of a disk fail.
+        ReadErrors = "read_errors",
+        /// Writes to a disk fail.
+        WriteErrors = "write_errors",
+        /// Syncs of a disk fail.
+        FailedSync = "failed_sync",
+        /// A disk is full.
+        DiskFull = "disk_full",
+        /// A disk is slow.
+        DiskSlow = "disk_slow",
+        /// A disk stops responding.
+        DiskStuck = "disk_stuck",
+        /// Hosts are clogged one by one, and unclogged in another order.
+        SwizzleClog = "swizzle_clog",
+        /// Messages are lost, either on all links or on the links of one host.
+        Loss = "loss",
+        /// Messages arrive twice.
+        Duplicate = "duplicate",
+        /// Messages overtake each other.
+        Reorder = "reorder",
+        /// Messages are delayed, up to a random maximum.
+        Delay = "delay",
+        /// Bits of messages flip.
+        Corrupt = "corrupt",
+        /// Messages reach the wrong host.
+        Misdirect = "misdirect",
+        /// The bandwidth of links is limited to a random rate.
+        Bandwidth = "bandwidth",
+    }
+}
+
+impl RandomKind {
+    /// The class of fault that a protocol must tolerate.
+    pub(crate) fn fault_class(self) -> Option<FaultClass> {
+        Fault::manual(self.key())?.fault_class
+    }
+}
+
+impl Fault {
+    /// The catalogue's entry for a kind; `None` for an unknown one.
+    #[must_use]
+    pub fn manual(kind: &str) -> Option<Manual> {
+        Fault::MANUALS.iter().find(|(name, _)| *name == kind).map(|(_, manual)| *manual)
+    }
+
+    /// The area of a kind, or `None` if the kind is unknown.
+    #[must_use]
+    pub fn area(kind: &str) -> Option<Area> {
+        Fault::manual(kind).map(|manual| manual.area)
+    }
+
+    /// Whether a kind ends other faults.
+    #[must_use]
+    pub fn kind_repairs(kind: &str) -> bool {
+        Fault::manual(kind).is_some_and(|manual| manual.repairs)
+    }
+
+    /// Whether it ends other faults.
+    #[must_use]
+    pub fn repairs(&self) -> bool {
+        self.kind().manual().repairs
+    }
+
+    /// The class of fault that a protocol must tolerate. Ignores nested faults.
+    pub(crate) fn fault_class(&self) -> Option<FaultClass> {
+        self.kind().fault_class()
+    }
+
+    /// The common fields. `None` for `random`, which chooses its own times.
+    #[must_use]
+    pub fn common(&self) -> Option<CommonFields<'_>> {
+        match self {
+            Fault::Random(_) => None,
+            other => Some(other.kind().common()),
+        }
+    }
+
+    /// The value of `for`, if set. `None` for `random`, which chooses its own durations.
+    #[must_use]
+    pub fn duration(&self) -> Option<Nanos> {
+        self.kind().duration()
+    }
+
+    /// The fault's own name, if the file gives one.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        self.kind().common().name
+    }
+
+    /// The reason why the fault may have no effect, if the file gives one.
+    #[must_use]
+    pub fn optional(&self) -> Option<&str> {
+        self.kind().common().optional
+    }
+
+    /// The faults in a sequence, with their step indexes. Empty for other kinds.
+    pub fn inner(&self) -> impl Iterator<Item = (usize, &Fault)> {
+        let steps = match self {
+            Fault::Sequence(sequence) => &sequence.steps[..],
+            _ => &[],
+        };
+        steps.iter().enumerate().filter_map(|(index, step)| match step {
+            SequenceStep::Wait(_) => None,
+            SequenceStep::Fault(fault) => Some((index, &**fault)),
+        })
+    }
+
+    /// The `params` overrides that this fault applies to hosts.
+    #[must_use]
+    pub fn params(&self) -> Option<&Value> {
+        self.kind().params()
+    }
+
+    /// Validates the fields specific to its kind.
+    pub(crate) fn check_kind(&self, inside: &Cursor<'_>) {
+        self.kind().check(inside);
+    }
+}

@@ -1,0 +1,163 @@
+//! Scenario files: their types, reader, validation and schema.
+//!
+//! Loading has four stages. Each reports all errors that it finds, and errors stop the later
+//! stages.
+//!
+//! 1. `document`, `extends`, `set`: parse the text into one JSON object. This rejects duplicate
+//!    keys, merges base files, removes `$comment` and applies `--set`. [`Document`] records the
+//!    origin of each value.
+//! 2. `decode`: convert the JSON to a [`Scenario`]. This finds unknown keys, missing keys and wrong
+//!    types.
+//! 3. [`validate()`]: check names against a [`Catalog`] and times against the end of the run, and
+//!    resolve selectors.
+//! 4. [`inputs`]: read the input files.
+//!
+//! **Every error has a location.** serde's `tag`, `flatten` and `untagged` lose the location, so
+//! the `json` module has its own decoder.  A variant is an object with
+//! one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`, `shape()`,
+//! `condition()`) returns the one that is set.
+//!
+//! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. The protocol or
+//! service decodes them, and [`Document::errors_at`] locates their errors.
+
+pub mod catalog;
+pub mod decode;
+pub mod document;
+pub mod end;
+pub mod error;
+pub mod expect;
+pub mod extends;
+pub mod faults;
+mod files;
+pub mod hosts;
+pub mod inputs;
+pub mod json;
+pub mod latency;
+pub mod names;
+pub mod network;
+pub mod placement;
+pub mod position;
+pub mod schema;
+pub mod script;
+pub mod search;
+pub mod selector;
+pub mod set;
+pub mod spec;
+pub mod speed;
+pub mod study;
+pub use seedbed_interface::{path, ranges, units};
+pub mod validate;
+pub mod wan;
+
+pub use catalog::{
+    Callback, Catalog, Entry, OptionsCheck, ProtocolEntry, ServiceEntry, options_of,
+};
+pub use decode::Problem;
+pub use document::Document;
+pub use end::*;
+pub use error::{Error, ErrorKind, ErrorReport, Errors};
+pub use expect::*;
+pub use extends::{DiskFiles, Files, MemoryFiles};
+pub use faults::*;
+pub use files::{FileKind, open_regular, read_regular};
+pub use hosts::*;
+pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
+pub use json::Named;
+pub use latency::*;
+pub use network::*;
+pub use placement::*;
+pub use schema::{schema, schema_text, study_schema_text, unusual_values};
+pub use script::*;
+pub use search::*;
+pub use seedbed_interface::{Path, Segment};
+pub use selector::*;
+pub use set::Setting;
+pub use spec::*;
+pub use speed::Speed;
+pub use study::{
+    PlotSpec, PlotStatistic, Published, PublishedCurve, PublishedPoint, Study, StudyVariant,
+    VariedField, settings_at,
+};
+pub use units::*;
+pub use validate::validate;
+pub use wan::Wan;
+
+/// The page that defines seedbed's own terms. Help texts that use those terms link to it.
+pub const GLOSSARY: &str = "docs/glossary.md";
+
+use std::path::Path as FilePath;
+
+/// A valid scenario and its source document.
+#[derive(Clone, Debug)]
+pub struct LoadedScenario {
+    /// The JSON, with source locations.
+    pub document: Document,
+    /// The scenario. Names in its selectors are resolved to roles, zones or protocol selectors.
+    pub scenario: Scenario,
+}
+
+/// Loads a scenario file from disk, through all stages.
+///
+/// # Errors
+/// Returns the errors of the first stage that fails.
+pub fn load(
+    path: &FilePath,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    load_from(&DiskFiles::default(), path, settings, catalog)
+}
+
+/// Like [`load`], from the given file system.
+///
+/// # Errors
+/// See [`load`].
+pub fn load_from(
+    files: &dyn Files,
+    path: &FilePath,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    let loaded =
+        Document::read(files, path, settings).and_then(|read| load_document(files, read, catalog));
+    let Err(errors) = loaded else { return loaded };
+    // A setting can cause an error in another field. Load the file without the settings to find out
+    // whether they are the cause.
+    let is_file_right = !settings.is_empty() && load_from(files, path, &[], catalog).is_ok();
+    Err(if is_file_right { errors.of_settings(settings) } else { errors })
+}
+
+/// Like [`load`], for text in memory, such as a scenario embedded in a failure file. `path` appears
+/// in errors, and `extends` is relative to it.
+///
+/// # Errors
+/// See [`load`].
+pub fn load_text(
+    path: &FilePath,
+    text: &str,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    let files = DiskFiles::default();
+    load_document(&files, Document::from_bytes(&files, path, text.as_bytes(), settings)?, catalog)
+}
+
+/// Runs the remaining stages on a parsed document.
+///
+/// # Errors
+/// See [`load`].
+pub fn load_document(
+    files: &dyn Files,
+    document: Document,
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    if document.value().get("scenario").is_some_and(serde_json::Value::is_string) {
+        let help = Some("use `sweep` to run a study".to_owned());
+        let message = "this is a study, not a scenario";
+        return Err(document.error(&Path::root(), message, help).into());
+    }
+    let mut scenario = document.decode()?;
+    validate(&document, &mut scenario, catalog)?;
+    scenario.given = inputs::read_inputs(files, &document, &scenario)?;
+    Ok(LoadedScenario { document, scenario })
+}

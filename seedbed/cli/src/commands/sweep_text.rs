@@ -1,0 +1,354 @@
+//! The output of `sweep` and `merge`.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use seedbed_reports::align_columns;
+use seedbed_scenarios::format::Expect;
+use seedbed_scenarios::format::units::Probability;
+use seedbed_scenarios::sweep::{
+    DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
+    SweepPlan, Unit, UnitInfo, Unreached, UnreachedList, WrittenFailure,
+};
+use seedbed_scenarios::text::count_of;
+use serde_json::json;
+
+use crate::pages::has_page;
+use crate::text::{failure_block, glossary_hint, indented, replay_command, seconds, shell_path};
+use crate::{Console, Exit};
+
+/// How many failures are shown.
+const FAILURES_MAX: usize = 10;
+/// The width of a list of unreached names, without its indentation.
+const LIST_COLUMNS: usize = 96;
+
+/// The exit code for a sweep's findings.
+pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
+    let findings = judgements.iter().flat_map(|judgement| &judgement.findings);
+    let exits = findings.map(|finding| match finding.is_violation {
+        true => Exit::Violated,
+        false => Exit::Unproven,
+    });
+    let none = if summary.seeds == 0 { Exit::NothingRan } else { Exit::Success };
+    exits.fold(none, Exit::or)
+}
+
+pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
+    !plan.units[written.job.unit].standard.tolerates(&written.report.failure.property)
+}
+
+/// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
+pub fn representative<'a>(
+    plan: &SweepPlan,
+    outcome: &'a SweepOutcome,
+    signature: &str,
+) -> Option<&'a WrittenFailure> {
+    let mut same = outcome.written.iter().filter(|it| it.report.failure.signature == signature);
+    same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
+}
+
+/// Formats the result of a sweep: failures grouped by signature, one line per scenario, and counts.
+pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let mut text = String::new();
+    let mut shown = 0;
+    for signature in &outcome.summary.signatures {
+        let written = representative(plan, outcome, &signature.signature);
+        let Some(written) = written.filter(|written| is_unexpected(plan, written)) else {
+            continue;
+        };
+        shown += 1;
+        if shown <= FAILURES_MAX {
+            let name = unit_name(plan, &plan.units[written.job.unit]);
+            let frequency = Some((signature.seeds, outcome.summary.seeds));
+            text += &failure_block(console, &written.report, &name, frequency, &written.path);
+            text.push('\n');
+        }
+    }
+    if shown > FAILURES_MAX {
+        let _ =
+            writeln!(text, "and {}\n", count_of((shown - FAILURES_MAX) as u64, "more signature"));
+    }
+    text + &scenario_lines(console, plan, outcome)
+        + &counts(&outcome.summary)
+        + &fault_table(plan, outcome)
+        + &milestone_table(plan, outcome)
+        + &unreached_lists(&outcome.summary, !plan.shard.is_whole())
+        + &uncovered_table(plan, outcome)
+}
+
+/// For each protocol, the milestones and messages that no seed has reached.
+fn unreached_lists(summary: &Summary, is_shard: bool) -> String {
+    let mut text = String::new();
+    let scope = if is_shard { " by this shard" } else { "" };
+    for (protocol, unreached) in &summary.unreached {
+        let lists = unreached.iter().flat_map(Unreached::lists);
+        for (index, list) in lists.enumerate() {
+            if index == 0 {
+                let _ = writeln!(text, "  not reached in {protocol}{scope}");
+            }
+            let _ = writeln!(text, "    {}", shortened(&list));
+        }
+    }
+    text
+}
+
+/// Formats as many names as fit on one line, followed by the number of omitted names.
+fn shortened(list: &UnreachedList<'_>) -> String {
+    let line = |shown: usize| {
+        let start = format!("{}: {}", list.label, list.names[..shown].join(", "));
+        match list.names.len() - shown {
+            0 => start,
+            more => format!("{start} and {more} more"),
+        }
+    };
+    let mut lines = (1..=list.names.len().min(LIST_COLUMNS)).rev().map(line);
+    lines.find(|line| line.len() <= LIST_COLUMNS).unwrap_or_else(|| line(1))
+}
+
+/// Prints the findings of `--require-reached`, and returns their exit code.
+pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
+    if findings.is_empty() {
+        return Exit::Success;
+    }
+    for finding in findings {
+        console.print_stderr(&format!("error: {}\n", finding.text));
+    }
+    console.print_stderr(
+        "help: add seeds, faults or scenarios, or list the names under `unreachable` in each \
+         scenario\n",
+    );
+    Exit::Unproven
+}
+
+/// The seeds that a sweep has not run because it stopped early.
+fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let mut rows = Vec::new();
+    for ((unit, count), judgement) in plan.units.iter().zip(&plan.counts).zip(&outcome.judgements) {
+        let wanted = if plan.total.is_some() {
+            *count
+        } else {
+            plan.shard.count_of(unit.standard.own_seeds())
+        };
+        if judgement.runs < wanted {
+            let missing = format!("{} of {wanted} seeds did not run", wanted - judgement.runs);
+            rows.push(vec![unit_name(plan, unit), missing]);
+        }
+    }
+    titled("not covered", rows)
+}
+
+fn counts(summary: &Summary) -> String {
+    let Summary { seeds, pass, fail, unknown, vacuous, .. } = summary;
+    let seeds = count_of(*seeds, "seed");
+    format!("{seeds}: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
+        + &glossary_hint(*vacuous > 0)
+}
+
+/// Formats merged shards. Only the names of their scenarios are available.
+pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
+    let row = |judgement: &Judgement| {
+        let UnitInfo { scenario, protocol, point, .. } = &judgement.slot;
+        let name = format!("{scenario} {protocol}{}", point_text(point));
+        vec![name, format!("{:>12}", count_of(judgement.runs, "seed"))]
+    };
+    let rows: Vec<Vec<String>> = merged.judgements.iter().map(row).collect();
+    let mut text = judgement_lines(console, &rows, &merged.judgements, &|_| None);
+    for signature in &merged.summary.signatures {
+        let seeds = count_of(signature.seeds, "seed");
+        let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
+    }
+    if let Some(first) = merged.failures.first() {
+        let _ = writeln!(text, "replay    {}", replay_command(console, first));
+    }
+    text + &counts(&merged.summary) + &unreached_lists(&merged.summary, false)
+}
+
+/// Formats one line per judgement. Any unexpected findings and an example follow below that line.
+/// `rows` may begin with a header.
+fn judgement_lines(
+    console: &Console,
+    rows: &[Vec<String>],
+    judgements: &[Judgement],
+    example_of: &dyn Fn(usize) -> Option<String>,
+) -> String {
+    let mut lines = align_columns(rows);
+    let indent = rows.iter().map(|row| row[0].chars().count()).max().unwrap_or(0) + 2;
+    let header: Vec<String> = lines.drain(..rows.len() - judgements.len()).collect();
+    let mut text = indented(&header.join("\n"), 0);
+    for (index, (line, judgement)) in lines.iter().zip(judgements).enumerate() {
+        let is_violated = judgement.findings.iter().any(|it| it.is_violation);
+        let verdict = match judgement.as_expected {
+            Some(true) => console.green("as expected"),
+            Some(false) if is_violated => console.red("NOT as expected"),
+            Some(false) => console.yellow("not proven"),
+            None => "not judged: too few seeds ran".to_owned(),
+        };
+        let shown = judgement.shown.filter(|_| judgement.as_expected == Some(true));
+        let counted = match &judgement.slot.standard.expect {
+            Expect::Violation(it) if it.within_seeds < judgement.runs => {
+                format!(" of the first {}", it.within_seeds)
+            }
+            _ => String::new(),
+        };
+        let shown = shown
+            .map(|(runs, first)| format!(": violated in {runs}{counted} (first seed {first})"));
+        let _ = writeln!(text, "{line}  {verdict}{}", shown.unwrap_or_default());
+        let findings = judgement.findings.iter().map(|it| it.text.clone());
+        findings.chain(example_of(index)).for_each(|below| text += &indented(&below, indent));
+    }
+    text
+}
+
+/// One line per scenario. If each scenario ran once, the line shows that run's statistics.
+fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let each_ran_once = outcome.judgements.iter().all(|judgement| judgement.runs == 1);
+    let mut rows = Vec::new();
+    if each_ran_once {
+        let head = ["", "virtual time", "real time", "hosts", "messages", "bytes", "operations"];
+        rows.push(head.map(str::to_owned).to_vec());
+    }
+    for (index, unit) in plan.units.iter().enumerate() {
+        let (name, totals) = (unit_name(plan, unit), &outcome.tallies[index].totals);
+        rows.push(match each_ran_once {
+            false => {
+                vec![name, format!("{:>12}", count_of(outcome.judgements[index].runs, "seed"))]
+            }
+            true => vec![
+                name,
+                seconds(totals.virtual_time_ns),
+                format!("{:.3}s", outcome.seconds[index]),
+                unit.scenario.nodes.count().to_string(),
+                totals.messages.to_string(),
+                totals.bytes.to_string(),
+                totals.operations.to_string(),
+            ],
+        });
+    }
+    if each_ran_once && !console.terminal {
+        rows.iter_mut().for_each(|row| drop(row.remove(2)));
+    }
+    judgement_lines(console, &rows, &outcome.judgements, &|index| {
+        let example = outcome.written.iter().find(|written| written.job.unit == index)?;
+        let is_expected = plan.units[index].standard.expects_violation();
+        let replay = replay_command(console, &example.path);
+        let page = shell_path(&example.path.with_extension("html"));
+        is_expected.then(|| match has_page(&example.report) {
+            true => format!("see {page}, or {replay}"),
+            false => format!("see {replay}"),
+        })
+    })
+}
+
+/// For each fault kind, the number of seeds in which it took effect. Kinds that never took effect
+/// are listed too, because the sweep did not test them.
+fn fault_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let summary = &outcome.summary;
+    let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
+    for (unit, judgement) in plan.units.iter().zip(&outcome.judgements) {
+        for kind in unit.scenario.fault_kinds() {
+            *runs.entry(kind).or_default() += judgement.runs;
+        }
+        if !unit.scenario.buggify.is_off() {
+            for place in summary.faults.keys().filter(|kind| kind.starts_with("buggify:")) {
+                *runs.entry(place).or_default() += judgement.runs;
+            }
+        }
+    }
+    let rows = runs.into_iter().map(|(kind, of)| {
+        let tally = summary.faults.get(kind).copied().unwrap_or_default();
+        let times = tally.times as f64 / of.max(1) as f64;
+        share_row(kind, tally.seeds, of, format!("{times:.1} per seed"))
+    });
+    titled("faults took effect in", rows.collect())
+}
+
+/// For each required milestone, the number of seeds that reached it.
+fn milestone_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let mut reached: BTreeMap<&str, (u64, Probability, Probability)> = BTreeMap::new();
+    for (unit, judgement) in plan.units.iter().zip(&outcome.judgements) {
+        for (name, wanted) in &unit.standard.sometimes {
+            let (of, least, most) = reached.entry(name).or_insert((0, *wanted, *wanted));
+            *of += judgement.runs;
+            (*least, *most) = ((*least).min(*wanted), (*most).max(*wanted));
+        }
+    }
+    let rows = reached.into_iter().map(|(name, (of, least, most))| {
+        let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
+        let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
+        let wanted = if least == most { least } else { format!("{least} to {most}") };
+        share_row(name, seeds, of, format!("required {wanted} %"))
+    });
+    titled("milestones reached in", rows.collect())
+}
+
+fn share_row(name: &str, seeds: u64, of: u64, note: String) -> Vec<String> {
+    let percent = 100.0 * seeds as f64 / of.max(1) as f64;
+    vec![name.to_owned(), format!("{seeds} of {of} seeds"), format!("{percent:>5.1} %"), note]
+}
+
+/// Formats a table with a title. Returns an empty string if the table is empty.
+fn titled(title: &str, rows: Vec<Vec<String>>) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let lines = align_columns(&rows).into_iter().map(|line| format!("    {line}\n"));
+    format!("  {title}\n{}", lines.collect::<String>())
+}
+
+/// The scenario name, plus the protocol and the settings in which units of that name differ.
+pub fn unit_name(plan: &SweepPlan, unit: &Unit) -> String {
+    let name = &unit.scenario.name;
+    let same = || plan.units.iter().filter(|other| other.scenario.name == *name);
+    let mut text = name.clone();
+    if same().any(|other| other.protocol != unit.protocol) {
+        let _ = write!(text, " {}", unit.protocol);
+    }
+    let mut point = unit.point.clone();
+    point.retain(|path, value| same().any(|other| other.point.get(path) != Some(value)));
+    text + &point_text(&point)
+}
+
+fn point_text(point: &Point) -> String {
+    point.iter().map(|(path, value)| format!(" {path}={value}")).collect()
+}
+
+/// The closing message for stderr. It gives the sweep's speed and says how to continue.
+pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
+    let host = &outcome.summary.host;
+    let speed = format!(
+        "{:.1} s, {:.0} seeds/s, {:.0} events/s, {}\n",
+        host.wall_s,
+        host.seeds_per_s,
+        host.events_per_s,
+        count_of(host.jobs, "job")
+    );
+    let (why, how) = match outcome.ended {
+        SweepEnd::Complete => return speed,
+        SweepEnd::TimeUp => ("time limit reached", "with --resume"),
+        // With the same --fail-fast limit, a resumed sweep would stop immediately.
+        SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
+        SweepEnd::Interrupted => ("interrupted after finishing the current runs", "with --resume"),
+    };
+    let next = out.map(|out| {
+        let out = shell_path(out);
+        format!(": partial results are in {out}; to continue, repeat the command {how}")
+    });
+    format!("{speed}{why}{}\n", next.unwrap_or_default())
+}
+
+/// The error for a run that gave two different digests.
+pub fn broken(unit: &Unit, broken: &DigestMismatch) -> String {
+    let place = match broken.event {
+        Some(event) => format!("event {event} is the first that differs"),
+        None => "the difference did not recur, so the first differing event is unknown".to_owned(),
+    };
+    let (one, other) = &broken.digests;
+    let (name, protocol, seed) = (&unit.scenario.name, &unit.protocol, broken.seed);
+    let point =
+        if unit.point.is_empty() { String::new() } else { format!(" {}", json!(unit.point)) };
+    format!(
+        "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
+         {other}; {place}\n"
+    )
+}

@@ -1,0 +1,35 @@
+//! Everything that a protocol needs: `use seedbed::prelude::*;`.
+//!
+//! | to write | start at |
+//! |---|---|
+//! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message), [`journal`] |
+//! | its name, options and planted bugs | [`Protocol`], [`options!`], [`bugs!`] |
+//! | properties of every moment | [`invariant`], [`state_invariant`], [`View`] |
+//! | client operations | [`service!`], [`TestableService`], [`WorkloadKind`] |
+//! | properties of client histories | [`CheckKind`] |
+//! | states that a run should reach | [`Milestone`] |
+//! | a standard service instead of your own | [`services`](crate::common) |
+//! | tests | [`sweep`] |
+
+#[doc(no_inline)]
+pub use std::time::Duration;
+
+pub use seedbed_common::units::{self, Nanos};
+pub use seedbed_common::{
+    Bug as BugInfo, Call, CheckKind, ClientState, FaultClass, Measure, OperationMix, OptionsError,
+    Protocol, RoleKind, Schema, Selector, Status, TestableService, Tolerance, WorkloadKind,
+    WorkloadPlan, bugs, journal, options, planted, service, workload_options,
+};
+#[doc(no_inline)]
+pub use serde::{Deserialize, Serialize};
+#[doc(no_inline)]
+pub use serde_json::json;
+
+pub use crate::sim::{
+    Answer, ClientConfig, ClientView, Context, DiskError, DiskHandle, DiskResult, DiskView,
+    Embedded, EmbeddedOutput, Embeds, Invariant, InvariantError, InvariantResult, LocalTime,
+    Message, Milestone, Never, Next, Node, NodeId, Observation, OpId, Outcome, Probability, Retry,
+    Rng, Service, SimTime, Target, VecMap, VecSet, View, Watch, Workload, ensure, invariant, lift,
+    state_invariant, violation,
+};
+pub use crate::{Registry, sweep};

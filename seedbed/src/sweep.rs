@@ -1,0 +1,95 @@
+//! Sweeps in `cargo test`.
+
+use std::fmt::Display;
+
+pub use seedbed_cli::testing::ScenarioSource;
+use seedbed_cli::testing::TestSweep;
+use seedbed_common::Protocol;
+
+use crate::Registry;
+
+/// Prepares a sweep of the protocol `P` in a test. The scenario is a path from the root of the
+/// package, or a JSON value. A value may omit `format_version`, `name` and `protocol`.
+///
+/// ```
+/// use seedbed::prelude::*;
+/// use seedbed::protocols::raft::raft::Raft;
+///
+/// sweep::<Raft>("../scenarios/library/raft/calm.json").seeds(2).assert_passes();
+///
+/// let end = json!({ "heal_at": "1s", "settle": "5s" });
+/// for nodes in [1, 3] {
+///     sweep::<Raft>(json!({ "nodes": nodes, "end": end })).seeds(5).assert_passes();
+/// }
+/// ```
+///
+/// The seeds run on all cores. With `SEEDBED_SEEDS=5000` or `SEEDBED_SEEDS=17..18` in the
+/// environment, those seeds run instead.
+pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
+    Sweep(TestSweep {
+        registry: Registry::new().with::<P>().0,
+        commit: env!("SEEDBED_COMMIT"),
+        protocol: P::NAME,
+        scenario: scenario.into(),
+        settings: Vec::new(),
+        seeds: None,
+        require_reached: false,
+    })
+}
+
+/// A sweep in a test; see [`sweep`].
+#[derive(Debug)]
+#[must_use = "call `assert_passes` or `assert_violates` to run the sweep"]
+pub struct Sweep(TestSweep);
+
+impl Sweep {
+    /// Runs the seeds `0..count`. The default is the scenario's `seeds`.
+    pub fn seeds(mut self, count: u64) -> Sweep {
+        self.0.seeds = Some(count);
+        self
+    }
+
+    /// Sets a field of the scenario, like `--set`: `.set("network.loss", "5%")`.
+    pub fn set(mut self, path: &str, value: impl Display) -> Sweep {
+        self.0.settings.push(format!("{path}={value}"));
+        self
+    }
+
+    /// Makes [`Sweep::assert_passes`] fail if no seed reaches some message kind or
+    /// milestone, like `--require-reached`.
+    pub fn require_reached(mut self) -> Sweep {
+        self.0.require_reached = true;
+        self
+    }
+
+    /// Runs the sweep.
+    ///
+    /// # Panics
+    /// If the command `sweep` would fail: the scenario is invalid, a property is violated, or a
+    /// verdict is unknown or vacuous. A violation leaves a failure file and its page in
+    /// `failures/TEST/`, and the message tells its story and the command to replay it.
+    #[track_caller]
+    pub fn assert_passes(self) {
+        if let Err(message) = self.0.expect_pass() {
+            panic!("{message}");
+        }
+    }
+
+    /// Runs seeds until one violates `property`. Use it to test that a check finds a planted bug.
+    ///
+    /// ```
+    /// # use seedbed::{protocols::raft::raft::Raft, sweep};
+    /// sweep::<Raft>("../scenarios/library/raft/calm.json")
+    ///     .set("params.bug", "vote-not-persisted")
+    ///     .assert_violates("persist-before-send");
+    /// ```
+    ///
+    /// # Panics
+    /// If the scenario is invalid, or no seed violates the property.
+    #[track_caller]
+    pub fn assert_violates(self, property: &str) {
+        if let Err(message) = self.0.expect_violation(property) {
+            panic!("{message}");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! A protocol whose options decide which statuses, messages and marked places a run reaches.
+
+use std::time::Duration;
+
+use seedbed::common::{Protocol, Status, Tolerance};
+use seedbed::sim::{Context, Invariant, Message, Milestone, Node, NodeId, Op, OpId};
+use serde::{Deserialize, Serialize};
+
+/// A door, or a guest that sends it messages. A knock opens the door.
+#[derive(Debug, Serialize)]
+pub struct Door {
+    status: &'static str,
+    plan: Vec<Signal>,
+}
+
+/// The scenario's `params`.
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct DoorParams {
+    /// The guest picks one list at random and sends its messages in order.
+    plans: Vec<Vec<Signal>>,
+}
+
+/// The messages. Handling `Kick` reports a milestone that the protocol does not declare.
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+#[serde(rename_all = "kebab-case")]
+pub enum Signal {
+    Knock,
+    Ring,
+    Welcome,
+    Kick,
+}
+
+const PAUSE: Duration = Duration::from_millis(20);
+
+impl Node for Door {
+    type Service = ();
+    type Message = Signal;
+    type Timer = ();
+    type Params = DoorParams;
+
+    fn boot(ctx: &mut Context<'_, Self>, params: &DoorParams) -> Self {
+        if ctx.role() == "door" {
+            return Door { status: "closed", plan: Vec::new() };
+        }
+        ctx.set_timer((), PAUSE);
+        let chosen = ctx.rng().below(params.plans.len() as u64);
+        Door { status: "", plan: params.plans[chosen as usize].clone() }
+    }
+
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, signal: Signal) {
+        match signal {
+            Signal::Knock => {
+                self.status = "open";
+                ctx.send(from, Signal::Welcome);
+            }
+            Signal::Ring => ctx.reached("rang"),
+            Signal::Kick => ctx.reached("kicked"),
+            Signal::Welcome => {}
+        }
+    }
+
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
+        if !self.plan.is_empty() {
+            ctx.broadcast(self.plan.remove(0));
+            ctx.set_timer((), PAUSE);
+        }
+    }
+
+    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Op<Self>) {
+        match op {}
+    }
+}
+
+impl Protocol for Door {
+    const NAME: &'static str = "door";
+    const ABOUT: &'static str = "a guest knocks and rings";
+    const RECEIVES: &'static [(&'static str, &'static [&'static str])] =
+        &[("open", &["ring"]), ("door", &["knock"])];
+
+    fn invariants(_: &DoorParams) -> Vec<Box<dyn Invariant<Self>>> {
+        Vec::new()
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        vec![Milestone::reported("rang", "the bell has rung")]
+    }
+
+    fn status(&self) -> Status {
+        Status { name: self.status.into(), ..Status::default() }
+    }
+
+    fn roles() -> &'static [(&'static str, &'static str)] {
+        &[("door", "opens after a knock"), ("guest", "follows a plan")]
+    }
+
+    fn tolerance(_: &DoorParams, hosts: usize) -> Tolerance {
+        Tolerance::of_memory(hosts)
+    }
+
+    fn liveness_bound(_: &DoorParams, _: usize) -> Duration {
+        PAUSE
+    }
+}

@@ -1,0 +1,110 @@
+//! End-to-end tests of `seedbed judge`: output and exit codes.
+
+mod golden;
+mod inputs;
+mod public;
+mod runs;
+
+use std::fs;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// A temporary working directory, removed on drop.
+pub(crate) struct TestDir {
+    folder: PathBuf,
+}
+
+#[derive(Debug)]
+pub(crate) struct CommandOutput {
+    pub(crate) code: i32,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
+}
+
+static NEXT_DIR: AtomicU32 = AtomicU32::new(0);
+
+impl TestDir {
+    pub(crate) fn new() -> TestDir {
+        let number = NEXT_DIR.fetch_add(1, Ordering::Relaxed);
+        let name = format!("seedbed-judge-{}-{number}", std::process::id());
+        let folder = std::env::temp_dir().join(name);
+        let _ = fs::remove_dir_all(&folder);
+        fs::create_dir_all(&folder).expect("a folder");
+        TestDir { folder }
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.join(name)
+    }
+
+    pub(crate) fn write(&self, name: &str, text: impl AsRef<[u8]>) {
+        fs::write(self.path(name), text).expect("a file");
+    }
+
+    /// Runs `seedbed` with the arguments in `line`.
+    pub(crate) fn run(&self, line: &str) -> CommandOutput {
+        self.run_with(line, "")
+    }
+
+    pub(crate) fn run_with(&self, line: &str, stdin: &str) -> CommandOutput {
+        let mut child = Command::new(env!("CARGO_BIN_EXE_seedbed"))
+            .args(words(line))
+            .current_dir(&self.folder)
+            .env("NO_COLOR", "1")
+            .env_remove("RUST_BACKTRACE")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the command starts");
+        // A command that does not read stdin may have exited already.
+        let _ = child.stdin.take().expect("a pipe").write_all(stdin.as_bytes());
+        said(child.wait_with_output().expect("the command ends"))
+    }
+}
+
+/// Splits `line` at spaces outside single quotes.
+fn words(line: &str) -> Vec<String> {
+    let mut words = vec![String::new()];
+    let mut quoted = false;
+    for letter in line.chars() {
+        match letter {
+            '\'' => quoted = !quoted,
+            ' ' if !quoted => words.push(String::new()),
+            other => words.last_mut().expect("a word").push(other),
+        }
+    }
+    words
+}
+
+impl Drop for TestDir {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+fn said(output: Output) -> CommandOutput {
+    let text = |bytes: Vec<u8>| {
+        let text = String::from_utf8(bytes).expect("text");
+        text.replace(env!("CARGO_BIN_EXE_seedbed"), "seedbed")
+    };
+    let code = output.status.code().unwrap_or(-1);
+    CommandOutput { code, stdout: text(output.stdout), stderr: text(output.stderr) }
+}
+
+/// Resolves a path relative to the repository root.
+pub(crate) fn repository(path: &str) -> PathBuf {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).join(path)
+}
+
+pub(crate) fn assert_golden(path: &str, text: &str) {
+    let path = repository(path);
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        fs::write(path, text).expect("the golden file can be written");
+        return;
+    }
+    let wanted = fs::read_to_string(&path).unwrap_or_default();
+    assert!(wanted == text, "{} differs; it is now:\n{text}", path.display());
+}
