@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use seedbed_interface::ranges::invalid;
-use seedbed_interface::{AnyProtocol, AnyService, Bug, NameAndAbout, OptionsError};
+use seedbed_interface::{AnyProtocol, AnyService, BugInfo, NameAndAbout, OptionsError};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, Service, VecMap};
 use serde_json::Value;
@@ -70,7 +70,7 @@ impl Registry {
 
     /// The bugs that can be planted in a protocol. Empty for an unknown protocol.
     #[must_use]
-    pub fn bugs(&self, protocol: &str) -> &'static [Bug] {
+    pub fn bugs(&self, protocol: &str) -> &'static [BugInfo] {
         self.known.get(protocol).map_or(&[], |known| known.bugs())
     }
 

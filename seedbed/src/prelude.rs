@@ -14,11 +14,12 @@
 #[doc(no_inline)]
 pub use std::time::Duration;
 
+pub use seedbed_common::parts::journal;
 pub use seedbed_common::units::{self, Nanos};
 pub use seedbed_common::{
-    Bug as BugInfo, Call, CheckKind, ClientState, FaultClass, Measure, OperationMix, OptionsError,
+    BugInfo, Call, CheckKind, ClientState, FaultClass, Measure, OperationMix, OptionsError,
     Protocol, RoleKind, Schema, Selector, Status, TestableService, Tolerance, WorkloadKind,
-    WorkloadPlan, bugs, journal, options, planted, service, workload_options,
+    WorkloadPlan, bugs, options, planted, service, workload_options,
 };
 #[doc(no_inline)]
 pub use serde::{Deserialize, Serialize};

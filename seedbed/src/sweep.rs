@@ -13,7 +13,7 @@ use crate::Registry;
 ///
 /// ```
 /// use seedbed::prelude::*;
-/// use seedbed::protocols::raft::raft::Raft;
+/// use seedbed::protocols::raft::Raft;
 ///
 /// sweep::<Raft>("../scenarios/library/raft/calm.json").seeds(2).assert_passes();
 ///
@@ -78,7 +78,7 @@ impl Sweep {
     /// Runs seeds until one violates `property`. Use it to test that a check finds a planted bug.
     ///
     /// ```
-    /// # use seedbed::{protocols::raft::raft::Raft, sweep};
+    /// # use seedbed::{protocols::raft::Raft, sweep};
     /// sweep::<Raft>("../scenarios/library/raft/calm.json")
     ///     .set("params.bug", "vote-not-persisted")
     ///     .assert_violates("persist-before-send");

@@ -62,7 +62,7 @@ fn dependencies_point_one_way() {
         ("protocols/multi-paxos", ON_PAXOS),
         ("protocols/paxos", PROTOCOLS),
         ("protocols/raft", PROTOCOLS),
-        ("protocols/storage", PROTOCOLS),
+        ("protocols/gfs", PROTOCOLS),
         ("format", &["seedbed-sim", "seedbed-interface"]),
         ("scenarios", &["seedbed-format", "seedbed-sim", "seedbed-interface"]),
         ("reports", &["seedbed-scenarios"]),

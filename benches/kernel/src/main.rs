@@ -7,7 +7,7 @@ mod bare;
 mod ours;
 
 use cpu_time::ProcessTime;
-use seedbed_raft::raft::Raft;
+use seedbed_raft::Raft;
 use seedbed_common::Protocol;
 use seedbed_sim::{Config, Distribution, Node as SimNode, Sim, SimTime, Stop};
 

@@ -11,7 +11,7 @@
 //!
 //! Not implemented: pruning of redundant links, and garbage collection of old values.
 
-use seedbed::common::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
+use seedbed::common::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
 use seedbed::prelude::*;
 
 /// The file that holds the values a host knows, eight bytes each.

@@ -16,12 +16,9 @@ use std::time::Duration;
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
-use seedbed_common::kv::{Keys, Text, VersionedValue};
-use seedbed_common::options::options;
-use seedbed_common::protocol::{Protocol, Schema};
+use seedbed_common::services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue};
 use seedbed_common::units::Nanos;
-use seedbed_common::{FaultClass, Tolerance};
-use seedbed_common::{Kv, KvOp, KvRet};
+use seedbed_common::{FaultClass, Protocol, Schema, Tolerance, options};
 
 /// A replica of the last-writer-wins store.
 #[derive(Debug, Serialize)]

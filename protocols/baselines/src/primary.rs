@@ -19,11 +19,11 @@ use seedbed_sim::{Answer, Context, Milestone, Node, NodeId, OpId, VecMap, View};
 use serde::{Deserialize, Serialize};
 
 use super::store::Store;
-use seedbed_common::options::options;
-use seedbed_common::protocol::{Protocol, Schema, Selector};
+use seedbed_common::services::kv::{Kv, KvOp, KvRet};
 use seedbed_common::units::Nanos;
-use seedbed_common::{FaultClass, RoleKind, Status, Tolerance};
-use seedbed_common::{Kv, KvOp, KvRet};
+use seedbed_common::{
+    FaultClass, Protocol, RoleKind, Schema, Selector, Status, Tolerance, options,
+};
 
 /// A replica: the primary, a backup, or a host that is waiting for a snapshot.
 #[derive(Debug, Serialize)]

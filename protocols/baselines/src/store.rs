@@ -3,8 +3,7 @@
 use seedbed_sim::OpId;
 use serde::{Deserialize, Serialize};
 
-use seedbed_common::kv::{Keys, Sessions};
-use seedbed_common::{KvOp, KvRet};
+use seedbed_common::services::kv::{Keys, KvOp, KvRet, Sessions};
 
 /// The keys and client sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,55 +1,299 @@
-//! Google's storage stack. Each layer hosts the ones below it, on the same machines.
+//! Bigtable: a sorted map on GFS and Chubby (Chang et al., OSDI 2006).
+//!
+//! The table is divided into *tablets*, which are ranges of rows. A *tablet server* serves some of
+//! them, but stores nothing on its own disk. Its files are in GFS, so any other server can take
+//! over. A key `row/column` names a column. A mutation is atomic within one row.
+//!
+//! # Finding a tablet (section 5.1)
+//!
+//! A Chubby file describes the *root tablet*. Its rows describe the *METADATA* tablets, and their
+//! rows describe the user's tablets. The *router* on each host caches these locations. It learns
+//! that one is stale only when it asks the wrong server.
+//!
+//! # Serving (sections 5.3 and 5.4)
+//!
+//! A write goes to the tablet's *memtable* and to the server's one *commit log*. The reply waits
+//! until all GFS replicas have the record. A read merges the memtable with the tablet's *SSTables*.
+//!
+//! | compaction | new SSTable holds | deletion entries |
+//! |---|---|---|
+//! | minor | the memtable | kept |
+//! | merging | the memtable and all SSTables but the oldest | kept |
+//! | major | everything | dropped |
+//!
+//! METADATA lists each tablet's SSTables and its *redo point*, the last log entry that they cover.
+//! A server splits a large tablet by itself. Both halves then share the SSTables.
+//!
+//! # Failures (sections 5.2 and 6)
+//!
+//! Each tablet server holds a Chubby lock, and serves only while its session has a lease. The
+//! *master* holds a lock too. It assigns tablets, but no request passes through it. When a server
+//! is silent, the master takes these steps:
+//!
+//! 1. It acquires the server's lock, and deletes the lock's file. The server's lease has ended.
+//! 2. It *seals* the server's log. A paused server can no longer complete a write.
+//! 3. It sorts the log by key, so that each new server reads only the part that it needs.
+//! 4. It tells other servers to load the tablets. They replay the log from the redo points.
+//!
+//! # Differences from the paper
+//!
+//! - A server commits each load, compaction and split with a compare-and-set on the METADATA row.
+//!   Two masters can therefore never assign a tablet twice.
+//! - The master sorts a log alone. The paper spreads that work over the tablet servers.
+//! - The paper does not say how a log is closed to its writer. Sealing is the method of HBase.
+//! - A tablet remembers each client's last mutation, because the service `kv` retries.
+//! - A server whose session has expired registers again under a new name.
+//!
+//! # Left out
+//!
+//! Several tables, timestamps, locality groups, compression and merging tablets. Logs and the
+//! shared SSTables of a split are never deleted, so recovery sorts a server's whole history.
+//!
+//! # Google's storage stack
+//!
+//! Each layer embeds the ones below it, on the same machines.
 //!
 //! | layer | service | runs on |
 //! |---|---|---|
-//! | [`chubby`] | [`locks`] | Raft |
-//! | [`bigtable`] | `kv`, with scans | Chubby and GFS |
+//! | [`Chubby`] | `locks` | Raft |
+//! | [`Bigtable`] | `kv`, with scans | Chubby and [`Gfs`] |
 //! | [`colossus`] | `files` | Bigtable for its metadata, and plain disks for its data |
 
-pub mod bigtable;
-pub mod chubby;
+mod bugs;
+mod checks;
 pub mod colossus;
-pub mod locks;
+mod compaction;
+mod master;
+mod metadata;
+mod node;
+mod router;
+mod server;
+mod storage;
 
-use seedbed_common::{AnyProtocol, entry};
-use seedbed_sim::{Context, Node, NodeId};
+use std::time::Duration;
 
-/// The role of a host that runs every part for which the scenario has no dedicated host.
-const NODE: &str = "node";
+use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
+use seedbed_common::services::files::FileSystem;
+use seedbed_common::units::{Nanos, Size};
+use seedbed_common::{
+    AnyProtocol, Content, HostInfo, InitialFile, InputFile, Measure, OptionsError, Protocol,
+    RoleKind, Schema, Selector, Status, Tolerance, entry, options,
+};
+use seedbed_gfs::{Gfs, GfsParams};
+use seedbed_sim::{Context, Invariant, Milestone, lift};
+
+pub use bugs::Bug;
+pub use node::{Bigtable, BigtableMessage};
 
 /// The protocols of this package, for the registry.
 #[must_use]
 pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
-    vec![entry::<chubby::Chubby>(), entry::<bigtable::Bigtable>(), entry::<colossus::Colossus>()]
+    vec![entry::<Bigtable>(), entry::<colossus::Colossus>()]
 }
 
-/// The hosts that have the role, or else those with the role `node`.
-fn hosts_for<N: Node>(ctx: &Context<'_, N>, role: &str) -> Vec<NodeId> {
-    let mut hosts = ctx.members().to_vec();
-    let role = if hosts.iter().any(|host| ctx.role_of(*host) == role) { role } else { NODE };
-    hosts.retain(|host| ctx.role_of(*host) == role);
-    hosts
-}
+type BigtableCtx<'a> = Context<'a, Bigtable>;
 
-/// Checks that a part has enough hosts.
-fn require_hosts(count: &dyn Fn(&str) -> u64, role: &str, needed: u64) -> Result<(), String> {
-    let chosen = if count(role) > 0 { role } else { NODE };
-    let have = count(chosen);
-    if have < needed {
-        let fix = format!("add hosts with the role `{chosen}`");
-        return Err(format!("{have} hosts can run `{role}`, but it needs {needed}: {fix}"));
+/// The directories of the hosted protocols.
+const GFS: &str = "gfs";
+const CHUBBY: &str = "chubby";
+
+const GFS_MASTER: &str = "gfs-master";
+const CHUNKSERVER: &str = "chunkserver";
+const MASTER: &str = "master";
+const TABLET_SERVER: &str = "tablet-server";
+
+/// The roles of Bigtable. Colossus adds one.
+pub(crate) const ROLES: [(&str, &str); 6] = [
+    (GFS_MASTER, "runs the master of GFS; exactly one host"),
+    (
+        seedbed_common::parts::roles::NODE,
+        "runs each other part for which the scenario has no dedicated host",
+    ),
+    (CHUNKSERVER, "stores the chunks of GFS"),
+    chubby::REPLICA,
+    (MASTER, "a candidate for the master of Bigtable"),
+    (TABLET_SERVER, "serves tablets"),
+];
+
+options! {
+    /// The options of Bigtable.
+    pub struct BigtableParams {
+        /// The number of tablets at the start. With 3, they hold `k1`, `k2` and `k3`.
+        #[range("1..100000", usual = "1..1000")]
+        pub tablets: u32 = 1,
+        /// The number of mutations after which a tablet writes its memtable to an SSTable.
+        #[range("1..1000000000", usual = "1..100000")]
+        pub memtable: u32 = 100,
+        /// A tablet with this many SSTables merges them in its next compaction.
+        #[range("1..1000", usual = "1..10")]
+        pub sstables: u32 = 4,
+        /// A tablet splits after a compaction that writes more keys than this.
+        #[range("2..1000000000", usual = "2..1000000")]
+        pub split_keys: u32 = 1000,
+        /// The size of an SSTable's blocks. A read fetches one block from GFS.
+        #[range("1B..64MiB", usual = "16B..1MiB")]
+        pub block: Size = Size(64 << 10),
+        /// The number of recent block reads that a server caches.
+        #[range("0..100000", usual = "0..1000")]
+        pub block_cache: u32 = 32,
+        /// Whether each SSTable has a Bloom filter, which saves most reads for missing keys.
+        pub bloom_filter: bool = false,
+        /// Gives each initial tablet an SSTable with one block of blank bytes, for benchmarks.
+        pub blank_data: bool = false,
+        /// How often the master polls the tablet servers and moves a tablet, and how often a
+        /// candidate tries the master's lock.
+        #[range("1ms..1000h", usual = "100ms..1min")]
+        pub poll: Nanos = Nanos::from_millis(500),
+        /// How long a router waits for a server before it looks the tablet up again.
+        #[range("1ms..1000h", usual = "10ms..5s")]
+        pub retry: Nanos = Nanos::from_millis(200),
+        /// The options of the lock service.
+        #[nested(ChubbyParams::schema)]
+        pub chubby: ChubbyParams = ChubbyParams::default(),
+        /// The options of the file system. `gfs.chunk` must be at least 64KiB.
+        #[nested(GfsParams::schema)]
+        pub gfs: GfsParams = GfsParams::default(),
+        /// A published bug to plant.
+        pub bug: Option<Bug> = None,
     }
-    Ok(())
 }
 
-/// The start of a counter whose values stay unique across the restarts of a host.
-fn first_number<N: Node>(ctx: &Context<'_, N>) -> u64 {
-    u64::from(ctx.incarnation() - 1) << 32
+impl BigtableParams {
+    /// The largest mutation. GFS limits an append to twice this size.
+    fn batch_bytes(&self) -> u64 {
+        self.gfs.chunk.0 / 8
+    }
+
+    fn hosted_gfs(&self, has_chunkservers: bool) -> GfsParams {
+        let chunkservers =
+            Some(if has_chunkservers { CHUNKSERVER } else { seedbed_common::parts::roles::NODE });
+        GfsParams { chunkservers, ..Gfs::hosted(&self.gfs, GFS_MASTER) }
+    }
 }
 
-/// Implements [`seedbed_sim::Hosts`] for a node whose messages and timers have a variant for the
-/// hosted protocol.
-macro_rules! hosts {
+impl Protocol for Bigtable {
+    const NAME: &'static str = "bigtable";
+    const ABOUT: &'static str = "tablets of sorted rows, on GFS and Chubby (Chang et al.)";
+    const OPTIONS: fn() -> Schema = BigtableParams::schema;
+
+    fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut all = vec![checks::one_server(), checks::log_fenced(), checks::no_gaps()];
+        all.extend(
+            Chubby::invariants(&params.chubby).into_iter().map(|it| lift(it, CHUBBY, Self::chubby)),
+        );
+        all.extend(Gfs::invariants(&params.gfs).into_iter().map(|it| lift(it, GFS, Self::gfs)));
+        all
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let own = [
+            ("merged", "a merging compaction has kept the oldest SSTable"),
+            ("major-compaction", "a compaction has replaced all SSTables of a tablet"),
+            ("split", "a tablet has split"),
+            ("split-discovered", "a load has failed, because the master has missed a split"),
+            ("moved", "a server has given up a tablet for the master to move"),
+            ("lock-in-doubt", "a server has refused a request, because its lease has ended"),
+            ("lock-seized", "the master has acquired the lock of a silent server"),
+            ("log-sorted", "the master has sealed and sorted a log"),
+            ("append-fenced", "a server has found its log sealed"),
+            ("tablet-recovered", "a server has loaded a tablet of a dead server"),
+            ("all-recovered", "the master has seen all tablets of dead servers served again"),
+        ];
+        let mut all = Vec::from(own.map(|(name, about)| Milestone::reported(name, about)));
+        all.extend(Chubby::milestones().into_iter().map(|it| it.lift(CHUBBY, Self::chubby)));
+        all.extend(Gfs::milestones().into_iter().map(|it| it.lift(GFS, Self::gfs)));
+        all
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        checks::measures()
+    }
+
+    fn selectors() -> Vec<Selector<Self>> {
+        let hosts = |name, about, has: fn(&Bigtable) -> bool| {
+            Selector::<Self>::new(name, about, move |world| {
+                world.nodes().filter(|(_, node)| has(node)).map(|(host, _)| host).collect()
+            })
+        };
+        vec![
+            hosts("leader", "hosts that consider themselves the master", Bigtable::is_master),
+            hosts("serving", "hosts that serve a tablet of the user", |node| {
+                node.server.iter().flat_map(|it| it.rows()).any(|row| !row.is_metadata())
+            }),
+            hosts("chubby-master", "hosts that lead the lock service", |node| {
+                node.chubby.status().kind == RoleKind::Leader
+            }),
+        ]
+    }
+
+    fn status(&self) -> Status {
+        let master = Status { name: MASTER.into(), epoch: None, kind: RoleKind::Leader };
+        if self.is_master() { master } else { Status::default() }
+    }
+
+    fn roles() -> &'static [(&'static str, &'static str)] {
+        &ROLES
+    }
+
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
+        bugs::BUGS
+    }
+
+    fn place_inputs(
+        params: &BigtableParams,
+        _: &[InputFile],
+        hosts: &[HostInfo<'_>],
+    ) -> Vec<InitialFile> {
+        if !params.blank_data {
+            return Vec::new();
+        }
+        let content = Content::Blank(params.block.0);
+        let blank = |number: u32| InputFile { name: number.to_string(), content: content.clone() };
+        let files: Vec<_> = (0..params.tablets).map(blank).collect();
+        let options = params.hosted_gfs(hosts.iter().any(|host| host.role == CHUNKSERVER));
+        let files = Gfs::place_inputs(&options, &files, hosts).into_iter();
+        files.map(|(host, path, bytes)| (host, format!("{GFS}/{path}"), bytes)).collect()
+    }
+
+    fn check_params(params: &BigtableParams) -> Result<(), OptionsError> {
+        if params.gfs.chunk.0 < 64 << 10 {
+            let message = "`gfs.chunk` must be at least 64KiB, so that a batch of the log fits";
+            return Err(OptionsError::new("gfs", message));
+        }
+        Chubby::check_params(&params.chubby).map_err(|it| OptionsError::new("chubby", it.message))
+    }
+
+    fn check_roles(_: &BigtableParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
+        if count(GFS_MASTER) != 1 {
+            return Err(format!("exactly one host must have the role `{GFS_MASTER}`"));
+        }
+        ROLES[2..]
+            .iter()
+            .try_for_each(|(role, _)| seedbed_common::parts::roles::require_hosts(count, role, 1))
+    }
+
+    fn guarantees(_: &BigtableParams) -> Vec<&'static str> {
+        vec!["linearizable"]
+    }
+
+    fn tolerance(params: &BigtableParams, hosts: usize) -> Tolerance {
+        Chubby::tolerance(&params.chubby, hosts)
+    }
+
+    /// The sessions of dead servers must end, and the three levels recover one after the other.
+    fn convergence_bound(params: &BigtableParams, hosts: usize) -> Duration {
+        let level = params.gfs.lease.duration() + 2 * params.poll.duration();
+        Chubby::convergence_bound(&params.chubby, hosts) + 3 * level
+    }
+
+    fn liveness_bound(params: &BigtableParams, hosts: usize) -> Duration {
+        Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
+    }
+}
+
+/// Implements [`seedbed_sim::Embeds`] for a node whose messages and timers have a variant for the
+/// embedded protocol.
+macro_rules! embeds {
     ($node:ident, $inner:ident, $message:ident, $timer:ident) => {
         impl seedbed_sim::Embeds<$inner> for $node {
             fn message(message: <$inner as Node>::Message) -> $message {
@@ -66,4 +310,4 @@ macro_rules! hosts {
         }
     };
 }
-use hosts;
+use embeds;

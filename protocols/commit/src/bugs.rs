@@ -79,7 +79,7 @@ bugs! {
     }
 }
 
-type List = &'static [seedbed_common::Bug];
+type List = &'static [seedbed_common::BugInfo];
 
 pub(crate) const OF_TWO_PHASE: List = BUGS.split_at(Bug::AcceptorSkipsSync as usize).0;
 pub(crate) const OF_THREE_PHASE: List = BUGS.split_at(Bug::CommitsAfterRestart as usize).1;

@@ -1,7 +1,7 @@
 //! The invariants of atomic commitment (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
 
-use seedbed_common::atomic_commit::{CommitEvent, CommitRet, Decision, Progress};
-use seedbed_common::journal::Tail;
+use seedbed_common::parts::journal::Tail;
+use seedbed_common::services::atomic_commit::{CommitEvent, CommitRet, Decision, Progress};
 use seedbed_sim::Observation::{Crashed, Delivered, Replied, Sent};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant,

@@ -102,7 +102,7 @@ impl<P: CommitProtocol> Protocol for Site<P> {
         })
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         P::BUGS
     }
 

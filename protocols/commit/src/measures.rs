@@ -1,6 +1,6 @@
 //! The cost of a commit, and the time for which locks are held.
 
-use seedbed_common::atomic_commit::{CommitEvent, Decision, Progress};
+use seedbed_common::services::atomic_commit::{CommitEvent, Decision, Progress};
 use seedbed_common::{Measure, Totals};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Durable, Received, Sent};
 use seedbed_sim::{Message, NodeId, OpId, SimTime, VecMap, VecSet, View, Watch};

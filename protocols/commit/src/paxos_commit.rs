@@ -33,7 +33,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::services::atomic_commit::{Decision, Vote};
 use seedbed_common::units::Nanos;
 use seedbed_common::{RoleKind, Status, options, planted};
 use seedbed_paxos::{Acceptor, Ballot};
@@ -101,7 +101,7 @@ impl CommitProtocol for PaxosCommit {
     type Params = PaxosCommitParams;
     const NAME: &'static str = "paxos-commit";
     const ABOUT: &'static str = "Paxos Commit, and its faster variant";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_PAXOS_COMMIT;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::OF_PAXOS_COMMIT;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[
         ("taken-over", "a leader has finished a transaction in a higher ballot"),
         ("preempted", "a leader has met a higher ballot"),

@@ -4,11 +4,12 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use seedbed_common::atomic_commit::{
+use seedbed_common::options::Options;
+use seedbed_common::parts::journal;
+use seedbed_common::services::atomic_commit::{
     AtomicCommit, CommitEvent, CommitOp, CommitRet, Decision, Progress, Vote,
 };
-use seedbed_common::options::Options;
-use seedbed_common::{Status, Tolerance, journal, planted};
+use seedbed_common::{Status, Tolerance, planted};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -35,7 +36,7 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     /// A one-line description.
     const ABOUT: &'static str;
     /// The planted bugs.
-    const BUGS: &'static [seedbed_common::Bug];
+    const BUGS: &'static [seedbed_common::BugInfo];
     /// The milestones beside the shared ones, each with a description.
     const MILESTONES: &'static [(&'static str, &'static str)];
 

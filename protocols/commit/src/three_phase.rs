@@ -30,7 +30,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::services::atomic_commit::{Decision, Vote};
 use seedbed_common::units::Nanos;
 use seedbed_common::{RoleKind, Status, Tolerance, options, planted};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
@@ -110,7 +110,7 @@ impl CommitProtocol for ThreePhase {
     type Params = ThreePhaseParams;
     const NAME: &'static str = "three-phase-commit";
     const ABOUT: &'static str = "three-phase commit, with its termination protocol";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_THREE_PHASE;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::OF_THREE_PHASE;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[
         ("backup-elected", "a participant has taken over from the coordinator"),
         ("total-failure", "all hosts have restarted without a decision"),

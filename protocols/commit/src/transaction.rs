@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::services::atomic_commit::{Decision, Vote};
 use seedbed_paxos::Acceptor;
 use seedbed_sim::{Message, NodeId, OpId};
 use serde::{Deserialize, Serialize};

@@ -36,7 +36,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::atomic_commit::{Decision, Vote};
+use seedbed_common::services::atomic_commit::{Decision, Vote};
 use seedbed_common::units::Nanos;
 use seedbed_common::{RoleKind, Status, options, planted};
 use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
@@ -123,7 +123,7 @@ impl CommitProtocol for TwoPhase {
     type Params = TwoPhaseParams;
     const NAME: &'static str = "two-phase-commit";
     const ABOUT: &'static str = "two-phase commit, with presumptions and cooperative termination";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_TWO_PHASE;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::OF_TWO_PHASE;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[
         ("outcome-presumed", "a coordinator has answered for a transaction that it does not know"),
         ("outcome-from-peer", "a participant in doubt has learned the outcome from another one"),

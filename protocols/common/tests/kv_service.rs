@@ -1,9 +1,8 @@
 //! Tests the checks and the script syntax of the `kv` service.
 
 use seedbed_checkers::Verdict;
-use seedbed_common::kv::Keys;
+use seedbed_common::services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_common::{HistoryRecord, TestableService};
-use seedbed_common::{Kv, KvOp, KvRet};
 use seedbed_sim::{HistoryEvent, NodeId, OpId, SimTime};
 use serde_json::json;
 

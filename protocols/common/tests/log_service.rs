@@ -1,7 +1,7 @@
 //! Tests the script syntax, the workload and the check of the `log` service.
 
 use seedbed_checkers::Verdict;
-use seedbed_common::{Command, Committed, Log, LogOp, LogRet, log_violations};
+use seedbed_common::services::log::{Command, Committed, Log, LogOp, LogRet, log_violations};
 use seedbed_common::{HistoryRecord, OptionsError, TestableService};
 use seedbed_sim::{
     ClientView, HistoryEvent, Next, NodeId, OpId, SimTime, Target, rng::Purpose, rng::Streams,

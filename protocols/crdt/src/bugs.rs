@@ -1,6 +1,6 @@
 //! Published bugs that `params.bug` plants, one at a time.
 
-use seedbed_common::planted::bugs;
+use seedbed_common::bugs;
 
 bugs! {
     TakesOver = "takes-over" breaks "merge-is-join" {

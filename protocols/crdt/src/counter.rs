@@ -5,7 +5,7 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::lattice::{Crdt, Outcome, Replica};
-use seedbed_common::Counter;
+use seedbed_common::services::counter::Counter;
 
 /// A grow-only counter with one count per replica (Shapiro et al. 2011, specification 6).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

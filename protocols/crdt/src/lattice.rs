@@ -6,8 +6,8 @@ use seedbed_sim::Service;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use seedbed_common::causality::Replica;
-use seedbed_common::service::TestableService;
+use seedbed_common::TestableService;
+pub use seedbed_common::parts::causality::Replica;
 
 /// A replicated data type: its states form a lattice, and [`Crdt::merge`] is the join.
 ///

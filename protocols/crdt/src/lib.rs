@@ -56,8 +56,9 @@ pub use node::{Message, Replicated};
 pub use params::{Exchange, Params};
 pub use set::{GSet, OrSet};
 
-use seedbed_common::protocol::{Protocol, Schema};
-use seedbed_common::{AnyProtocol, FINAL_READ_TIME, FaultClass, entry, logarithm};
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::{AnyProtocol, FaultClass, Protocol, Schema, entry};
 
 /// The protocols of this package, for the registry.
 #[must_use]
@@ -94,7 +95,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
         )]
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

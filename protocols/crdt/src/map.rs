@@ -4,8 +4,7 @@ use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::lattice::{Crdt, Outcome, Replica};
-use seedbed_common::kv::{Applied, Keys, Text, VersionedValue};
-use seedbed_common::{Kv, KvOp};
+use seedbed_common::services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
 
 /// A last-writer-wins register with logical timestamps (Shapiro et al. 2011, specification 8). A
 /// write supersedes every write that its host has seen. One of two concurrent writes is lost.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::bugs::Bug;
 use super::lattice::{Crdt, Replica};
 use super::params::{Exchange, Params};
-use seedbed_common::journal;
+use seedbed_common::parts::journal;
 
 /// The journal of updates that clients made at this host.
 const CHANGES: &str = "changes";

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
-use seedbed_common::options::options;
+use seedbed_common::options;
 use seedbed_common::units::Nanos;
 
 options! {

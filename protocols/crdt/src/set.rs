@@ -5,8 +5,8 @@ use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use super::lattice::{Crdt, Outcome, Replica};
-use seedbed_common::Set;
-use seedbed_common::causality::{CausalContext, Dot};
+use seedbed_common::parts::causality::{CausalContext, Dot};
+use seedbed_common::services::set::Set;
 
 /// A set that only grows. (Shapiro et al. 2011, specification 11.)
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

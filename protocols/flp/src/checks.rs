@@ -1,6 +1,6 @@
 //! The invariant and the measure that only protocols with rounds have.
 
-use seedbed_common::consensus::{Decided, about_instance};
+use seedbed_common::services::consensus::{Decided, about_instance};
 use seedbed_common::{Measure, Totals};
 use seedbed_sim::Observation::{self, Delivered, Sent};
 use seedbed_sim::{Invariant, VecMap, View, Watch, ensure, invariant};

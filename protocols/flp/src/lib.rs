@@ -45,7 +45,7 @@ mod node;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use seedbed_common::consensus::agreement;
+use seedbed_common::services::consensus::agreement;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Measure, Protocol, RoleKind, Schema, Status, Tolerance, entry, options, planted,
@@ -69,7 +69,7 @@ pub trait Rules: Clone + Debug + Serialize + 'static {
     /// A one-line description.
     const ABOUT: &'static str;
     /// The planted bugs.
-    const BUGS: &'static [seedbed_common::Bug];
+    const BUGS: &'static [seedbed_common::BugInfo];
 
     /// The proposal that ends phase 1, or `None` while the host must wait.
     fn proposal(view: &RoundView<'_>) -> Option<Option<u64>>;
@@ -84,7 +84,7 @@ pub struct RotatingCoordinator;
 impl Rules for RotatingCoordinator {
     const NAME: &'static str = "rotating-coordinator";
     const ABOUT: &'static str = "deterministic consensus with a rotating coordinator and timeouts";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::BUGS.split_at(1).1;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::BUGS.split_at(1).1;
 
     fn proposal(view: &RoundView<'_>) -> Option<Option<u64>> {
         let coordinator = view.members[(view.round - 1) as usize % view.members.len()];
@@ -104,7 +104,7 @@ pub struct BenOr;
 impl Rules for BenOr {
     const NAME: &'static str = "ben-or";
     const ABOUT: &'static str = "Ben-Or's randomized consensus";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::BUGS;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::BUGS;
 
     fn proposal(view: &RoundView<'_>) -> Option<Option<u64>> {
         let values = view.reports.get(..view.quorum)?.iter().map(|(_, estimate)| *estimate);
@@ -181,7 +181,7 @@ impl<R: Rules> Protocol for Rounds<R> {
         Status { name: name.into(), epoch: None, kind: rank }
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         R::BUGS
     }
 

@@ -2,8 +2,9 @@
 
 use std::marker::PhantomData;
 
-use seedbed_common::consensus::{Consensus, Decided, Propose};
-use seedbed_common::{journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::planted;
+use seedbed_common::services::consensus::{Consensus, Decided, Propose};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -15,8 +15,8 @@ pub use encode::{encode, encode_readable};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use protocol::{
-    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, Bug, CLIENTS_FINISHED, CleanupOps,
-    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OptionsError,
-    RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
+    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, BugInfo, CLIENTS_FINISHED,
+    CleanupOps, ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout,
+    OptionsError, RoleKind, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use tolerance::{FaultClass, Tolerance};

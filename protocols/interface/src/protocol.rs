@@ -39,7 +39,7 @@ pub trait AnyProtocol: Sync {
     /// The JSON schema of its `params`, with their [ranges](crate::ranges).
     fn options(&self) -> Json;
     /// Published bugs that `params.bug` plants.
-    fn bugs(&self) -> &'static [Bug];
+    fn bugs(&self) -> &'static [BugInfo];
     /// The service that it offers to clients.
     fn service(&self) -> &'static dyn AnyService;
     /// The names that it adds to scenario files.
@@ -123,16 +123,16 @@ pub struct Vocabulary {
 
 /// A published bug that can be planted, to test that a check finds it.
 ///
-/// The prelude exports this type as `BugInfo`. The macro `bugs!` lists a protocol's bugs in `BUGS`:
+/// The macro `bugs!` lists a protocol's bugs in `BUGS`:
 ///
 /// ```
-/// # use seedbed_interface::Bug as BugInfo;
+/// # use seedbed_interface::BugInfo;
 /// fn is_tested(property: &str, bugs: &[BugInfo]) -> bool {
 ///     bugs.iter().any(|bug| bug.property == property)
 /// }
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bug {
+pub struct BugInfo {
     /// The value of `params.bug`.
     pub name: &'static str,
     /// A one-sentence description of the defect.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_groups::groups::GroupMachine;
+use seedbed_raft::multi::GroupMachine;
 use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

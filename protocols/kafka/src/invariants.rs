@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use seedbed_common::units::Nanos;
-use seedbed_groups::groups::raft_safety;
+use seedbed_raft::multi::raft_safety;
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, VecMap, View, Watch,
     ensure, invariant,

@@ -1,6 +1,7 @@
 //! The log of one replica: batches on disk, and the state that follows from them.
 
-use seedbed_common::{journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::planted;
 use seedbed_sim::{DiskHandle, DiskResult, NodeId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,7 @@
 //! A host. Depending on its role, it runs a controller, a broker, and the client library.
 
-use seedbed_groups::group_host;
-use seedbed_groups::groups::{GroupId, Groups};
-use seedbed_raft::raft;
+use seedbed_raft as raft;
+use seedbed_raft::multi::{GroupId, Groups, group_host};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use seedbed_common::units::Nanos;
 use seedbed_common::{Schema, options};
-use seedbed_groups::groups::GroupParams;
-use seedbed_raft::raft::RaftParams;
+use seedbed_raft::RaftParams;
+use seedbed_raft::multi::GroupParams;
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -6,7 +6,7 @@ use seedbed_common::{
     FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
     Totals,
 };
-use seedbed_raft::raft::{Raft, reported_milestones};
+use seedbed_raft::{Raft, reported_milestones};
 use seedbed_sim::{Invariant, Milestone, NodeId, Observation, SimTime, VecSet, View, Watch};
 
 use crate::invariants::{self, newest_metadata};
@@ -96,7 +96,7 @@ impl Protocol for Kafka {
         Status { name: name.into(), epoch: Some(replica.state.leader_epoch.into()), kind: rank }
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         crate::bugs::BUGS
     }
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use seedbed_groups::groups::GroupId;
-use seedbed_raft::raft;
+use seedbed_raft as raft;
+use seedbed_raft::multi::GroupId;
 use seedbed_sim::{Message, NodeId, VecMap, VecSet, codec};
 use serde::{Deserialize, Serialize};
 

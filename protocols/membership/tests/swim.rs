@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::{MemberStatus, MemberUpdate};
+use seedbed_common::services::membership::{MemberStatus, MemberUpdate};
 use seedbed_membership::swim::{Body, Claim, Lifeguard, Swim, SwimMessage, SwimParams, Update};
 use seedbed_sim::NodeId;
 use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_common::kv::Text;
 use seedbed_common::planted;
+use seedbed_common::services::kv::Text;
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -1,7 +1,8 @@
 //! A database: a log of writes, which also feeds the replicas and the deletes.
 
-use seedbed_common::kv::Keys;
-use seedbed_common::{KvOp, KvRet, journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::planted;
+use seedbed_common::services::kv::{Keys, KvOp, KvRet};
 use seedbed_sim::{DiskResult, NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::kv::Text;
+use seedbed_common::services::kv::Text;
 use seedbed_sim::Observation::{Crashed, Received, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant,

@@ -176,7 +176,7 @@ impl Protocol for Memcache {
         measures::all()
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         BUGS
     }
 

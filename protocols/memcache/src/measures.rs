@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::kv::Text;
+use seedbed_common::services::kv::Text;
 use seedbed_common::{Measure, Totals};
 use seedbed_sim::{NodeId, Observation, SimTime, VecMap, View, Watch};
 

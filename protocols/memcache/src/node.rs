@@ -1,7 +1,7 @@
 //! A host, and the messages between the roles.
 
-use seedbed_common::kv::Text;
-use seedbed_common::{Kv, KvOp, KvRet, journal};
+use seedbed_common::parts::journal;
+use seedbed_common::services::kv::{Kv, KvOp, KvRet, Text};
 use seedbed_sim::rng::mix;
 use seedbed_sim::{Context, Message, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};

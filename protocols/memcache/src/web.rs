@@ -3,8 +3,8 @@
 //! It gives up on a silent cache server. If the database is silent, the client repeats its
 //! operation.
 
-use seedbed_common::kv::{Text, VersionedValue};
-use seedbed_common::{KvOp, KvRet, planted};
+use seedbed_common::planted;
+use seedbed_common::services::kv::{KvOp, KvRet, Text, VersionedValue};
 use seedbed_sim::{NodeId, OpId};
 
 use crate::node::MemcacheMessage::{self, *};

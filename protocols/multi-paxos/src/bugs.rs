@@ -1,6 +1,7 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_common::{KvOp, bugs};
+use seedbed_common::bugs;
+use seedbed_common::services::kv::KvOp;
 use seedbed_sim::{OpId, codec};
 
 use crate::machine::{Op, OpKind, Ret, StateMachine, Store};
@@ -103,8 +104,9 @@ bugs! {
     }
 }
 
-pub(crate) const OF_LOG: &[seedbed_common::Bug] = BUGS.split_at(Bug::LeaseForgotten as usize).0;
-pub(crate) const OF_STORE: &[seedbed_common::Bug] = BUGS.split_at(Bug::ReplyBeforeSync as usize).1;
+pub(crate) const OF_LOG: &[seedbed_common::BugInfo] = BUGS.split_at(Bug::LeaseForgotten as usize).0;
+pub(crate) const OF_STORE: &[seedbed_common::BugInfo] =
+    BUGS.split_at(Bug::ReplyBeforeSync as usize).1;
 
 // The buggy code that `planted!` hooks call.
 

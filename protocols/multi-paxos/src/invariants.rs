@@ -1,6 +1,6 @@
 //! The invariants of Multi-Paxos: those of Paxos in every slot, and two of its own.
 
-use seedbed_common::journal::Tail;
+use seedbed_common::parts::journal::Tail;
 use seedbed_paxos::Ballot;
 use seedbed_paxos::safety::{self, Claim, Fact, Synod, Value};
 use seedbed_sim::Observation::{self, Crashed, Handled, Sent};

@@ -70,10 +70,11 @@ mod storage;
 
 use std::time::Duration;
 
+use seedbed_common::parts::leader as shared;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
-    entry, leader as shared, options,
+    entry, options,
 };
 use seedbed_sim::{Invariant, Milestone};
 use serde::{Deserialize, Serialize};
@@ -190,7 +191,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         Status { name: name.into(), epoch: Some(ballot.round), kind: rank }
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         M::BUGS
     }
 

@@ -2,8 +2,9 @@
 
 use std::fmt::Debug;
 
-use seedbed_common::kv::{Applied, Keys, Sessions};
-use seedbed_common::{Committed, Kv, KvOp, KvRet, Log, LogOp, LogRet, TestableService, planted};
+use seedbed_common::services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
+use seedbed_common::services::log::{Committed, Log, LogOp, LogRet};
+use seedbed_common::{TestableService, planted};
 use seedbed_sim::{NodeId, OpId, Service, VecMap, VecSet, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -39,7 +40,7 @@ pub trait StateMachine: Clone + Debug + Default + Serialize + DeserializeOwned +
     /// The history check that the protocol claims to pass.
     const PROMISE: &'static str;
     /// The planted bugs that affect this state machine.
-    const BUGS: &'static [seedbed_common::Bug];
+    const BUGS: &'static [seedbed_common::BugInfo];
 
     /// Classifies an operation.
     fn kind(op: &Op<Self>) -> OpKind<'_>;
@@ -130,7 +131,7 @@ impl StateMachine for Store {
     const NAME: &'static str = "multi-paxos";
     const PROMISE: &'static str = "linearizable";
     const ABOUT: &'static str = "a key/value store on Multi-Paxos, with sessions";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_STORE;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::OF_STORE;
 
     fn kind(op: &KvOp) -> OpKind<'_> {
         if op.is_read() { OpKind::Read } else { OpKind::Write }
@@ -176,7 +177,7 @@ impl StateMachine for Store {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Entries {
     /// One entry for each slot. Only appends have a command.
-    entries: Vec<Option<seedbed_common::Command>>,
+    entries: Vec<Option<seedbed_common::services::log::Command>>,
     /// A rolling digest of `entries`.
     digest: u64,
 }
@@ -186,7 +187,7 @@ impl StateMachine for Entries {
     const NAME: &'static str = "multi-paxos-log";
     const PROMISE: &'static str = "log-consistent";
     const ABOUT: &'static str = "a replicated log on Multi-Paxos, with membership changes";
-    const BUGS: &'static [seedbed_common::Bug] = bugs::OF_LOG;
+    const BUGS: &'static [seedbed_common::BugInfo] = bugs::OF_LOG;
 
     fn kind(op: &LogOp) -> OpKind<'_> {
         match op {

@@ -4,7 +4,8 @@
 //! snapshot lacks. The host deletes older generations only when the new one is durable. A restart
 //! loads the newest complete snapshot, and replays all logs in order.
 
-use seedbed_common::{journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::planted;
 use seedbed_paxos::Ballot;
 use seedbed_sim::{DiskResult, codec};
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! The operations that one host knows, in one log for each origin.
 
-use seedbed_common::causality::VersionVector;
+use seedbed_common::parts::causality::VersionVector;
 use seedbed_sim::{Context, Node, NodeId, VecMap};
 use serde::{Deserialize, Serialize};
 

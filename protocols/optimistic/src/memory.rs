@@ -17,10 +17,10 @@
 //! Hosts keep their logs in memory and never truncate them, so they must not crash. The memory
 //! rejects all operations except `get`, `put` and `delete`.
 
-use seedbed_common::causality::VersionVector;
-use seedbed_common::kv::Keys;
+use seedbed_common::parts::causality::VersionVector;
+use seedbed_common::services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Kv, KvOp, KvRet, Protocol, Schema, Tolerance, options};
+use seedbed_common::{Protocol, Schema, Tolerance, options};
 use seedbed_sim::{Context, Message, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 

@@ -104,7 +104,7 @@ impl Protocol for Paxos {
         self.proposer_status()
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

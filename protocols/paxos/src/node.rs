@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use seedbed_common::consensus::{Consensus, Decided, Propose};
-use seedbed_common::{RoleKind, Status, journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::services::consensus::{Consensus, Decided, Propose};
+use seedbed_common::{RoleKind, Status, planted};
 use seedbed_sim::{Context, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,6 @@
 //! The store's state machine executes each request once, even if the log has duplicates.
 
-use seedbed_common::kv::Keys;
-use seedbed_common::{KvOp, KvRet};
+use seedbed_common::services::kv::{Keys, KvOp, KvRet};
 use seedbed_raft::kv::{Machine, Request};
 use seedbed_sim::{NodeId, OpId};
 

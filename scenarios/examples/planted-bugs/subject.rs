@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_common::Bug;
+use seedbed_common::BugInfo;
 use seedbed_scenarios::Registry;
 
 /// The protocol or protocol family of one page.
@@ -178,7 +178,7 @@ pub const SUBJECTS: [Subject; 12] = [
 /// A planted bug. The setting `params.bug` or `params.<hosted protocol>.bug` enables it.
 #[derive(Clone, Copy)]
 pub struct Planted {
-    pub bug: &'static Bug,
+    pub bug: &'static BugInfo,
     pub location: &'static ProtocolFolder,
     /// The hosted protocol that contains the bug, if any.
     pub inside: Option<&'static str>,

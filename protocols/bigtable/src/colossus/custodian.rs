@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_common::kv::Text;
-use seedbed_common::{FileOp, KvOp, KvRet};
+use seedbed_common::services::files::FileOp;
+use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::Serialize;
 

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use seedbed_common::kv::Text;
+use seedbed_common::services::kv::Text;
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 

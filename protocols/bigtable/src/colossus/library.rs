@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use seedbed_common::files::Listed;
-use seedbed_common::kv::Text;
-use seedbed_common::{Content, FileOp, FileRet, KvOp, KvRet, planted};
-use seedbed_groups::groups::REQUEST_TIMEOUT;
+use seedbed_common::services::files::{FileOp, FileRet, Listed};
+use seedbed_common::services::kv::{KvOp, KvRet, Text};
+use seedbed_common::{Content, planted};
+use seedbed_raft::multi::REQUEST_TIMEOUT;
 use seedbed_sim::{Answer, Node, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

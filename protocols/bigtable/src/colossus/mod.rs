@@ -37,16 +37,17 @@ mod node;
 
 use std::time::Duration;
 
-use seedbed_common::files::{StorageCosts, StoredPiece, cost_measures};
+use seedbed_common::parts::journal;
+use seedbed_common::services::files::{StorageCosts, StoredPiece, cost_measures};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, journal, options,
+    Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
 };
 use seedbed_sim::{
     Context, Invariant, InvariantError, Milestone, NodeId, View, ensure, lift, state_invariant,
 };
 
-use crate::bigtable::{self, Bigtable, BigtableParams};
+use crate::{self as bigtable, Bigtable, BigtableParams};
 pub use node::{Colossus, ColossusMessage};
 use node::{FRAGMENTS, Fragment, path_of};
 
@@ -137,7 +138,7 @@ impl Protocol for Colossus {
         }
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         BUGS
     }
 
@@ -154,7 +155,11 @@ impl Protocol for Colossus {
 
     fn check_roles(params: &ColossusParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         Bigtable::check_roles(&params.bigtable, count)?;
-        let enough = crate::require_hosts(count, D_SERVER, (params.data + params.parity).into());
+        let enough = seedbed_common::parts::roles::require_hosts(
+            count,
+            D_SERVER,
+            (params.data + params.parity).into(),
+        );
         enough.map_err(|problem| problem + ", or lower `data` and `parity`")
     }
 

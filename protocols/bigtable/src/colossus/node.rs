@@ -1,6 +1,10 @@
 //! A host: it runs Bigtable and the library, and perhaps a D server or the custodian.
 
-use seedbed_common::{Content, FileOp, Files, journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::parts::numbering::first_number;
+use seedbed_common::parts::roles::hosts_for;
+use seedbed_common::services::files::{FileOp, Files};
+use seedbed_common::{Content, planted};
 use seedbed_sim::{
     Answer, Context, DiskResult, Embedded, EmbeddedOutput, Message, Node, NodeId, OpId, VecMap,
     codec,
@@ -11,8 +15,7 @@ use super::custodian::Custodian;
 use super::extent::StripeId;
 use super::library::FileJob;
 use super::{BIGTABLE, Bug, ColossusCtx, ColossusParams, D_SERVER};
-use crate::bigtable::{Bigtable, BigtableMessage};
-use crate::{first_number, hosts, hosts_for};
+use crate::{Bigtable, BigtableMessage, embeds};
 
 /// The prefix of a D server's files.
 pub(super) const FRAGMENTS: &str = "fragments/";
@@ -76,7 +79,7 @@ pub struct Colossus {
     pub(super) stored: Vec<(NodeId, FragmentId)>,
 }
 
-hosts!(Colossus, Bigtable, ColossusMessage, ColossusTimer);
+embeds!(Colossus, Bigtable, ColossusMessage, ColossusTimer);
 
 pub(super) fn path_of((stripe, place): FragmentId) -> String {
     format!("{FRAGMENTS}{stripe}-{place}")

@@ -1,9 +1,8 @@
 //! The node, and the coordinator of plain reads and writes.
 
-use seedbed_common::detector::{Detector, Phi};
-use seedbed_common::kv::{Consistency, Text};
-use seedbed_common::lsm::LsmTree;
-use seedbed_common::{Kv, KvOp, KvRet};
+use seedbed_common::parts::detector::{Detector, Phi};
+use seedbed_common::parts::lsm::LsmTree;
+use seedbed_common::services::kv::{Consistency, Kv, KvOp, KvRet, Text};
 use seedbed_paxos::Ballot;
 use seedbed_sim::{Answer, Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};

@@ -49,12 +49,10 @@ mod row;
 
 use std::time::Duration;
 
-use seedbed_common::kv::{Consistency, Keys, Text};
+use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::services::kv::{Consistency, Keys, KvOp, KvRet, Text};
 use seedbed_common::units::Nanos;
-use seedbed_common::{
-    FINAL_READ_TIME, KvOp, KvRet, Measure, OptionsError, Protocol, Schema, Tolerance, options,
-    planted,
-};
+use seedbed_common::{Measure, OptionsError, Protocol, Schema, Tolerance, options, planted};
 use seedbed_sim::{Invariant, Milestone, VecMap};
 
 pub use bugs::Bug;
@@ -165,7 +163,7 @@ impl Protocol for Cassandra {
         replica::measures()
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_common::kv::Text;
-use seedbed_common::{KvOp, KvRet, planted};
+use seedbed_common::planted;
+use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_paxos::{Acceptor, Ballot};
 use seedbed_sim::{Answer, DiskResult, NodeId, OpId, VecSet};
 use serde::{Deserialize, Serialize};

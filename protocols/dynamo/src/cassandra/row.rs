@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_common::kv::Text;
-use seedbed_common::{KvOp, planted};
+use seedbed_common::planted;
+use seedbed_common::services::kv::{KvOp, Text};
 use seedbed_sim::OpId;
 use serde::{Deserialize, Serialize};
 

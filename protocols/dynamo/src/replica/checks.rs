@@ -1,6 +1,6 @@
 //! The invariants, milestones and measures of both stores.
 
-use seedbed_common::kv::Text;
+use seedbed_common::services::kv::Text;
 use seedbed_common::{Measure, Totals};
 use seedbed_sim::Observation::{self, Booted, Crashed, Handled, Received, Sent};
 use seedbed_sim::{

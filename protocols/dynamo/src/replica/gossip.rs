@@ -1,8 +1,8 @@
 //! Membership and failure detection by gossip (Dynamo, section 4.8).
 
-use seedbed_common::causality::VersionVector;
-use seedbed_common::detector::ArrivalWindow;
-use seedbed_common::journal;
+use seedbed_common::parts::causality::VersionVector;
+use seedbed_common::parts::detector::ArrivalWindow;
+use seedbed_common::parts::journal;
 use seedbed_sim::rng::mix;
 use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
 

@@ -28,11 +28,12 @@ mod scan;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use seedbed_common::detector::Detector;
-use seedbed_common::kv::Text;
-use seedbed_common::lsm::{LsmTree, ObsoleteFiles};
+use seedbed_common::parts::detector::Detector;
+use seedbed_common::parts::journal;
+use seedbed_common::parts::lsm::{LsmTree, ObsoleteFiles};
+use seedbed_common::services::kv::{Kv, KvRet, Text};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Kv, KvRet, journal, options, planted};
+use seedbed_common::{options, planted};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -43,7 +44,7 @@ use merkle::TreeLevel;
 pub use ring::{Member, Ring};
 use scan::OpenScan;
 
-use crate::dynamo::Bug;
+use crate::Bug;
 
 /// The roles of hosts.
 pub(crate) const ROLES: &[(&str, &str)] =

@@ -1,12 +1,12 @@
 //! Handoff and anti-entropy (Dynamo, sections 4.6, 4.7 and 4.9).
 
-use seedbed_common::kv::Text;
 use seedbed_common::planted;
+use seedbed_common::services::kv::Text;
 use seedbed_sim::{Context, DiskResult, NodeId, VecMap, VecSet};
 
 use super::merkle::{DEPTH, MerkleTree, TreeLevel, leaf};
 use super::{RingMessage, RingStore, Storage, digest};
-use crate::dynamo::Bug;
+use crate::Bug;
 
 /// The most rows in one `handoff`.
 const BATCH: usize = 100;

@@ -1,12 +1,13 @@
 //! Consistent hashing with virtual nodes (Dynamo, sections 4.2 and 4.3).
 
-use seedbed_common::{journal, planted};
+use seedbed_common::parts::journal;
+use seedbed_common::planted;
 use seedbed_sim::rng::mix;
 use seedbed_sim::{NodeId, VecMap};
 use serde::{Deserialize, Serialize};
 
 use super::{Placement, RingParams};
-use crate::dynamo::Bug;
+use crate::Bug;
 
 /// A host's entry in the ring. Only that host changes it, and the greater entry wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! `read-all`. It takes each key from one home host, and from the coordinator itself if possible.
 //! The final reads at all hosts therefore reveal replicas that have not converged.
 
-use seedbed_common::kv::Text;
+use seedbed_common::services::kv::Text;
 use seedbed_sim::{Context, NodeId, OpId, VecMap, VecSet};
 
 use super::{RingMessage, RingStore, Storage};

@@ -1,8 +1,9 @@
 //! The invariant that a forged heartbeat violates.
 
-use seedbed_common::{Status, leader};
-use seedbed_raft::raft::Message::AppendReply;
-use seedbed_raft::raft::{AppendOutcome, Raft, RaftParams};
+use seedbed_common::Status;
+use seedbed_common::parts::leader;
+use seedbed_raft::Message::AppendReply;
+use seedbed_raft::{AppendOutcome, Raft, RaftParams};
 use seedbed_sim::{Milestone, Observation, Watch, invariant};
 
 use super::{ForgedRaft, ForgedRaftParams};

@@ -4,7 +4,8 @@ use seedbed_sim::{Observation, SimTime, View, Watch};
 
 use super::node::{Epidemic, REFUSED, RUMORS};
 use super::partners::distance;
-use seedbed_common::measure::{Hosts, Measure, Totals};
+use seedbed_common::parts::host_set::HostSet;
+use seedbed_common::{Measure, Totals};
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Epidemic>>> {
     let kinds =
@@ -28,7 +29,7 @@ struct RumorMeasure {
     metric: RumorMetric,
     value: Option<u64>,
     hosts: usize,
-    reached: Hosts,
+    reached: HostSet,
     begun: SimTime,
     last: SimTime,
     /// The time that the value took to reach each host, summed over the hosts.
@@ -38,7 +39,7 @@ struct RumorMeasure {
 impl RumorMeasure {
     fn new(metric: RumorMetric) -> RumorMeasure {
         let (begun, last) = (SimTime::ZERO, SimTime::ZERO);
-        let reached = Hosts::default();
+        let reached = HostSet::default();
         RumorMeasure { metric, value: None, hosts: 0, reached, begun, last, sum_ns: 0 }
     }
 }

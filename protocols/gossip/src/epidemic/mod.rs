@@ -56,11 +56,9 @@ pub use bugs::Bug;
 pub use node::{Epidemic, EpidemicMessage, Update};
 pub use params::{AntiEntropy, EpidemicParams, Exchange, Rumors, StopRule, Withdrawals};
 
-use seedbed_common::FINAL_READ_TIME;
-use seedbed_common::logarithm;
-use seedbed_common::measure::Measure;
-use seedbed_common::protocol::{Protocol, Schema};
-use seedbed_common::{FaultClass, Tolerance};
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 
 /// Checks that no host delivers a value for which it has a death certificate (section 2).
 fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
@@ -112,7 +110,7 @@ impl Protocol for Epidemic {
         measures::all()
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

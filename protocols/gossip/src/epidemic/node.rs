@@ -10,7 +10,7 @@ use super::bugs::Bug;
 use super::certificates::Certificates;
 use super::params::{EpidemicParams, Rumors, StopRule};
 use super::partners;
-use seedbed_common::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_common::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
 
 /// A node of the epidemic protocol.
 #[derive(Debug, Serialize)]

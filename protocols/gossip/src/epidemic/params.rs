@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
-use seedbed_common::options::options;
+use seedbed_common::options;
 use seedbed_common::units::Nanos;
 
 options! {

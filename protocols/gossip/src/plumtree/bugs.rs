@@ -1,6 +1,6 @@
 //! Bugs that `params.bug` plants, one at a time.
 
-use seedbed_common::planted::bugs;
+use seedbed_common::bugs;
 
 bugs! {
     NeverGrafts = "never-grafts" breaks "nothing-lost" {

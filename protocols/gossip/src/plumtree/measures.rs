@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use seedbed_sim::{Observation, View, Watch};
 
 use super::node::Plumtree;
-use seedbed_common::measure::{Measure, Totals};
+use seedbed_common::{Measure, Totals};
 
 /// Path lengths are sampled from at most this number of hosts.
 const SOURCES: usize = 200;

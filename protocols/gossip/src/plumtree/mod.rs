@@ -52,11 +52,10 @@ pub use message::{PlumtreeMessage, ViewMessage};
 pub use node::Plumtree;
 pub use params::{HyParView, Overlay, PlumtreeParams, Spread};
 
-use seedbed_common::logarithm;
-use seedbed_common::measure::Measure;
-use seedbed_common::protocol::{Protocol, Schema};
-use seedbed_common::{FINAL_READ_TIME, delivered_once};
-use seedbed_common::{FaultClass, Tolerance};
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::services::broadcast::delivered_once;
+use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 
 impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
@@ -89,7 +88,7 @@ impl Protocol for Plumtree {
         measures::all()
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

@@ -11,7 +11,7 @@ use super::message::{PlumtreeMessage, ViewMessage};
 use super::params::{Overlay, PlumtreeParams, Spread};
 use super::topology;
 use super::views::Views;
-use seedbed_common::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_common::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
 
 /// A Plumtree node.
 #[derive(Debug, Serialize)]

@@ -1,8 +1,8 @@
 //! The coordinator: up to two rounds of reads, then two rounds of writes.
 
-use seedbed_common::kv::Text;
 use seedbed_common::planted;
-use seedbed_common::transactions::{Access, ReadValues};
+use seedbed_common::services::kv::Text;
+use seedbed_common::services::transactions::{Access, ReadValues};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 

@@ -34,12 +34,10 @@
 mod coordinator;
 mod partition;
 
-use seedbed_common::kv::Text;
-use seedbed_common::transactions::TransactionRequest;
+use seedbed_common::services::kv::Text;
+use seedbed_common::services::transactions::{TransactionRequest, Transactions};
 use seedbed_common::units::Nanos;
-use seedbed_common::{
-    Measure, Protocol, Schema, Tolerance, Totals, Transactions, options, planted,
-};
+use seedbed_common::{Measure, Protocol, Schema, Tolerance, Totals, options, planted};
 use seedbed_sim::{
     Context, DiskResult, Invariant, Message, Milestone, Node, NodeId, Observation, OpId, VecMap,
     VecSet, View, Watch,
@@ -231,7 +229,7 @@ impl Protocol for Ramp {
             .into()
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         crate::bugs::ramp::BUGS
     }
 

@@ -2,8 +2,7 @@
 
 use seedbed_checkers::scans::{MessageOp, MessageRet, message_log};
 use seedbed_checkers::{History, Process, Verdict};
-use seedbed_common::service::HistoryMeasure;
-use seedbed_common::{Call, CheckKind, calls};
+use seedbed_common::{Call, CheckKind, HistoryMeasure, calls};
 use seedbed_sim::{InvariantError, InvariantResult, OpId, Outcome, VecMap, ensure, violation};
 
 use super::{Fetched, Messages, MessagesOp, MessagesRet, Offset, ProducerRecord};

@@ -8,8 +8,7 @@ mod load;
 
 use std::fmt;
 
-use seedbed_common::service::HistoryMeasure;
-use seedbed_common::{CheckKind, TestableService, WorkloadKind, service};
+use seedbed_common::{CheckKind, HistoryMeasure, TestableService, WorkloadKind, service};
 use seedbed_sim::{NodeId, Target};
 use serde::{Deserialize, Serialize};
 

@@ -36,12 +36,12 @@ use seedbed_sim::{HostValue, Invariant, Milestone};
 pub use bugs::Bug;
 pub use node::{Beat, Heartbeat, HeartbeatMessage};
 pub use params::HeartbeatParams;
-pub use seedbed_common::detector::{Detector, Phi};
+pub use seedbed_common::parts::detector::{Detector, Phi};
 
-use seedbed_common::logarithm;
-use seedbed_common::protocol::{Protocol, Schema};
-use seedbed_common::{FINAL_READ_TIME, MemberStatus, member_digest, no_resurrection};
-use seedbed_common::{FaultClass, Tolerance};
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::services::membership::{MemberStatus, member_digest, no_resurrection};
+use seedbed_common::{FaultClass, Protocol, Schema, Tolerance};
 
 impl Protocol for Heartbeat {
     const NAME: &'static str = "heartbeat";
@@ -72,7 +72,7 @@ impl Protocol for Heartbeat {
         )]
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

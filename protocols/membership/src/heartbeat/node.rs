@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
 use super::params::HeartbeatParams;
-use seedbed_common::detector::ArrivalWindow;
-use seedbed_common::{
+use seedbed_common::parts::detector::ArrivalWindow;
+use seedbed_common::services::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet, member_digest,
 };
 

@@ -1,8 +1,8 @@
 //! The options of the protocol.
 
 use super::bugs::Bug;
-use seedbed_common::detector::{Detector, Phi};
-use seedbed_common::options::options;
+use seedbed_common::options;
+use seedbed_common::parts::detector::{Detector, Phi};
 use seedbed_common::units::Nanos;
 
 options! {

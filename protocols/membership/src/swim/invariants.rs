@@ -11,9 +11,9 @@ use super::members::Claim;
 use super::message::{Body, SwimMessage, Update};
 use super::node::Swim;
 use super::params::SwimParams;
-use seedbed_common::host_map::HostMap;
-use seedbed_common::logarithm;
-use seedbed_common::{MemberStatus, MemberUpdate, no_resurrection};
+use seedbed_common::parts::host_map::HostMap;
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::membership::{MemberStatus, MemberUpdate, no_resurrection};
 
 pub(super) fn all(params: &SwimParams) -> Vec<Box<dyn Invariant<Swim>>> {
     let retransmit = params.retransmit.get().into();

@@ -3,7 +3,7 @@
 use seedbed_sim::{NodeId, Observation, VecMap, View, Watch};
 
 use super::node::Swim;
-use seedbed_common::measure::{Measure, Totals};
+use seedbed_common::{Measure, Totals};
 
 /// Counts failed probes of healthy members (the false positives of section 3.1). A probe counts
 /// even if the member later refutes the suspicion.

@@ -5,8 +5,8 @@ use std::fmt;
 use seedbed_sim::{NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
-use seedbed_common::host_map::HostMap;
-use seedbed_common::{MemberStatus, member_digest};
+use seedbed_common::parts::host_map::HostMap;
+use seedbed_common::services::membership::{MemberStatus, member_digest};
 
 /// A member's reported state. Of two claims, the one with the higher incarnation wins. In a tie,
 /// the worse state wins (section 4.2). Reordered and duplicated claims are therefore harmless.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use seedbed_common::MemberStatus;
+use seedbed_common::services::membership::MemberStatus;
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -75,12 +75,10 @@ pub use node::Swim;
 pub use params::{Gossip, Lifeguard, SuspicionTimeout, SwimParams};
 
 use self::members::MemberTable;
-use seedbed_common::logarithm;
-use seedbed_common::measure::Measure;
-use seedbed_common::protocol::{Protocol, Schema};
-use seedbed_common::service::OptionsError;
-use seedbed_common::{FINAL_READ_TIME, MemberStatus};
-use seedbed_common::{FaultClass, Tolerance};
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::FINAL_READ_TIME;
+use seedbed_common::services::membership::MemberStatus;
+use seedbed_common::{FaultClass, Measure, OptionsError, Protocol, Schema, Tolerance};
 
 impl Swim {
     /// The most recent accuser of the given member, as far as this node knows.
@@ -135,7 +133,7 @@ impl Protocol for Swim {
         vec![Box::new(measures::FailedProbes::default())]
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         bugs::BUGS
     }
 

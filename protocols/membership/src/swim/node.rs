@@ -12,8 +12,8 @@ use super::params::SwimParams;
 use super::suspicion::{Suspicions, TimeoutBounds};
 use super::tombstones::Tombstones;
 use super::updates::UpdateQueue;
-use seedbed_common::logarithm;
-use seedbed_common::{
+use seedbed_common::parts::logarithm;
+use seedbed_common::services::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
 };
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
-use seedbed_common::logarithm::{self, ONE};
-use seedbed_common::options::options;
+use seedbed_common::options;
+use seedbed_common::parts::logarithm::{self, ONE};
 use seedbed_common::units::Nanos;
 
 const THREE: NonZeroU32 = NonZeroU32::new(3).expect("3 is not 0");

@@ -5,8 +5,8 @@ use std::time::Duration;
 use seedbed_sim::{NodeId, VecSet};
 use serde::Serialize;
 
-use seedbed_common::host_map::HostMap;
-use seedbed_common::logarithm::log2;
+use seedbed_common::parts::host_map::HostMap;
+use seedbed_common::parts::logarithm::log2;
 
 /// The number of confirmations that reduces the timeout to its minimum (K in Lifeguard).
 pub(super) const CONFIRMATIONS: usize = 3;

@@ -3,7 +3,7 @@
 use seedbed_sim::{NodeId, VecSet};
 use serde::Serialize;
 
-use seedbed_common::host_map::HostMap;
+use seedbed_common::parts::host_map::HostMap;
 
 /// The members with a pending update. The update sent least often comes first (section 4.1), and
 /// the newest wins a tie.

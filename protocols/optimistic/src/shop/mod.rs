@@ -27,9 +27,10 @@ mod service;
 
 use std::time::Duration;
 
-use seedbed_common::causality::VersionVector;
+use seedbed_common::parts::causality::VersionVector;
+use seedbed_common::parts::journal;
 use seedbed_common::units::Nanos;
-use seedbed_common::{Protocol, Schema, Tolerance, bugs, journal, options, planted};
+use seedbed_common::{Protocol, Schema, Tolerance, bugs, options, planted};
 use seedbed_sim::{
     Answer, Context, DiskResult, Message, Milestone, Node, NodeId, OpId, VecMap, VecSet,
 };
@@ -280,7 +281,7 @@ impl Protocol for Shop {
         ]
     }
 
-    fn bugs() -> &'static [seedbed_common::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         BUGS
     }
 

@@ -1,10 +1,10 @@
 //! The `orders` service. Its check judges the promises to customers, not the states of hosts.
 
 use seedbed_common::options::chance;
-use seedbed_common::service::HistoryMeasure;
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    Call, CheckKind, OperationMix, TestableService, WorkloadKind, calls, service, workload_options,
+    Call, CheckKind, HistoryMeasure, OperationMix, TestableService, WorkloadKind, calls, service,
+    workload_options,
 };
 use seedbed_sim::{
     InvariantError, InvariantResult, NodeId, OpId, Outcome, Retry, Target, VecMap, VecSet, ensure,

@@ -15,8 +15,9 @@ use seedbed_sim::{
 use super::machine::Machine;
 use super::node::{Kv, RAFT};
 use super::params::KvParams;
-use crate::raft::{Index, invariants as raft};
-use seedbed_common::{Command, KvRet};
+use crate::{Index, invariants as raft};
+use seedbed_common::services::kv::KvRet;
+use seedbed_common::services::log::Command;
 
 /// All invariants. Raft's come first because they detect problems earlier.
 pub(super) fn all(params: &KvParams) -> Vec<Box<dyn Invariant<Kv>>> {

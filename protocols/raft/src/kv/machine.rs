@@ -5,10 +5,9 @@ use seedbed_sim::codec::{self, DecodeError};
 use serde::{Deserialize, Serialize};
 
 use super::bugs::{self, Bug};
-use crate::raft::Index;
-use seedbed_common::kv::{Keys, Sessions};
+use crate::Index;
 use seedbed_common::planted;
-use seedbed_common::{KvOp, KvRet};
+use seedbed_common::services::kv::{Keys, KvOp, KvRet, Sessions};
 
 /// The number of applied entries between two scans for expired replies.
 pub(super) const ENTRIES_UNTIL_EXPIRY: u64 = 64;

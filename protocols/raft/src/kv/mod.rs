@@ -2,7 +2,7 @@
 //!
 //! # Overview
 //!
-//! The servers replicate a log (see [`crate::raft`]) and apply its entries in order to a
+//! The servers replicate a log (see [`crate`]) and apply its entries in order to a
 //! deterministic state machine. The replicas therefore stay identical, and any server can take over
 //! when others fail.
 //!
@@ -20,12 +20,12 @@
 //! thesis, section 6.3). The server skips a duplicate entry and returns the stored reply. Replicas
 //! must agree on the sessions, so sessions are part of the state machine and its snapshots.
 //!
-//! [`Sessions`]: seedbed_common::kv::Sessions
+//! [`Sessions`]: seedbed_common::services::kv::Sessions
 //!
 //! # Reads
 //!
 //! A server answers a read from local state. It must first apply all entries committed before the
-//! read arrived. Raft's barrier ([`seedbed_common::LogOp::Barrier`]) ensures this with a
+//! read arrived. Raft's barrier ([`seedbed_common::services::log::LogOp::Barrier`]) ensures this with a
 //! heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
 //!
 //! # Snapshots
@@ -57,10 +57,12 @@ pub use machine::{Machine, Request};
 pub use node::{Kv, KvMessage};
 pub use params::{KvParams, ReadPath};
 
-use crate::raft::Raft;
+use crate::Raft;
 use node::RAFT;
-use seedbed_common::protocol::{self, FileRange, Protocol, Schema, Selector};
-use seedbed_common::{FaultClass, Measure, Status, Tolerance, leader};
+use seedbed_common::parts::leader;
+use seedbed_common::{
+    FaultClass, FileRange, Measure, Protocol, Schema, Selector, Status, Tolerance,
+};
 
 impl Protocol for Kv {
     const NAME: &'static str = "kv";
@@ -92,7 +94,7 @@ impl Protocol for Kv {
         vec![leader::leaderless_time()]
     }
 
-    fn bugs() -> &'static [protocol::Bug] {
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
         BUGS
     }
 

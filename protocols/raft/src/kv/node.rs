@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use super::bugs::{self, Bug};
 use super::machine::{ENTRIES_UNTIL_EXPIRY, Machine, Request};
 use super::params::{KvParams, ReadPath};
-use crate::raft::{self, Raft};
-use seedbed_common::kv::Applied;
+use crate::{self as raft, Raft};
 use seedbed_common::planted;
-use seedbed_common::{Command, Committed, Kv as KvService, KvOp, LogOp, LogRet};
+use seedbed_common::services::kv::{Applied, Kv as KvService, KvOp};
+use seedbed_common::services::log::{Command, Committed, LogOp, LogRet};
 
 /// The directory of Raft's files.
 pub(super) const RAFT: &str = "raft";

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
-use crate::raft;
-use seedbed_common::options::options;
+use crate as raft;
+use seedbed_common::options;
 use seedbed_common::units::Nanos;
 
 options! {

@@ -7,9 +7,9 @@ use seedbed_sim::Context;
 use super::bugs::{self, Bug};
 use super::machine::Machine;
 use super::node::Kv;
-use crate::raft::Content;
-use seedbed_common::kv::Applied;
+use crate::Content;
 use seedbed_common::planted;
+use seedbed_common::services::kv::Applied;
 
 impl Kv {
     /// Passes the encoded state to Raft if a snapshot is due.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{CLIENTS_FINISHED, Protocol};
-use seedbed_raft::raft::{BUGS, Bug, Raft, RaftParams, Reads};
+use seedbed_raft::{BUGS, Bug, Raft, RaftParams, Reads};
 use seedbed_sim::CrashModel;
 
 use crate::driver::{Plan, run};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::Protocol;
-use seedbed_common::{Command, LogOp};
-use seedbed_raft::raft::{Members, Raft, RaftParams, Role};
+use seedbed_common::services::log::{Command, LogOp};
+use seedbed_raft::{Members, Raft, RaftParams, Role};
 use seedbed_sim::{
     Condition, Config, CrashModel, DiskFault, Distribution, FailureMode, Fault, HoldId,
     MessageAction, MessageRule, NodeId, Sim, Stop,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use seedbed_common::CLIENTS_FINISHED;
 use seedbed_common::units::Nanos;
-use seedbed_raft::raft::{Entry, LogCursor, Membership, Raft, Reads};
+use seedbed_raft::{Entry, LogCursor, Membership, Raft, Reads};
 use seedbed_sim::{Invariant, InvariantResult, NodeId, Observation, View, Watch, violation};
 
 use crate::driver::{Plan, run, run_with};

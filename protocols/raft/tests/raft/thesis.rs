@@ -4,8 +4,8 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use seedbed_common::{Command, LogOp, LogRet};
-use seedbed_raft::raft::{
+use seedbed_common::services::log::{Command, LogOp, LogRet};
+use seedbed_raft::{
     AppendOutcome, Entry, Index, Members, Membership, Message, Payload, Raft, RaftParams, Reads,
     Role, SnapshotChunk, Timer,
 };

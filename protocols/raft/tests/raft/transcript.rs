@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_common::{Command, LogRet};
-use seedbed_raft::raft::{
+use seedbed_common::services::log::{Command, LogRet};
+use seedbed_raft::{
     Append, AppendOutcome, Entry as LogEntry, Message, Payload, Raft, SnapshotChunk,
 };
 use seedbed_sim::{

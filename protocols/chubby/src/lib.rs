@@ -1,0 +1,224 @@
+//! Chubby: a lock service (Burrows, OSDI 2006).
+//!
+//! A *cell* of five replicas keeps small files, locks and sessions in a Raft log. Its leader is the
+//! *master*, and serves only while it has Raft's leader lease. Every host runs the *client
+//! library*, which has one session for each of its clients.
+//!
+//! # Sessions (section 2.8)
+//!
+//! A session has a *lease*. The library always has one `keep-alive` in flight. The master holds it
+//! back until the lease is nearly over, and extends the lease with its reply. The library counts
+//! the new lease from the time at which it *sent* the request, so its lease ends first. The session
+//! is then in *jeopardy*: the library empties its cache and holds back all operations. If it
+//! reaches a master within the *grace period*, the session is safe again.
+//!
+//! # Locks (section 2.4)
+//!
+//! Locks are advisory, and end with their session. A paused holder does not notice that. A lock
+//! alone therefore cannot protect another server. The *guarded store* demands the lock's token (the
+//! *sequencer*), and refuses a token below the highest one that it has seen. For servers that
+//! cannot check tokens, the *lock-delay* keeps a lost lock unavailable for a while.
+//!
+//! # Caching (section 2.7)
+//!
+//! The library caches the files that it reads, and the master remembers that. A change waits until
+//! each of these sessions has confirmed an *invalidation*, or its lease has ended. Invalidations
+//! and events travel in the replies to `keep-alive`.
+//!
+//! # Fail-over (section 2.9)
+//!
+//! A new master finds the sessions in the log, but not their leases or caches. It gives each
+//! session the longest lease that the old master can have granted. It also assumes that each
+//! session caches every file, until that session has seen the new *epoch*.
+//!
+//! # Differences from the paper
+//!
+//! - The log is Raft's, and the epoch is its term.
+//! - After a fail-over, only changes of files wait for all sessions. Locks and reads do not.
+//! - `acquire` never waits. The lock-delay is an option of the cell, not of each holder.
+//! - Ephemeral files and listings are not cached.
+//!
+//! # Left out
+//!
+//! Handles, directories, access control, proxies, closing a session, and `CheckSequencer`. The cell
+//! never forgets the id of an expired session.
+
+mod cell;
+mod checks;
+mod library;
+pub mod locks;
+mod master;
+mod node;
+
+use std::time::Duration;
+
+use seedbed_common::units::Nanos;
+use seedbed_common::{AnyProtocol, entry};
+use seedbed_common::{
+    Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+};
+use seedbed_raft::multi::{self, raft_safety};
+use seedbed_raft::{Raft, RaftParams, reported_milestones};
+use seedbed_sim::{Context, Invariant, Milestone};
+
+pub use node::{Chubby, ChubbyMessage};
+
+/// The protocols of this package, for the registry.
+#[must_use]
+pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
+    vec![entry::<Chubby>()]
+}
+
+type ChubbyCtx<'a> = Context<'a, Chubby>;
+
+/// The role of the cell's hosts.
+pub const REPLICA: (&str, &str) =
+    ("chubby", "a replica of the lock service; by default, the first five `node` hosts");
+const STORE: &str = "store";
+
+seedbed_common::bugs! {
+    LeaseFromReply = "lease-from-reply" breaks "leases-respected" {
+        about: "The library counts its lease from the arrival of the master's reply.",
+        source: "the paper, section 2.8, omitting the time in flight",
+    }
+    OldLeasesIgnored = "old-leases-ignored" breaks "leases-respected" {
+        about: "A new master expires every session that does not answer at once.",
+        source: "the paper, section 2.9, omitting step 3",
+    }
+    WriteBeforeInvalidation = "write-before-invalidation" breaks "caches-current" {
+        about: "The master sends its invalidations, but does not wait for their confirmation.",
+        source: "the paper, section 2.7",
+    }
+    CoarseTimer = "coarse-timer" breaks "linearizable" {
+        about: "The library measures its lease by counting timer ticks, which a pause delays.",
+        source: "tikv/tikv#964",
+    }
+    SharedBesideExclusive = "shared-beside-exclusive" breaks "mutual-exclusion" {
+        about: "A request in shared mode ignores the mode of the current holder.",
+        source: "the paper, section 2.4",
+    }
+    DelayNotRenewed = "delay-not-renewed" breaks "ask" {
+        about: "A shared lock that loses a second holder keeps the lock-delay of the first.",
+        source: "the paper, section 2.4; an earlier version of this protocol",
+    }
+    TokensIgnored = "tokens-ignored" breaks "fencing" {
+        about: "The guarded store accepts every write, whatever its token.",
+        source: "the paper, section 2.4; Kleppmann, How to do distributed locking, 2016",
+    }
+}
+
+options! {
+    /// The options of Chubby.
+    pub struct ChubbyParams {
+        /// The time by which the master extends a lease. It does so when a third of this time is
+        /// left. It must be at least ten times `retry`.
+        #[range("10ms..1000h", usual = "1s..1min")]
+        pub lease: Nanos = Nanos::from_secs(12),
+        /// How long a library looks for a master after its lease has ended.
+        #[range("0s..1000h", usual = "1s..1min")]
+        pub grace: Nanos = Nanos::from_secs(45),
+        /// How long the locks of an expired session stay unavailable.
+        #[range("0s..1000h", usual = "0s..1min")]
+        pub lock_delay: Nanos = Nanos::ZERO,
+        /// How often a host checks its leases and repeats its unanswered messages.
+        #[range("1ms..1000h", usual = "10ms..2s")]
+        pub retry: Nanos = Nanos::from_millis(100),
+        /// The options of the cell's Raft. `noop` and `reads` have no effect.
+        #[nested(RaftParams::schema)]
+        pub raft: RaftParams = RaftParams::default(),
+        /// A published bug to plant.
+        pub bug: Option<Bug> = None,
+    }
+}
+
+impl ChubbyParams {
+    /// The rest of a lease at which the master extends it.
+    fn margin(&self) -> Duration {
+        self.lease.duration() / 3
+    }
+
+    /// No lease ends later than this time after its last extension.
+    fn longest_lease(&self) -> Duration {
+        self.lease.duration() + self.margin()
+    }
+}
+
+impl Protocol for Chubby {
+    const NAME: &'static str = "chubby";
+    const ABOUT: &'static str = "a lock service with sessions, sequencers and caches (Burrows)";
+    const OPTIONS: fn() -> Schema = ChubbyParams::schema;
+
+    fn invariants(_: &ChubbyParams) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![raft_safety(), checks::leases_respected(), checks::caches_current()]
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let own = [
+            ("jeopardy", "the lease of a library has ended"),
+            ("safe-again", "a session has recovered from jeopardy"),
+            ("session-expired", "the cell has ended a session"),
+            ("failed-over", "a new master has taken over open sessions"),
+            ("cache-hit", "a library has answered a read from its cache"),
+            ("invalidated", "a library has dropped a file from its cache"),
+            ("write-fenced", "the guarded store has refused an old token"),
+        ];
+        let own = own.map(|(name, about)| Milestone::reported(name, about));
+        own.into_iter().chain(reported_milestones()).collect()
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        checks::measures()
+    }
+
+    fn selectors() -> Vec<Selector<Self>> {
+        let holders =
+            Selector::<Self>::new("holder", "hosts whose session holds a lock", |world| {
+                let cell = world.nodes().find_map(|(_, node)| node.groups.led(0));
+                cell.map(cell::Cell::holders).unwrap_or_default()
+            });
+        multi::selectors().into_iter().chain([holders]).collect()
+    }
+
+    fn status(&self) -> Status {
+        multi::status(self)
+    }
+
+    fn roles() -> &'static [(&'static str, &'static str)] {
+        &[
+            (seedbed_common::parts::roles::NODE, "runs an application, with the client library"),
+            REPLICA,
+            (STORE, "the guarded store; by default, the last `node` host"),
+        ]
+    }
+
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
+        BUGS
+    }
+
+    fn check_params(params: &ChubbyParams) -> Result<(), OptionsError> {
+        let (lease, least) = (params.lease, Nanos(10 * params.retry.0));
+        if lease < least {
+            let message =
+                format!("`lease` is {lease}, but must be at least {least}: ten times `retry`");
+            return Err(OptionsError::new("lease", message));
+        }
+        Ok(())
+    }
+
+    fn guarantees(_: &ChubbyParams) -> Vec<&'static str> {
+        vec!["mutual-exclusion", "fencing", "linearizable"]
+    }
+
+    /// Any number of hosts may crash. The cell stops while it has no majority.
+    fn tolerance(_: &ChubbyParams, hosts: usize) -> Tolerance {
+        Tolerance { crashes: hosts, ..Tolerance::default() }
+    }
+
+    /// An election, and the end of the sessions that the faults have abandoned.
+    fn convergence_bound(params: &ChubbyParams, _: usize) -> Duration {
+        let election = Raft::liveness_bound(&params.raft, node::CELL_SIZE);
+        // The master extends a dead session once more, if it holds a `keep-alive`.
+        let session = params.lease.duration() * 5 / 2;
+        election + session + params.lock_delay.duration()
+    }
+}

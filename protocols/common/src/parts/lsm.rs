@@ -1,0 +1,146 @@
+//! A durable map, stored as a log-structured merge tree (Chang et al., Bigtable, section 5.3).
+//!
+//! | file | content | written |
+//! |---|---|---|
+//! | `NAME/7.log` | the commit log: one record for each change | at every change |
+//! | `NAME/7.table` | an SSTable: the sorted changes of that log | when the memtable is full |
+//!
+//! A *compaction* writes an SSTable with all entries, which replaces the earlier files. The host
+//! keeps all entries in memory too, so reads never touch the disk.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use seedbed_sim::{DiskHandle, DiskResult};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::parts::{journal, sstable};
+
+/// A flush compacts instead if this many SSTables exist.
+const TABLES_MAX: u32 = 4;
+
+/// A sorted map that survives crashes. Changes are durable after the next `ctx.sync()`.
+#[derive(Clone, Debug, Serialize)]
+#[serde(transparent)]
+pub struct LsmTree<K: Ord, V> {
+    entries: BTreeMap<K, V>,
+    #[serde(skip)]
+    name: &'static str,
+    /// The keys that have changed since the last flush.
+    #[serde(skip)]
+    memtable: BTreeSet<K>,
+    /// The number of the current commit log.
+    #[serde(skip)]
+    generation: u64,
+    /// The number of changes since the last flush.
+    #[serde(skip)]
+    changes: u32,
+    #[serde(skip)]
+    tables: u32,
+}
+
+/// The files that a new SSTable replaces. Remove them only after the table is durable.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[must_use]
+pub struct ObsoleteFiles(Vec<String>);
+
+impl ObsoleteFiles {
+    /// Removes those of the files that still exist.
+    pub fn remove(&self, disk: &mut DiskHandle<'_>) -> DiskResult {
+        self.0
+            .iter()
+            .try_for_each(|path| if disk.exists(path) { disk.remove(path) } else { Ok(()) })
+    }
+}
+
+impl<K, V> LsmTree<K, V>
+where
+    K: Ord + Clone + Serialize + DeserializeOwned,
+    V: Serialize + DeserializeOwned,
+{
+    /// An empty map in the directory `name`. Call [`LsmTree::recover`] next.
+    pub fn new(name: &'static str) -> Self {
+        let (entries, memtable) = (BTreeMap::new(), BTreeSet::new());
+        LsmTree { entries, name, memtable, generation: 0, changes: 0, tables: 0 }
+    }
+
+    /// Replays all files, oldest first.
+    pub fn recover(&mut self, disk: &mut DiskHandle<'_>) -> DiskResult {
+        for path in self.files(disk) {
+            let number = path.split(['/', '.']).nth(1).and_then(|it| it.parse::<u64>().ok());
+            self.generation = number.map_or(self.generation, |number| number + 1);
+            if path.ends_with(".log") {
+                for (key, value) in journal::open::<(K, Option<V>)>(disk, &path)? {
+                    self.memtable.insert(key.clone());
+                    self.changes += 1;
+                    self.apply(key, value);
+                }
+            } else if let Some((entries, is_compacted)) = sstable::decode(&disk.read(&path)?) {
+                if is_compacted {
+                    self.entries.clear();
+                }
+                self.tables += 1;
+                entries.into_iter().for_each(|(key, value)| self.apply(key, value));
+            }
+        }
+        Ok(())
+    }
+
+    /// All entries.
+    pub fn entries(&self) -> &BTreeMap<K, V> {
+        &self.entries
+    }
+
+    /// The number of changes since the last flush.
+    pub fn changes(&self) -> u32 {
+        self.changes
+    }
+
+    /// Sets the value of a key, or removes the key.
+    pub fn set(&mut self, disk: &mut DiskHandle<'_>, key: K, value: Option<V>) -> DiskResult {
+        journal::append(disk, &self.path("log"), &(&key, &value))?;
+        self.memtable.insert(key.clone());
+        self.changes += 1;
+        self.apply(key, value);
+        Ok(())
+    }
+
+    /// Whether the next flush is a compaction.
+    pub fn needs_compaction(&self) -> bool {
+        self.tables >= TABLES_MAX
+    }
+
+    /// Writes the memtable to an SSTable, and starts a new commit log.
+    pub fn flush(&mut self, disk: &mut DiskHandle<'_>) -> DiskResult<ObsoleteFiles> {
+        let is_compacted = self.needs_compaction();
+        let mut obsolete = self.files(disk);
+        obsolete.retain(|path| is_compacted || path.ends_with(".log"));
+        let entries: Vec<_> = match is_compacted {
+            true => self.entries.iter().map(|(key, value)| (key, Some(value))).collect(),
+            false => self.memtable.iter().map(|key| (key, self.entries.get(key))).collect(),
+        };
+        // One block is enough, because only recovery reads the file.
+        let (table, _) = sstable::encode(&entries, u64::MAX, is_compacted);
+        disk.write_at(&self.path("table"), 0, &table)?;
+        self.tables = if is_compacted { 1 } else { self.tables + 1 };
+        (self.generation, self.changes) = (self.generation + 1, 0);
+        self.memtable.clear();
+        Ok(ObsoleteFiles(obsolete))
+    }
+
+    fn apply(&mut self, key: K, value: Option<V>) {
+        match value {
+            Some(value) => self.entries.insert(key, value),
+            None => self.entries.remove(&key),
+        };
+    }
+
+    /// The leading zeros make the order of names the order of generations.
+    fn path(&self, extension: &str) -> String {
+        format!("{}/{:08}.{extension}", self.name, self.generation)
+    }
+
+    fn files(&self, disk: &DiskHandle<'_>) -> Vec<String> {
+        disk.list(&format!("{}/", self.name))
+    }
+}

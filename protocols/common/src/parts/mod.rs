@@ -1,0 +1,23 @@
+//! Building blocks that several protocols share. A protocol needs none of them.
+//!
+//! | subject | modules |
+//! |---|---|
+//! | storage | [`journal`] (a write-ahead log), [`sstable`] (sorted files), [`lsm`] (a durable map) |
+//! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
+//! | hosts | [`detector`] (failure detection), [`roles`], [`host_map`], [`host_set`] |
+//! | selectors and measures | [`leader`], [`tally`] |
+//! | arithmetic without floats | [`logarithm`] |
+
+pub mod causality;
+pub mod detector;
+pub mod host_map;
+pub mod host_set;
+pub mod journal;
+pub mod leader;
+pub mod lease;
+pub mod logarithm;
+pub mod lsm;
+pub mod numbering;
+pub mod roles;
+pub mod sstable;
+pub mod tally;

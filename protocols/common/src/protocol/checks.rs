@@ -1,0 +1,321 @@
+//! Builds history checkers from closures.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
+use seedbed_checkers::linearizable::{Rules, is_linearizable};
+use seedbed_checkers::models::Step;
+use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
+use seedbed_sim::{HistoryEvent, InvariantResult, OpId, Outcome, Service, SimTime, codec};
+use serde::Serialize;
+
+use crate::{CheckKind, HistoryRecord, translated};
+
+const LINEARIZABLE: &str = "linearizable";
+
+/// A client operation with its outcome. See [`CheckKind::from_calls`] for an example.
+pub struct Call<S: Service> {
+    /// Its id, such as `c1#7`.
+    pub id: OpId,
+    /// The request.
+    pub op: S::Op,
+    /// The outcome. An operation that timed out or never ended is `Info`: it may take effect at
+    /// any later time, or never.
+    pub outcome: Outcome<S::Ret>,
+    /// The time of the invocation.
+    pub invoked: SimTime,
+    /// The time of the reply. It is `SimTime::MAX` if the outcome is `Info`.
+    pub ended: SimTime,
+    /// Whether it is one of the [final operations](crate::TestableService::finals).
+    pub is_final: bool,
+}
+
+impl<S: Service> Call<S> {
+    /// The result, if the operation succeeded.
+    pub fn ret(&self) -> Option<&S::Ret> {
+        if let Outcome::Ok(ret) = &self.outcome { Some(ret) } else { None }
+    }
+
+    /// Whether this operation ended before `other` began.
+    pub fn precedes(&self, other: &Self) -> bool {
+        self.ended < other.invoked
+    }
+}
+
+/// The latency of the successful operations that `select` picks, at a quantile in thousandths.
+pub(crate) fn latency_quantile<S: Service>(
+    records: &[HistoryRecord<S>],
+    thousandths: usize,
+    select: &dyn Fn(&S::Op) -> bool,
+) -> Option<f64> {
+    let calls = calls::<S>(records).into_iter();
+    let picked = calls.filter(|it| it.ret().is_some() && !it.is_final && select(&it.op));
+    let mut times: Vec<u64> = picked.map(|it| it.ended.nanos() - it.invoked.nanos()).collect();
+    times.sort_unstable();
+    let rank = (times.len() * thousandths).div_ceil(1000);
+    Some(times[rank.checked_sub(1)?] as f64)
+}
+
+/// Pairs each invocation in a history with its completion.
+pub fn calls<S: Service>(records: &[HistoryRecord<S>]) -> Vec<Call<S>> {
+    let (mut calls, mut indices) = (Vec::<Call<S>>::new(), BTreeMap::new());
+    for record in records {
+        let outcome = match &record.event {
+            HistoryEvent::Invoke { op, .. } => {
+                indices.insert(record.op, calls.len());
+                calls.push(Call {
+                    id: record.op,
+                    op: op.clone(),
+                    outcome: Outcome::Info,
+                    invoked: record.time,
+                    ended: SimTime::MAX,
+                    is_final: record.last,
+                });
+                continue;
+            }
+            HistoryEvent::Ok(ret) => Outcome::Ok(ret.clone()),
+            HistoryEvent::Fail => Outcome::Fail,
+            HistoryEvent::Info => continue,
+        };
+        let call = &mut calls[indices[&record.op]];
+        (call.outcome, call.ended) = (outcome, record.time);
+    }
+    calls
+}
+
+impl<S: Service> CheckKind<S> {
+    /// A checker that reads all operations, in order of invocation. The verdict is unknown if none
+    /// of them succeeded.
+    ///
+    /// Name the offending operations with [`InvariantError::item`](seedbed_sim::InvariantError::item). The
+    /// explanation of the failure then starts from those operations.
+    ///
+    /// ```
+    /// # use seedbed_checkers::CounterRet;
+    /// # use seedbed_common::{CheckKind, Counter};
+    /// # use seedbed_sim::{InvariantError, ensure};
+    /// CheckKind::<Counter>::from_calls("never-negative", "no read is below 0", |calls| {
+    ///     for call in calls {
+    ///         let Some(&CounterRet::Value(sum)) = call.ret() else { continue };
+    ///         ensure(sum >= 0, || InvariantError::new(format!("a read returned {sum}")).item(call.id))?;
+    ///     }
+    ///     Ok(())
+    /// });
+    /// ```
+    pub fn from_calls(
+        name: &'static str,
+        about: &'static str,
+        check: fn(&[Call<S>]) -> InvariantResult,
+    ) -> Self {
+        CheckKind::new(name, about, move |records| {
+            let calls = calls::<S>(records);
+            let Err(broken) = check(&calls) else { return require_success::<S>(name, records) };
+            let is_cited = |id: OpId| broken.subject.items.contains(&id.to_string());
+            failure::<S>(name, broken.message.clone(), records, &is_cited)
+        })
+    }
+
+    /// The checker `linearizable` (Herlihy and Wing 1990). `apply` is the specification: it
+    /// executes one operation on a single copy of the state, and returns the correct result.
+    ///
+    /// A violation names the first impossible reply, and the last two updates before it.
+    ///
+    /// The verdict is unknown if no operation succeeded, or if the search runs out of budget. Many
+    /// writes that timed out make the search expensive.
+    ///
+    /// ```
+    /// # use seedbed_checkers::{CounterOp, CounterRet};
+    /// # use seedbed_common::{CheckKind, Counter};
+    /// CheckKind::<Counter>::linearizable(0, |sum, op| match op {
+    ///     CounterOp::Read => CounterRet::Value(*sum),
+    ///     CounterOp::Add(amount) => {
+    ///         *sum += amount;
+    ///         CounterRet::Done
+    ///     }
+    /// });
+    /// ```
+    pub fn linearizable<T: Clone + Eq + Hash + fmt::Debug + 'static>(
+        initial: T,
+        apply: fn(&mut T, &S::Op) -> S::Ret,
+    ) -> Self {
+        let model = Specification::<S, T> { initial, apply };
+        let about = "each operation appears to take effect at one instant before its reply";
+        CheckKind::new(LINEARIZABLE, about, move |records| match model.accepts(records) {
+            Some(true) => require_success::<S>(LINEARIZABLE, records),
+            Some(false) => model.explain(records),
+            None => Verdict::out_of_budget(format!(
+                "{LINEARIZABLE}: the search ran out of budget; use fewer clients or shorter faults"
+            )),
+        })
+    }
+}
+
+fn failure<S: Service>(
+    name: &str,
+    message: String,
+    records: &[HistoryRecord<S>],
+    is_cited: &dyn Fn(OpId) -> bool,
+) -> Verdict {
+    let history = printable::<S>(records);
+    let cited = history.iter().zip(calls::<S>(records)).filter(|(_, call)| is_cited(call.id));
+    Verdict::Fail(Explanation::new(name, message, &history, cited.map(|((id, _), _)| id)))
+}
+
+/// Returns an unknown verdict if no operation succeeded, because such a history tests nothing.
+fn require_success<S: Service>(name: &str, records: &[HistoryRecord<S>]) -> Verdict {
+    match records.iter().any(|record| matches!(record.event, HistoryEvent::Ok(_))) {
+        true => Verdict::Pass,
+        false => Verdict::unknown(format!("{name}: no operation succeeded")),
+    }
+}
+
+fn printable<S: Service>(records: &[HistoryRecord<S>]) -> History<Encoded<S::Op>, Encoded<S::Ret>> {
+    translated(records, |_, op| Some(Encoded::new(op)), Encoded::new)
+}
+
+/// Gives a value the traits that the checkers need, so that authors need not implement them.
+struct Encoded<T> {
+    value: T,
+    bytes: Vec<u8>,
+}
+
+impl<T: Clone + Serialize> Encoded<T> {
+    fn new(value: &T) -> Self {
+        Encoded { value: value.clone(), bytes: codec::encode(value) }
+    }
+}
+
+impl<T> PartialEq for Encoded<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
+}
+
+impl<T> Eq for Encoded<T> {}
+
+impl<T> Hash for Encoded<T> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.bytes.hash(hasher);
+    }
+}
+
+impl<T: fmt::Debug> fmt::Display for Encoded<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.value.fmt(f)
+    }
+}
+
+struct Specification<S: Service, T> {
+    initial: T,
+    apply: fn(&mut T, &S::Op) -> S::Ret,
+}
+
+impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Specification<S, T> {
+    fn accepts(&self, records: &[HistoryRecord<S>]) -> Option<bool> {
+        is_linearizable(self, &printable::<S>(records), Budget::default(), Rules::ALL).0
+    }
+
+    /// Reports the operation at which the history stops being linearizable, and the last two
+    /// updates before it. A complete proof would have to list most earlier operations, because the
+    /// specification is an opaque closure.
+    fn explain(&self, records: &[HistoryRecord<S>]) -> Verdict {
+        let ends: Vec<usize> = (0..records.len()).collect();
+        let last = ends.partition_point(|end| self.accepts(&records[..=*end]) != Some(false));
+        let (calls, wrong) = (calls::<S>(records), records[last].op);
+        let call = |id| calls.iter().find(|call| call.id == id).expect("it was invoked");
+        let (mut state, mut updates) = (self.initial.clone(), Vec::new());
+        for record in records[..last].iter().filter(|it| matches!(it.event, HistoryEvent::Ok(_))) {
+            let before = state.clone();
+            (self.apply)(&mut state, &call(record.op).op);
+            let is_earlier = call(record.op).invoked < call(wrong).invoked;
+            updates.extend((state != before && is_earlier).then_some(record.op));
+        }
+        let op = &call(wrong).op;
+        let message = match call(wrong).ret() {
+            Some(ret) => {
+                format!("{op:?} returned {ret:?}, which no order of the operations explains")
+            }
+            None => format!("{op:?} was refused, but other operations saw its effect"),
+        };
+        let context = &updates[updates.len().saturating_sub(2)..];
+        failure::<S>(LINEARIZABLE, message, records, &|id| id == wrong || context.contains(&id))
+    }
+}
+
+impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Model for Specification<S, T> {
+    type Op = Encoded<S::Op>;
+    type Ret = Encoded<S::Ret>;
+    type State = T;
+    type Key = ();
+
+    fn init(&self) -> T {
+        self.initial.clone()
+    }
+
+    fn step(&self, state: &T, op: &Self::Op, ret: Option<&Self::Ret>) -> Step<T> {
+        let mut next = state.clone();
+        let correct = (self.apply)(&mut next, &op.value);
+        match ret.is_none_or(|ret| ret.bytes == codec::encode(&correct)) {
+            true => Step::to(next, state),
+            false => Step::Refused,
+        }
+    }
+
+    fn key(&self, _: &Self::Op) -> Option<()> {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use seedbed_sim::{InvariantError, NodeId, Record, ensure};
+
+    use super::*;
+
+    crate::service!(Sum = "sum": u64 => u64);
+
+    /// Builds a history of sequential operations. Each adds a number and returns the sum.
+    fn history(calls: &[(u64, HistoryEvent<u64, u64>)]) -> Vec<HistoryRecord<Sum>> {
+        let mut records = Vec::new();
+        for (client, (op, end)) in (0..).zip(calls) {
+            for event in [HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO }, end.clone()] {
+                let time = SimTime::from_nanos(records.len() as u64);
+                let op = OpId { client: NodeId::client(client), number: 1 };
+                records.push(Record { time, op, generation: 0, last: false, event });
+            }
+        }
+        records
+    }
+
+    #[test]
+    fn a_specification_finds_the_first_impossible_reply() {
+        use HistoryEvent::{Fail, Info, Ok};
+        let check = CheckKind::<Sum>::linearizable(0, |sum, op| {
+            *sum += op;
+            *sum
+        });
+        let judge = |calls: &[_]| (check.judge)(&history(calls));
+        assert!(judge(&[(1, Ok(1)), (2, Info), (0, Ok(1)), (0, Ok(3))]).is_pass());
+        assert!(matches!(judge(&[(2, Fail), (0, Ok(2))]), Verdict::Fail(_)));
+        assert!(matches!(judge(&[(1, Info), (2, Fail)]), Verdict::Unknown(_)));
+        let stale = [(1, Ok(1)), (2, Ok(3)), (4, Ok(7)), (0, Ok(7)), (0, Ok(3)), (0, Ok(9))];
+        let Verdict::Fail(found) = judge(&stale) else { panic!("a stale read passed") };
+        assert!(found.summary.starts_with("0 returned 3"), "{found}");
+        assert!(found.operations.iter().map(|it| it.id.index()).eq([1, 2, 4]), "{found}");
+    }
+
+    #[test]
+    fn a_closure_cites_its_operations() {
+        let check = CheckKind::<Sum>::from_calls("ordered", "", |calls| {
+            ensure(calls[0].precedes(&calls[1]), || {
+                InvariantError::from("overlap").item(calls[1].id)
+            })
+        });
+        let judge = |first| (check.judge)(&history(&[(1, first), (1, HistoryEvent::Fail)]));
+        assert!(judge(HistoryEvent::Ok(1)).is_pass());
+        assert!(matches!(judge(HistoryEvent::Fail), Verdict::Unknown(_)));
+        let Verdict::Fail(found) = judge(HistoryEvent::Info) else { panic!("an overlap passed") };
+        assert!(found.operations.iter().map(|it| it.id.index()).eq([1]));
+    }
+}

@@ -1,0 +1,392 @@
+//! Type erasure: adapts typed protocols and services to the untyped registry.
+//!
+//! This file is compiled again for every protocol, like the typed part of the kernel. Keep it
+//! small, and put code that needs no type parameter in the runner.
+
+use std::any::Any;
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::marker::PhantomData;
+use std::rc::Rc;
+use std::time::Duration;
+
+use seedbed_interface::{
+    AnyParams, AnyProtocol, AnyRun, AnyService, Availability, BugInfo, ClientHistory, ClientPlan,
+    DecodeError, FaultClass, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
+    OptionsError, Setup, Status, TargetedOp, Tolerance, Verdict, Vocabulary, decode, encode,
+    encode_readable,
+};
+use seedbed_sim::{
+    Invariant, InvariantResult, Kernel, Message, NodeId, Observation, Record, Retry, Rng, Service,
+    Sim, Target, Value, View, Watch, codec,
+};
+use serde_json::Value as Json;
+
+use crate::protocol::history::{availability_of, subject_of};
+use crate::{HistoryRecord, Measure, Protocol, Selector, TestableService, Totals};
+
+/// The registry entry of a protocol.
+#[must_use]
+pub fn entry<P: Protocol>() -> &'static dyn AnyProtocol {
+    const { &Typed::<P>(PhantomData) }
+}
+
+/// Returns the type-erased form of a service.
+#[must_use]
+pub fn service<S: TestableService>() -> &'static dyn AnyService {
+    const { &Typed::<S>(PhantomData) }
+}
+
+/// A zero-sized handle for a protocol or a service.
+struct Typed<T>(PhantomData<fn() -> T>);
+
+struct TypedParams<P: Protocol>(Rc<P::Params>);
+
+impl<P: Protocol> AnyProtocol for Typed<P> {
+    fn name(&self) -> &'static str {
+        P::NAME
+    }
+
+    fn about(&self) -> &'static str {
+        P::ABOUT
+    }
+
+    fn options(&self) -> Json {
+        P::OPTIONS()
+    }
+
+    fn bugs(&self) -> &'static [BugInfo] {
+        P::bugs()
+    }
+
+    fn service(&self) -> &'static dyn AnyService {
+        P::Service::erased()
+    }
+
+    fn vocabulary(&self) -> Vocabulary {
+        let mut words = Vocabulary {
+            roles: P::roles().to_vec(),
+            kinds: P::Message::kinds().into_iter().map(String::from).collect(),
+            receives: P::RECEIVES,
+            takes_inputs: P::TAKES_INPUTS,
+            ..Vocabulary::default()
+        };
+        for one in P::selectors() {
+            words.selectors.push((one.name, one.about));
+        }
+        for one in P::milestones() {
+            if one.is_run_level() {
+                words.milestones.push((one.name, one.about));
+            }
+        }
+        for one in P::invariants(&P::Params::default()) {
+            words.invariants.push((one.name(), one.about()));
+        }
+        for one in measures::<P>() {
+            words.measures.push((one.name(), one.about()));
+        }
+        words
+    }
+
+    fn params(&self, given: &Json) -> Result<Rc<dyn AnyParams>, Box<DecodeError>> {
+        let params = match given {
+            Json::Null => P::Params::default(),
+            // Use the default for `{}`, because `type Params = ()` cannot be decoded from an
+            // object.
+            Json::Object(fields) if fields.is_empty() => P::Params::default(),
+            given => decode(given)?,
+        };
+        Ok(Rc::new(TypedParams::<P>(Rc::new(params))))
+    }
+
+    fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun> {
+        let params = setup.host_params.iter().map(|params| typed::<P>(&**params).clone());
+        let mut sim = Sim::with_params(setup.config, params.collect());
+        let mut invariants = P::invariants(typed::<P>(&*setup.params));
+        invariants.retain(|invariant| (setup.is_judged)(invariant.name()));
+        let mut taken = Vec::new();
+        for measure in measures::<P>() {
+            if (setup.is_measured)(measure.name()) {
+                let measure = Rc::new(RefCell::new(measure));
+                invariants.push(Box::new(Gauge(measure.clone())));
+                taken.push(measure);
+            }
+        }
+        sim.set_invariants(invariants);
+        sim.set_milestones(P::milestones());
+        sim.record_receivers(|node| match node.status().name {
+            Cow::Borrowed(name) => name,
+            // Drop computed status names. They could make the run's record grow without bound.
+            Cow::Owned(_) => "",
+        });
+        Box::new(TypedRun { sim, selectors: P::selectors(), measures: taken })
+    }
+
+    fn status(&self, node: &dyn Any) -> Status {
+        node.downcast_ref().map(P::status).unwrap_or_default()
+    }
+
+    fn state(&self, node: &dyn Any, items_max: usize) -> Json {
+        node.downcast_ref::<P>().map_or(Json::Null, |node| encode_readable(node, items_max))
+    }
+}
+
+/// Downcasts the options to `P::Params`. Panics if they belong to another protocol.
+fn typed<P: Protocol>(params: &dyn AnyParams) -> &Rc<P::Params> {
+    params.as_any().downcast_ref().expect("the params of this protocol")
+}
+
+impl<P: Protocol> AnyParams for TypedParams<P> {
+    fn as_any(&self) -> &dyn Any {
+        &self.0
+    }
+
+    fn check(&self) -> Result<(), OptionsError> {
+        P::check_params(&self.0)
+    }
+
+    fn check_roles(&self, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
+        P::check_roles(&self.0, count)
+    }
+
+    fn guarantees(&self) -> Vec<&'static str> {
+        P::guarantees(&self.0)
+    }
+
+    fn tolerance(&self, hosts: usize) -> Tolerance {
+        P::tolerance(&self.0, hosts)
+    }
+
+    fn liveness_core(&self, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
+        P::liveness_core(&self.0, hosts, rng)
+    }
+
+    fn place_inputs(&self, inputs: &[InputFile], hosts: &[HostInfo<'_>]) -> Vec<InitialFile> {
+        P::place_inputs(&self.0, inputs, hosts)
+    }
+
+    fn holds_beyond_tolerance(&self, fault_class: FaultClass, property: &str) -> bool {
+        P::holds_beyond_tolerance(&self.0, fault_class, property)
+    }
+
+    fn convergence_bound(&self, hosts: usize) -> Duration {
+        P::convergence_bound(&self.0, hosts)
+    }
+
+    fn liveness_bound(&self, hosts: usize) -> Duration {
+        P::liveness_bound(&self.0, hosts)
+    }
+}
+
+/// An active measure. It is shared because the simulation owns its observers.
+type SharedMeasure<P> = Rc<RefCell<Box<dyn Measure<P>>>>;
+
+/// The measures of a protocol and of its service.
+fn measures<P: Protocol>() -> Vec<Box<dyn Measure<P>>> {
+    let mut all = P::measures();
+    all.extend(P::Service::measures());
+    all
+}
+
+/// Feeds events to a measure. Unlike an invariant it never reports a violation.
+struct Gauge<P: Protocol>(SharedMeasure<P>);
+
+impl<P: Protocol> Invariant<P> for Gauge<P> {
+    fn name(&self) -> &'static str {
+        self.0.borrow().name()
+    }
+
+    fn about(&self) -> &'static str {
+        self.0.borrow().about()
+    }
+
+    fn watches(&self) -> Watch {
+        self.0.borrow().watches()
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) -> InvariantResult {
+        self.0.borrow_mut().observe(seen, world);
+        Ok(())
+    }
+}
+
+struct TypedRun<P: Protocol> {
+    sim: Sim<P>,
+    selectors: Vec<Selector<P>>,
+    measures: Vec<SharedMeasure<P>>,
+}
+
+impl<P: Protocol> AnyRun for TypedRun<P> {
+    fn kernel(&self) -> &Kernel {
+        &self.sim
+    }
+
+    fn kernel_mut(&mut self) -> &mut Kernel {
+        &mut self.sim
+    }
+
+    fn keep_host_times(&mut self) {
+        self.sim.keep_host_times();
+    }
+
+    fn select(&self, selector: &str) -> Vec<NodeId> {
+        let view = self.sim.view();
+        let named = self.selectors.iter().filter(|one| one.name == selector);
+        named.flat_map(|one| one.resolve(&view)).collect()
+    }
+
+    fn memory(&self, host: NodeId) -> u64 {
+        self.sim.view().node(host).map_or(0, codec::size_of)
+    }
+
+    fn progress(&self, host: NodeId) -> Vec<u64> {
+        self.sim.view().node(host).map(P::progress).unwrap_or_default()
+    }
+
+    fn set_params(&mut self, host: NodeId, params: &dyn AnyParams, text: &str) {
+        self.sim.set_params(host, typed::<P>(params).clone(), text);
+    }
+
+    fn checked_ranges(&self, host: NodeId) -> Option<Vec<FileRange>> {
+        P::checked_ranges(&self.sim.view(), host)
+    }
+
+    fn outputs(&self) -> Vec<(String, Vec<u8>)> {
+        P::outputs(&self.sim.view())
+    }
+
+    fn flows(&self) -> Vec<(&'static str, Vec<(NodeId, u64)>)> {
+        let view = self.sim.view();
+        let of_hosts =
+            |moved: fn(&P) -> u64| view.nodes().map(|(id, it)| (id, moved(it))).collect();
+        P::flows().into_iter().map(|flow| (flow.name, of_hosts(flow.moved))).collect()
+    }
+
+    fn measures(&self) -> Vec<(&'static str, f64)> {
+        let (view, sim) = (self.sim.view(), &self.sim);
+        let totals = Totals { end: sim.now(), messages: sim.counts() };
+        let value = |taken: &SharedMeasure<P>| {
+            let measure = taken.borrow();
+            Some((measure.name(), measure.value(&totals, &view)?))
+        };
+        self.measures.iter().filter_map(value).collect()
+    }
+}
+
+fn verdict(verdict: seedbed_checkers::Verdict, history: &ClientHistory) -> Verdict {
+    match verdict {
+        seedbed_checkers::Verdict::Pass => Verdict::Pass,
+        seedbed_checkers::Verdict::Fail(explanation) => {
+            Verdict::Fail(explanation.to_string(), subject_of(&explanation, history))
+        }
+        seedbed_checkers::Verdict::Unknown(why) => Verdict::Unknown(why.message),
+    }
+}
+
+fn typed_history<S: Service>(history: &ClientHistory) -> Vec<HistoryRecord<S>> {
+    history.iter().map(Record::typed::<S>).collect()
+}
+
+fn ask<S: Service>(operations: Vec<(S::Op, Target)>) -> Vec<TargetedOp> {
+    operations.into_iter().map(|(op, target)| (Value::new(op), target)).collect()
+}
+
+impl<S: TestableService> AnyService for Typed<S> {
+    fn name(&self) -> &'static str {
+        S::NAME
+    }
+
+    fn about(&self) -> &'static str {
+        S::ABOUT
+    }
+
+    fn retry(&self) -> Retry {
+        S::RETRY
+    }
+
+    fn workloads(&self) -> Vec<(NameAndAbout, Json)> {
+        S::workloads().iter().map(|kind| ((kind.name, kind.about), (kind.options)())).collect()
+    }
+
+    fn plan(&self, workload: &str, options: &Json) -> Option<Result<ClientPlan, OptionsError>> {
+        let kind = S::workloads().into_iter().find(|kind| kind.name == workload)?;
+        Some((kind.build)(options).map(|plan| ClientPlan {
+            clients: plan.clients,
+            config: plan.config,
+            program: Box::new(move |number| Box::new((plan.program)(number))),
+            cleanup: Box::new(move |members| ask::<S>((plan.cleanup)(members))),
+        }))
+    }
+
+    fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp> {
+        ask::<S>(S::final_operations(members))
+    }
+
+    fn checks(&self) -> Vec<NameAndAbout> {
+        S::checks().iter().map(|check| (check.name, check.about)).collect()
+    }
+
+    fn judge(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
+        let (known, typed) = (S::checks(), typed_history::<S>(history));
+        let judge = |name: &&str| {
+            let check = known.iter().find(|check| check.name == *name)?;
+            Some(verdict((check.judge)(&typed), history))
+        };
+        checks.iter().map(judge).collect()
+    }
+
+    fn history_measures(&self) -> Vec<NameAndAbout> {
+        S::history_measures().iter().map(|reading| (reading.name, reading.about)).collect()
+    }
+
+    fn read(
+        &self,
+        history: &ClientHistory,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Vec<(&'static str, f64)> {
+        let mut wanted = S::history_measures();
+        wanted.retain(|reading| is_wanted(reading.name));
+        if wanted.is_empty() {
+            return Vec::new();
+        }
+        let history = typed_history::<S>(history);
+        wanted.iter().filter_map(|it| Some((it.name, (it.of)(&history)?))).collect()
+    }
+
+    fn availability(&self, history: &ClientHistory) -> Option<Availability> {
+        availability_of(history)
+    }
+
+    fn history_text(&self, history: &ClientHistory) -> String {
+        let text = S::history_text(&typed_history::<S>(history));
+        text.unwrap_or_else(|error| panic!("cannot encode the history as JSON: {error}"))
+    }
+
+    fn parse_op(&self, op: &Json) -> Result<Value, OptionsError> {
+        S::parse_op(op).map(Value::new)
+    }
+
+    fn op_json(&self, op: &Value) -> Json {
+        encode(op.get::<S::Op>())
+    }
+
+    fn ret_json(&self, ret: &Value) -> Json {
+        encode(ret.get::<S::Ret>())
+    }
+
+    fn check_ret(&self, ret: &Json) -> Result<(), Box<DecodeError>> {
+        decode::<S::Ret>(ret).map(drop)
+    }
+
+    fn hosts_named(&self, op: &Value) -> Vec<NodeId> {
+        S::hosts_named(op.get())
+    }
+
+    fn committed(&self, item: &dyn Any) -> Option<(u64, Json)> {
+        S::committed(item.downcast_ref()?)
+    }
+
+    fn caught_up(&self, item: &dyn Any) -> Option<u64> {
+        S::caught_up(item.downcast_ref()?)
+    }
+}

@@ -1,0 +1,79 @@
+//! Converts the client history of a run to the checkers' format.
+
+use seedbed_checkers::scans::{AvailabilityDemand, availability};
+use seedbed_checkers::{Explanation, History, Process};
+use seedbed_interface::{Availability, ClientHistory};
+use seedbed_sim::{HistoryEvent, OpId, Record, Service, Subject, Value, VecMap, VecSet};
+
+use crate::HistoryRecord;
+
+/// The width of the windows in which availability is counted.
+const WINDOW_NS: u64 = 1_000_000_000;
+
+/// The history of a run's clients. Operations that had not ended count as `info`.
+pub fn checkable<S: Service>(records: &[HistoryRecord<S>]) -> History<S::Op, S::Ret> {
+    translated(records, |_, op| Some(op.clone()), S::Ret::clone)
+}
+
+/// The client operations that a checker cites as evidence.
+pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> Subject {
+    let cited = records.iter().filter(|record| {
+        let invocation = Some((process_of(record), record.time.nanos()));
+        matches!(record.event, HistoryEvent::Invoke { .. })
+            && explanation.operations.iter().any(|evidence| evidence.invocation == invocation)
+    });
+    Subject { hosts: Vec::new(), items: cited.map(|record| record.op.to_string()).collect() }
+}
+
+/// Computes the share of operations that succeeded, and the longest gap between two successes.
+/// Ignores final operations, because clients retry those until they succeed. Returns `None` if
+/// there are no operations.
+pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
+    let finals: VecSet<OpId> =
+        records.iter().filter(|record| record.last).map(|record| record.op).collect();
+    let ask = |id, _: &Value| (!finals.contains(&id)).then_some("");
+    let history = translated(records, ask, |_| "");
+    let report = availability(&history, WINDOW_NS, AvailabilityDemand::default()).report;
+    let asked = report.total.invoked();
+    (asked > 0).then(|| Availability {
+        share: report.total.ok as f64 / asked as f64,
+        longest_silence_ns: report.longest_gap_ns,
+    })
+}
+
+/// Translates a history to another model. Drops the operations for which `ask` returns `None`.
+pub fn translated<Asked, Answered, O, R>(
+    records: &[Record<Asked, Answered>],
+    ask: impl Fn(OpId, &Asked) -> Option<O>,
+    answer: impl Fn(&Answered) -> R,
+) -> History<O, R> {
+    let mut history = History::new();
+    let mut open = VecMap::new();
+    for record in records {
+        let time_ns = record.time.nanos();
+        if let HistoryEvent::Invoke { op, .. } = &record.event {
+            if let Some(op) = ask(record.op, op) {
+                open.insert(record.op, history.invoke(process_of(record), time_ns, op));
+            }
+            continue;
+        }
+        let Some(id) = open.remove(&record.op) else { continue };
+        match &record.event {
+            HistoryEvent::Ok(ret) => history.ok(id, time_ns, answer(ret)),
+            HistoryEvent::Fail => history.fail(id, time_ns),
+            HistoryEvent::Info | HistoryEvent::Invoke { .. } => history.info(id, time_ns),
+        }
+    }
+    history
+}
+
+/// Maps the client of a record to the checkers' `Process`. Clients and generations are numbered
+/// from 1. All operators share `Process::OPERATOR` and differ only in their generation.
+pub(crate) fn process_of<O, R>(record: &Record<O, R>) -> Process {
+    if record.op.client.is_operator() {
+        let generation = record.op.client.index() as u32 + 1;
+        return Process { generation, ..Process::OPERATOR };
+    }
+    let client = record.op.client.index() as u32 + 1;
+    Process { client, generation: record.generation + 1 }
+}

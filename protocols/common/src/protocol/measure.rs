@@ -1,0 +1,67 @@
+//! Protocol-specific measures.
+
+use std::fmt;
+
+use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
+
+/// A protocol-specific metric of a run, such as the time without a leader. A measure observes
+/// events like an invariant. It runs only if the scenario names it in `measures` or `checks`.
+///
+/// ```
+/// # use {seedbed_common::{Measure, Totals}, seedbed_sim::*};
+/// struct Syncs(u32);
+///
+/// impl<N: Node> Measure<N> for Syncs {
+///     fn name(&self) -> &'static str { "syncs" }
+///     fn about(&self) -> &'static str { "the number of completed syncs" }
+///     fn watches(&self) -> Watch { Watch::DURABLE }
+///
+///     fn observe(&mut self, _: &Observation<'_, N>, _: &View<'_, N>) {
+///         self.0 += 1;
+///     }
+///
+///     fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+///         Some(self.0.into())
+///     }
+/// }
+/// ```
+pub trait Measure<N: Node> {
+    /// The name, in snake case and ending in the unit: `leaderless_time_ns`.
+    fn name(&self) -> &'static str;
+
+    /// A one-line description.
+    fn about(&self) -> &'static str;
+
+    /// The kinds of observation that the measure receives.
+    fn watches(&self) -> Watch;
+
+    /// Processes one observation.
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>);
+
+    /// The result at the end of the run, or `None` if there was nothing to measure.
+    fn value(&self, run: &Totals<'_>, world: &View<'_, N>) -> Option<f64>;
+}
+
+/// A byte counter for one activity, such as reading input. Plots show it as a rate over time. Each
+/// node keeps its own count. The runner samples the counts after each bin of a time series.
+pub struct Flow<N> {
+    /// The name, in kebab case.
+    pub name: &'static str,
+    /// Returns the bytes that a node has transferred since it booted.
+    pub moved: fn(&N) -> u64,
+}
+
+impl<N> fmt::Debug for Flow<N> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Flow").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// The totals of a finished run.
+#[derive(Clone, Copy, Debug)]
+pub struct Totals<'a> {
+    /// The time at which the run ended.
+    pub end: SimTime,
+    /// How many messages were sent.
+    pub messages: &'a MessageCounts,
+}

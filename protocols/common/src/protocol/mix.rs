@@ -1,0 +1,215 @@
+//! Declares a workload as a list of operations instead of a custom client program.
+
+use std::rc::Rc;
+
+use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Service, Target, Workload};
+
+use crate::WorkloadPlan;
+use crate::options::chance;
+use crate::units::{Nanos, Probability, Rate};
+
+/// The operations that clients choose from. A client goes through them in order, and picks each
+/// with its given probability. It invokes the first one that it picks.
+///
+/// ```
+/// # use seedbed_checkers::SetOp;
+/// # use seedbed_common::{OperationMix, Set, units::Probability};
+/// # use seedbed_sim::Target;
+/// fn mix(reads: Probability, removals: Probability) -> OperationMix<Set> {
+///     OperationMix::new()
+///         .share(reads, Target::Any, |_| SetOp::Read)
+///         .share_of_kept(removals, Target::Any, SetOp::Remove)
+///         .rest(Target::Any, |client| SetOp::Add(client.unique()))
+///         .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None })
+/// }
+/// ```
+pub struct OperationMix<S: Service, K = u64> {
+    choices: Vec<(Target, Choice<S, K>)>,
+    keep: fn(&S::Op, &S::Ret) -> Option<K>,
+    is_sticky: bool,
+}
+
+/// Returns an operation, or `None` to make the client try the next choice.
+type Choice<S, K> = Box<dyn Fn(&mut ClientState<'_, S, K>) -> Option<<S as Service>::Op>>;
+
+/// The state of a client when it chooses its next operation. See [`OperationMix`] for an example.
+pub struct ClientState<'a, S: Service, K = u64> {
+    /// The client's number, from 0.
+    pub number: u32,
+    /// The client's own random numbers.
+    pub rng: &'a mut Rng,
+    /// The previous operation and its outcome.
+    pub last: Option<(&'a S::Op, &'a Outcome<S::Ret>)>,
+    /// The values that [`OperationMix::keep`] stored from this client's successful operations.
+    pub kept: &'a mut Vec<K>,
+    count: &'a mut u64,
+}
+
+impl<S: Service, K> ClientState<'_, S, K> {
+    /// Returns 1 at its first call for this client, then 2, and so on.
+    pub fn count(&mut self) -> u64 {
+        *self.count += 1;
+        *self.count
+    }
+
+    /// Returns a number that is unique across all calls and all clients.
+    pub fn unique(&mut self) -> u64 {
+        u64::from(self.number) << 32 | self.count()
+    }
+}
+
+impl<S: Service, K: 'static> OperationMix<S, K> {
+    /// A mix without operations.
+    #[expect(clippy::new_without_default, reason = "it only starts a chain of calls")]
+    pub fn new() -> Self {
+        OperationMix { choices: Vec::new(), keep: |_, _| None, is_sticky: false }
+    }
+
+    /// Adds an operation. If a client picks no earlier operation, it picks this one with
+    /// probability `share`.
+    pub fn share(
+        self,
+        share: Probability,
+        target: Target,
+        make: impl Fn(&mut ClientState<'_, S, K>) -> S::Op + 'static,
+    ) -> Self {
+        let share = chance(share);
+        self.or(target, move |client| client.rng.chance(share).then(|| make(client)))
+    }
+
+    /// Like [`Self::share`], but the operation removes and uses a random value from
+    /// [`ClientState::kept`]. The client skips the operation if it has no such value.
+    pub fn share_of_kept(
+        self,
+        share: Probability,
+        target: Target,
+        make: impl Fn(K) -> S::Op + 'static,
+    ) -> Self {
+        let share = chance(share);
+        self.or(target, move |client| {
+            let applies = !client.kept.is_empty() && client.rng.chance(share);
+            applies.then(|| {
+                let place = client.rng.below(client.kept.len() as u64) as usize;
+                make(client.kept.swap_remove(place))
+            })
+        })
+    }
+
+    /// Adds the fallback operation.
+    pub fn rest(
+        self,
+        target: Target,
+        make: impl Fn(&mut ClientState<'_, S, K>) -> S::Op + 'static,
+    ) -> Self {
+        self.or(target, move |client| Some(make(client)))
+    }
+
+    fn or(
+        mut self,
+        target: Target,
+        choice: impl Fn(&mut ClientState<'_, S, K>) -> Option<S::Op> + 'static,
+    ) -> Self {
+        self.choices.push((target, Box::new(choice)));
+        self
+    }
+
+    /// Calls the function on each successful operation, and stores any returned value in
+    /// [`ClientState::kept`].
+    pub fn keep(self, keep: fn(&S::Op, &S::Ret) -> Option<K>) -> Self {
+        OperationMix { keep, ..self }
+    }
+
+    /// If `is_sticky`, each client sends all operations to one host: the first client to the first
+    /// host, and so on. It goes elsewhere only if that host redirects it.
+    pub fn sticky(self, is_sticky: bool) -> Self {
+        OperationMix { is_sticky, ..self }
+    }
+
+    /// A group of clients that choose from these operations.
+    pub fn plan(self, clients: u32, config: ClientConfig) -> WorkloadPlan<S> {
+        let mix = Rc::new(self);
+        WorkloadPlan::new(clients, config, move |_| {
+            Box::new(MixClient { mix: mix.clone(), count: 0, kept: Vec::new() })
+        })
+    }
+}
+
+struct MixClient<S: Service, K> {
+    mix: Rc<OperationMix<S, K>>,
+    count: u64,
+    kept: Vec<K>,
+}
+
+impl<S: Service, K> Workload<S> for MixClient<S, K> {
+    fn next(
+        &mut self,
+        client: &ClientView<'_>,
+        last: Option<(&S::Op, &Outcome<S::Ret>)>,
+        rng: &mut Rng,
+    ) -> Next<S::Op> {
+        let MixClient { mix, count, kept } = self;
+        if let Some((op, Outcome::Ok(ret))) = last {
+            kept.extend((mix.keep)(op, ret));
+        }
+        let own =
+            || Target::Preferred(client.members[client.number as usize % client.members.len()]);
+        let own = mix.is_sticky.then(own);
+        let mut client = ClientState { number: client.number, rng, last, kept, count };
+        let chosen = mix.choices.iter().find_map(|(target, choice)| {
+            Some(Next::Invoke(choice(&mut client)?, own.unwrap_or(*target)))
+        });
+        chosen.unwrap_or(Next::Done)
+    }
+}
+
+/// Like [`options!`](crate::options!), but adds the options `clients`, `rate` and `timeout`, and a
+/// method `plan` that runs an [`OperationMix`] with them. See
+/// [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
+#[macro_export]
+macro_rules! workload_options {
+    (
+        $(#[$about:meta])*
+        $vis:vis struct $name:ident(clients = $clients:literal, timeout_secs = $timeout:literal) {
+            $($fields:tt)*
+        }
+    ) => {
+        $crate::options! {
+            $(#[$about])*
+            $vis struct $name {
+                /// The number of clients.
+                #[range("1..1000000", usual = "1..1000")]
+                $vis clients: u32 = $clients,
+                /// The rate of operations, summed over all clients.
+                #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
+                $vis rate: $crate::units::Rate =
+                    $crate::units::Rate { count: 10, per: $crate::units::Nanos::from_secs(1) },
+                /// The client timeout for one operation.
+                #[range("1ns..1000h", usual = "50ms..10min")]
+                $vis timeout: $crate::units::Nanos = $crate::units::Nanos::from_secs($timeout),
+                $($fields)*
+            }
+        }
+
+        impl $name {
+            fn plan<S: $crate::TestableService, K: 'static>(
+                &self,
+                mix: $crate::OperationMix<S, K>,
+            ) -> $crate::WorkloadPlan<S> {
+                let config = $crate::client_config(self.clients, Some(self.rate), self.timeout);
+                mix.plan(self.clients, config)
+            }
+        }
+    };
+}
+
+/// Builds the client settings. `rate` is the total for all clients. Without a rate, each client
+/// starts its next operation when the previous one completes.
+pub fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
+    let interval = rate.map(|rate| rate.interval(clients));
+    ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() }
+}
+
+/// Sets the attempt timeout to one eighth of the operation timeout.
+pub(crate) fn eight_attempts(config: ClientConfig) -> ClientConfig {
+    ClientConfig { attempt_timeout: config.timeout / 8, ..config }
+}

@@ -1,0 +1,319 @@
+//! The test interface of a service: workloads, final operations, history checkers and script
+//! syntax.
+
+use std::fmt;
+
+use seedbed_checkers::{HistoryError, Verdict};
+use seedbed_interface::AnyService;
+use seedbed_interface::OptionsError;
+use seedbed_sim::{ClientConfig, Node, NodeId, Record, Service, Target, Workload};
+use serde_json::Value;
+
+use crate::options::Options;
+use crate::{ClientState, Measure, OperationMix, Schema, checkable};
+
+/// Declares a [`Service`] from a name, an operation type and a result type. Both types need
+/// `Clone`, `Debug`, `Serialize` and `Deserialize`. Implement [`TestableService`] next.
+///
+/// ```
+/// # use seedbed_common::service;
+/// # use seedbed_sim::Retry;
+/// service!(pub Echo = "echo": String => String);
+/// // Nodes pass a `u64` to `ctx.deliver`, and clients repeat a request that times out.
+/// service!(pub Tickets = "tickets": () => u64, item = u64, retry = Retry::SameOperation);
+/// ```
+#[macro_export]
+macro_rules! service {
+    (@item) => { $crate::sim::Never };
+    (@item $item:ty) => { $item };
+    (
+        $(#[$about:meta])* $vis:vis $service:ident = $name:literal: $op:ty => $ret:ty
+        $(, item = $item:ty)? $(, retry = $retry:expr)?
+    ) => {
+        $(#[$about])*
+        #[derive(Debug)]
+        $vis enum $service {}
+
+        impl $crate::sim::Service for $service {
+            const NAME: &'static str = $name;
+            type Op = $op;
+            type Ret = $ret;
+            type Item = $crate::service!(@item $($item)?);
+            $(const RETRY: $crate::sim::Retry = $retry;)?
+        }
+    };
+}
+
+/// A service with the workloads and checks that scenarios need to test it.
+///
+/// Unlike invariants, checkers and workloads run only if the scenario names them. This example
+/// needs `"workloads": [{"swaps": {}}]` and `"checks": ["linearizable"]`.
+///
+/// ```
+/// # use {seedbed_common::*, seedbed_sim::*};
+/// service!(pub Swap = "swap": u64 => u64);
+///
+/// impl TestableService for Swap {
+///     fn workloads() -> Vec<WorkloadKind<Self>> {
+///         vec![WorkloadKind::from_fn("swaps", "new values", Target::Any, |c| c.unique())]
+///     }
+///     fn final_operations(_: &[NodeId]) -> Vec<(u64, Target)> {
+///         vec![(0, Target::Any)]
+///     }
+///     fn checks() -> Vec<CheckKind<Self>> {
+///         vec![CheckKind::linearizable(0, |value, new| std::mem::replace(value, *new))]
+///     }
+/// }
+/// ```
+pub trait TestableService: Service + Sized {
+    /// A one-line description.
+    const ABOUT: &'static str = "";
+
+    /// The type-erased service, for the registry. If several crates use the service, override this
+    /// method with a copy of the default body. The service's checkers are then compiled only once,
+    /// in the defining crate.
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    /// The workloads that scenario files can name.
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        Vec::new()
+    }
+
+    /// The final operations. After heal, every client retries each of them until it succeeds.
+    fn final_operations(members: &[NodeId]) -> Vec<(Self::Op, Target)> {
+        let _ = members;
+        Vec::new()
+    }
+
+    /// The history checkers that `checks` can name.
+    fn checks() -> Vec<CheckKind<Self>> {
+        Vec::new()
+    }
+
+    /// The measures available to every protocol that offers the service.
+    fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
+        Vec::new()
+    }
+
+    /// Formats the history as JSON Lines, for `run --history`. If `seedbed judge` has a model for
+    /// the service, override this to write that model's operations.
+    ///
+    /// # Errors
+    /// If an operation or a result cannot be encoded as JSON.
+    fn history_text(records: &[HistoryRecord<Self>]) -> Result<String, HistoryError> {
+        checkable::<Self>(records).to_json_lines()
+    }
+
+    /// Parses an operation from a script (`"submit": {"op": 20}`). The default implementation
+    /// deserializes the JSON with serde.
+    fn parse_op(value: &Value) -> Result<Self::Op, OptionsError> {
+        parse_options(value)
+    }
+
+    /// The hosts that an operation refers to. Validation checks that these hosts exist.
+    fn hosts_named(op: &Self::Op) -> Vec<NodeId> {
+        let _ = op;
+        Vec::new()
+    }
+
+    /// The measures computed from the client history.
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        Vec::new()
+    }
+
+    /// Returns the commit index (from 1) and the operation of a delivered item. The operation has
+    /// the syntax of [`TestableService::parse_op`]. Only totally ordered services implement this.
+    fn committed(item: &Self::Item) -> Option<(u64, Value)> {
+        let _ = item;
+        None
+    }
+
+    /// If the delivered item represents a snapshot, returns the snapshot's last index. Only totally
+    /// ordered services implement this.
+    fn caught_up(item: &Self::Item) -> Option<u64> {
+        let _ = item;
+        None
+    }
+}
+
+impl TestableService for () {
+    const ABOUT: &'static str = "no clients";
+
+    fn parse_op(_: &Value) -> Result<Self::Op, OptionsError> {
+        Err(OptionsError::new("", "the service `none` takes no operations"))
+    }
+}
+
+/// A workload that scenario files can name. See [`TestableService`] for an example.
+pub struct WorkloadKind<S: Service> {
+    /// Its name in scenario files.
+    pub name: &'static str,
+    /// A one-line description.
+    pub about: &'static str,
+    /// The schema of the workload's options. Use `Schema::default` if no option has a range.
+    pub options: fn() -> Schema,
+    /// Builds the workload from its options. Their ranges have already been checked.
+    pub build: BuildFn<S>,
+}
+
+type BuildFn<S> = Box<dyn Fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>>;
+type JudgeFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Verdict>;
+
+crate::workload_options! {
+    /// The options of [`WorkloadKind::from_fn`].
+    struct BasicOptions(clients = 3, timeout_secs = 1) {}
+}
+
+impl<S: TestableService> WorkloadKind<S> {
+    /// Creates a workload that calls `next` to choose each operation. Its options and their
+    /// defaults are `clients` (3), `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
+    ///
+    /// ```
+    /// # use seedbed_checkers::CounterOp;
+    /// # use seedbed_common::{Counter, WorkloadKind};
+    /// # use seedbed_sim::Target;
+    /// WorkloadKind::<Counter>::from_fn("mixed", "reads and additions", Target::Any, |client| {
+    ///     if client.rng.below(2) == 0 { CounterOp::Read } else { CounterOp::Add(1) }
+    /// });
+    /// ```
+    pub fn from_fn(
+        name: &'static str,
+        about: &'static str,
+        target: Target,
+        next: fn(&mut ClientState<'_, S>) -> S::Op,
+    ) -> Self {
+        Self::new(name, about, move |options: BasicOptions| {
+            Ok(options.plan(OperationMix::new().rest(target, next)))
+        })
+    }
+
+    /// A workload with options of its own.
+    ///
+    /// ```
+    /// # use seedbed_checkers::CounterOp;
+    /// # use seedbed_common::{Counter, OperationMix, WorkloadKind, workload_options};
+    /// # use seedbed_sim::Target;
+    /// workload_options! {
+    ///     struct Steps(clients = 2, timeout_secs = 1) {
+    ///         /// The amount of each addition.
+    ///         #[range("1..1000", usual = "1..10")]
+    ///         by: i64 = 1,
+    ///     }
+    /// }
+    /// WorkloadKind::new("steps", "equal additions", |options: Steps| {
+    ///     let add = CounterOp::Add(options.by);
+    ///     Ok(options.plan(OperationMix::<Counter>::new().rest(Target::Any, move |_| add)))
+    /// });
+    /// ```
+    pub fn new<O: Options>(
+        name: &'static str,
+        about: &'static str,
+        plan: impl Fn(O) -> Result<WorkloadPlan<S>, OptionsError> + 'static,
+    ) -> Self {
+        let build = Box::new(move |options: &Value| plan(parse_options(options)?));
+        WorkloadKind { name, about, options: O::SCHEMA, build }
+    }
+}
+
+/// A group of clients that run the same program. See [`WorkloadKind::new`] for an example.
+pub struct WorkloadPlan<S: Service> {
+    /// The number of clients.
+    pub clients: u32,
+    /// The client settings.
+    pub config: ClientConfig,
+    /// Creates the program for a given client number. Clients are numbered across all workloads.
+    pub program: Box<dyn Fn(u32) -> Box<dyn Workload<S>>>,
+    /// Operations that undo the workload's side effects, such as membership changes. Every client
+    /// runs them after heal, before the final operations. Usually empty.
+    pub cleanup: CleanupOps<S>,
+}
+
+/// Returns the cleanup operations for the given members, in execution order.
+pub type CleanupOps<S> = fn(members: &[NodeId]) -> Vec<(<S as Service>::Op, Target)>;
+
+impl<S: Service> WorkloadPlan<S> {
+    /// Creates a plan without cleanup operations.
+    pub fn new(
+        clients: u32,
+        config: ClientConfig,
+        program: impl Fn(u32) -> Box<dyn Workload<S>> + 'static,
+    ) -> Self {
+        WorkloadPlan { clients, config, program: Box::new(program), cleanup: |_| Vec::new() }
+    }
+}
+
+/// A history checker that scenario files can name.
+///
+/// It runs only if the scenario's `checks` names it. See [`TestableService`] for an example.
+pub struct CheckKind<S: Service> {
+    /// Its name in scenario files.
+    pub name: &'static str,
+    /// A one-line description.
+    pub about: &'static str,
+    /// Judges a history.
+    pub judge: JudgeFn<S>,
+}
+
+impl<S: Service> CheckKind<S> {
+    /// A checker of the raw history. [`CheckKind::from_calls`] and [`CheckKind::linearizable`] are
+    /// easier to use.
+    pub fn new(
+        name: &'static str,
+        about: &'static str,
+        judge: impl Fn(&[HistoryRecord<S>]) -> Verdict + 'static,
+    ) -> Self {
+        CheckKind { name, about, judge: Box::new(judge) }
+    }
+}
+
+/// A measure computed from the client history. It runs only if the scenario names it.
+pub struct HistoryMeasure<S: Service> {
+    /// The name, in snake case and ending in the unit.
+    pub name: &'static str,
+    /// A one-line description.
+    pub about: &'static str,
+    /// Computes the value, or `None` if the history has no relevant operations.
+    pub of: HistoryMeasureFn<S>,
+}
+
+impl<S: Service> HistoryMeasure<S> {
+    /// Creates a measure.
+    pub fn new(
+        name: &'static str,
+        about: &'static str,
+        of: impl Fn(&[HistoryRecord<S>]) -> Option<f64> + 'static,
+    ) -> Self {
+        HistoryMeasure { name, about, of: Box::new(of) }
+    }
+}
+
+/// A function that computes a measure from a history.
+pub type HistoryMeasureFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Option<f64>>;
+
+/// One event in a service's history.
+pub type HistoryRecord<S> = Record<<S as Service>::Op, <S as Service>::Ret>;
+
+impl<S: Service> fmt::Debug for WorkloadKind<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WorkloadKind").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> fmt::Debug for WorkloadPlan<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WorkloadPlan").field("clients", &self.clients).finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> fmt::Debug for CheckKind<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CheckKind").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// Parses the options of a workload. An error includes the path of the invalid field.
+pub fn parse_options<T: serde::de::DeserializeOwned>(value: &Value) -> Result<T, OptionsError> {
+    seedbed_interface::decode(value).map_err(OptionsError::from)
+}

@@ -1,0 +1,268 @@
+//! The `atomic-commit` service: a transaction takes effect at all participants or at none.
+//!
+//! Each participant has one counter per key. A transaction locks one key at every participant and
+//! reads its counter. If it commits, each participant that voted `yes` adds 1 to that counter.
+//!
+//! A script writes `{"begin": {"votes": ["yes", "no"]}}`, `{"begin": {"key": 2}}` or `"idle"`.
+//!
+//! After heal, every client waits until every host is idle. So every transaction must end, and
+//! every lock must be released.
+
+use std::fmt;
+
+use seedbed_interface::AnyService;
+use seedbed_sim::{
+    InvariantError, InvariantResult, NodeId, OpId, Outcome, SimTime, Target, VecMap, ensure,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::options::chance;
+use crate::units::Probability;
+use crate::{
+    Call, CheckKind, ClientState, OperationMix, TestableService, WorkloadKind, service,
+    workload_options,
+};
+
+service!(
+    /// The `atomic-commit` service.
+    pub AtomicCommit = "atomic-commit": CommitOp => CommitRet, item = CommitEvent
+);
+
+/// A client operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum CommitOp {
+    /// Runs a transaction. The id of the operation identifies it.
+    Begin {
+        /// The key to lock.
+        #[serde(default)]
+        key: u32,
+        /// The vote of each participant, in host order. Missing votes are `yes`.
+        #[serde(default)]
+        votes: Vec<Vote>,
+    },
+    /// Asks for the outcome of an earlier transaction. A host that does not know it refuses.
+    Outcome(OpId),
+    /// Succeeds if the host has no unfinished transaction.
+    Idle,
+}
+
+/// A participant's answer to `prepare`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Vote {
+    /// The participant can commit its write.
+    Yes,
+    /// The participant must abort.
+    No,
+    /// The participant has only read.
+    ReadOnly,
+}
+
+impl Vote {
+    /// The vote of the participant at `index`.
+    pub fn at(votes: &[Vote], index: usize) -> Vote {
+        votes.get(index).copied().unwrap_or(Vote::Yes)
+    }
+}
+
+/// The result of an operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommitRet {
+    /// The transaction has committed. `begin` also returns the counter that each participant read.
+    Committed(Vec<u64>),
+    /// The transaction has aborted.
+    Aborted,
+    /// The host is idle.
+    Idle,
+}
+
+/// The outcome of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Decision {
+    /// All participants apply their writes.
+    Commit,
+    /// No participant applies its write.
+    Abort,
+}
+
+impl fmt::Display for Decision {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Decision::Commit { "commit" } else { "abort" })
+    }
+}
+
+/// The item that a participant delivers at each step of a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct CommitEvent {
+    /// The transaction.
+    pub id: OpId,
+    /// Its key.
+    pub key: u32,
+    /// The step.
+    pub progress: Progress,
+}
+
+/// The steps of a transaction at a participant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Progress {
+    /// It waits for the lock.
+    Blocked,
+    /// It holds the lock. A restarted participant reports its locks again.
+    Locked,
+    /// The participant has agreed to commit. The number counts all participants.
+    Prepared(usize),
+    /// The participant has left without learning the outcome, and holds no lock.
+    Released,
+    /// The participant has acted on the outcome, and holds no lock.
+    Decided(Decision),
+}
+
+/// The format in traces: `c1#3 as prepared`.
+impl fmt::Debug for CommitEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let CommitEvent { id, key, progress } = self;
+        match progress {
+            Progress::Blocked => write!(f, "{id} as waiting for key {key}"),
+            Progress::Locked => write!(f, "{id} as holding key {key}"),
+            Progress::Prepared(_) => write!(f, "{id} as prepared"),
+            Progress::Released => write!(f, "{id} as released"),
+            Progress::Decided(Decision::Commit) => write!(f, "{id} as committed"),
+            Progress::Decided(Decision::Abort) => write!(f, "{id} as aborted"),
+        }
+    }
+}
+
+workload_options! {
+    struct CommitLoadOptions(clients = 3, timeout_secs = 1) {
+        /// The number of keys. Transactions on the same key wait for each other.
+        #[range("1..1000000", usual = "1..1000")]
+        keys: u32 = 4,
+        /// The probability that a participant votes `no`.
+        #[range("0%..100%", usual = "0%..100%")]
+        no: Probability = Probability::default(),
+        /// The probability that a participant only reads.
+        #[range("0%..100%", usual = "0%..100%")]
+        read_only: Probability = Probability::default(),
+    }
+}
+
+/// Only this many participants get a random vote. All others vote `yes`.
+const RANDOM_VOTES: usize = 8;
+
+impl CommitLoadOptions {
+    /// After a timeout, a client asks for the outcome before it begins the next transaction.
+    fn next(&self, client: &mut ClientState<'_, AtomicCommit>) -> CommitOp {
+        let number = client.count() - 1;
+        if let Some((CommitOp::Begin { .. }, Outcome::Info)) = client.last {
+            return CommitOp::Outcome(OpId { client: NodeId::client(client.number), number });
+        }
+        let rng = &mut *client.rng;
+        let mut vote = |_| match (rng.chance(chance(self.no)), rng.chance(chance(self.read_only))) {
+            (true, _) => Vote::No,
+            (false, true) => Vote::ReadOnly,
+            (false, false) => Vote::Yes,
+        };
+        let mut votes: Vec<Vote> = (0..RANDOM_VOTES).map(&mut vote).collect();
+        while votes.pop_if(|vote| *vote == Vote::Yes).is_some() {}
+        CommitOp::Begin { key: client.rng.below(self.keys.into()) as u32, votes }
+    }
+}
+
+impl TestableService for AtomicCommit {
+    const ABOUT: &'static str = "transactions that commit at all participants or at none";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        let about = "clients run transactions on random keys, at random hosts";
+        vec![WorkloadKind::new("transactions", about, |options: CommitLoadOptions| {
+            let own = options.clone();
+            Ok(options.plan(OperationMix::new().rest(Target::Any, move |it| own.next(it))))
+        })]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(CommitOp, Target)> {
+        members.iter().map(|host| (CommitOp::Idle, Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        let about = "committed transactions read the counters in one order that respects real time";
+        vec![CheckKind::from_calls("serializable", about, check_serializable)]
+    }
+}
+
+/// A transaction that may have committed.
+struct Candidate<'a> {
+    call: &'a Call<AtomicCommit>,
+    votes: &'a [Vote],
+    /// Empty if the client did not get the reply.
+    reads: &'a [u64],
+}
+
+impl Candidate<'_> {
+    fn adds(&self, index: usize) -> u64 {
+        u64::from(Vote::at(self.votes, index) == Vote::Yes)
+    }
+
+    /// Increases along the only serial order that can explain the reads.
+    fn position(&self) -> u64 {
+        self.reads.iter().enumerate().map(|(index, read)| 2 * read + self.adds(index)).sum()
+    }
+}
+
+fn check_serializable(calls: &[Call<AtomicCommit>]) -> InvariantResult {
+    let aborted = calls.iter().filter_map(|call| match (&call.op, call.ret()) {
+        (CommitOp::Outcome(id), Some(CommitRet::Aborted)) => Some(*id),
+        _ => None,
+    });
+    let aborted: Vec<OpId> = aborted.collect();
+    let mut by_key: VecMap<u32, Vec<Candidate<'_>>> = VecMap::new();
+    for call in calls {
+        let CommitOp::Begin { key, votes } = &call.op else { continue };
+        let reads = match &call.outcome {
+            Outcome::Ok(CommitRet::Committed(reads)) => &reads[..],
+            Outcome::Info if !aborted.contains(&call.id) => &[],
+            Outcome::Ok(_) | Outcome::Fail | Outcome::Info => continue,
+        };
+        by_key.entry(*key).or_default().push(Candidate { call, votes, reads });
+    }
+    by_key.iter().try_for_each(|(key, candidates)| check_key(*key, candidates))
+}
+
+fn check_key(key: u32, candidates: &[Candidate<'_>]) -> InvariantResult {
+    let known = candidates.iter().enumerate().filter(|(_, it)| !it.reads.is_empty());
+    let order: VecMap<_, _> =
+        known.map(|(index, it)| ((it.position(), it.call.invoked, index), it)).collect();
+    // The transaction before this one, and the earlier one that began last.
+    let mut earlier: Option<(&Candidate<'_>, &Candidate<'_>)> = None;
+    for &this in order.values() {
+        let (id, reads) = (this.call.id, this.reads);
+        let conflict = |other: &Candidate<'_>, relation: &str| {
+            let (other_id, other_reads) = (other.call.id, other.reads);
+            let text = format!("{id} read {reads:?} and {other_id} read {other_reads:?}");
+            InvariantError::new(format!("on key {key}, {text}, {relation}")).item(id).item(other_id)
+        };
+        for (index, read) in reads.iter().enumerate() {
+            let ended: SimTime = this.call.ended;
+            let others =
+                candidates.iter().filter(|it| it.call.id != id && it.call.invoked <= ended);
+            ensure(*read <= others.map(|it| it.adds(index)).sum(), || {
+                let text = format!("{id} read {reads:?}, which includes an aborted write");
+                InvariantError::new(format!("on key {key}, {text}")).item(id)
+            })?;
+            let Some((previous, _)) = earlier else { continue };
+            let before = previous.reads.get(index).map(|read| read + previous.adds(index));
+            ensure(Some(*read) >= before, || conflict(previous, "so neither ran after the other"))?;
+        }
+        let newest = earlier.map_or(this, |(_, newest)| newest);
+        ensure(!this.call.precedes(newest.call), || {
+            conflict(newest, "although the first had ended before the second began")
+        })?;
+        earlier = Some((this, if newest.call.invoked > this.call.invoked { newest } else { this }));
+    }
+    Ok(())
+}

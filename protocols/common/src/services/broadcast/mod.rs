@@ -1,0 +1,192 @@
+//! The `broadcast` service: a value published at one host eventually reaches every host.
+//!
+//! The guarantees are:
+//! - Every acknowledged value eventually reaches every host, and hosts hold only published values.
+//!   Maelstrom's broadcast workload checks the same.
+//! - A withdrawn value eventually disappears from every host. Not all protocols support this.
+//!
+//! The final reads start after the protocol's [`crate::Protocol::convergence_bound`].
+
+mod invariants;
+mod measures;
+
+use std::fmt;
+
+use seedbed_checkers::{SetOp, SetRet};
+use seedbed_interface::AnyService;
+use seedbed_sim::{Node, NodeId, Service, Target, VecSet};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use invariants::delivered_once;
+
+use super::final_reads::{Finals, readings};
+use crate::units::Probability;
+use crate::{
+    CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, TestableService,
+    WorkloadKind, WorkloadPlan, workload_options,
+};
+
+/// The `broadcast` service.
+#[derive(Debug)]
+pub enum Broadcast {}
+
+/// A client operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BroadcastOp {
+    /// Broadcast this value.
+    Publish(u64),
+    /// Remove this published value from all hosts.
+    Withdraw(u64),
+    /// Return the values that the host has.
+    Read,
+}
+
+/// The result of a completed operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BroadcastRet {
+    /// The value will reach every host.
+    Published,
+    /// The value will be removed from every host.
+    Withdrawn,
+    /// The values that the host knows.
+    Values(VecSet<u64>),
+}
+
+impl Service for Broadcast {
+    const NAME: &'static str = "broadcast";
+    type Op = BroadcastOp;
+    type Ret = BroadcastRet;
+    /// A newly delivered value.
+    type Item = u64;
+
+    fn describe_op(op: &BroadcastOp) -> String {
+        op.to_string()
+    }
+}
+
+impl TestableService for Broadcast {
+    const ABOUT: &'static str = "a value published at one host eventually reaches every host";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![WorkloadKind::new(
+            "broadcast",
+            "each client publishes unique values at random hosts",
+            plan,
+        )]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(BroadcastOp, Target)> {
+        members.iter().map(|host| (BroadcastOp::Read, Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![
+            CheckKind::new("reads-sound", "reads return only published values", |records| {
+                finals(records).nothing_invented()
+            }),
+            CheckKind::new(
+                "nothing-lost",
+                "every host ends up with all values that were published and not withdrawn",
+                |records| finals(records).nothing_lost(),
+            ),
+            CheckKind::new(
+                "nothing-revived",
+                "no host ends up with a withdrawn value",
+                |records| finals(records).nothing_revived(),
+            ),
+        ]
+    }
+
+    fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
+        measures::all()
+    }
+
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        readings(finals)
+    }
+
+    fn parse_op(value: &Value) -> Result<BroadcastOp, OptionsError> {
+        match value {
+            Value::String(text) if text == "read" => Ok(BroadcastOp::Read),
+            Value::Object(fields) if fields.len() == 1 && fields.contains_key("withdraw") => {
+                fields["withdraw"].as_u64().map(BroadcastOp::Withdraw).ok_or_else(|| {
+                    OptionsError::new("withdraw", "expected the number that was published")
+                })
+            }
+            Value::Number(number) => number.as_u64().map(BroadcastOp::Publish).ok_or_else(|| {
+                OptionsError::new(
+                    "",
+                    format!("invalid value {number}: use an integer of 0 or more"),
+                )
+            }),
+            other => Err(OptionsError::new(
+                "",
+                format!(
+                    "expected a number to publish, {{\"withdraw\": 1}} or \"read\", not {other}"
+                ),
+            )),
+        }
+    }
+}
+
+workload_options! {
+    /// The options of the workload `broadcast`.
+    pub struct BroadcastOptions(clients = 4, timeout_secs = 1) {
+        /// The share of operations that read a host's values.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub reads: Probability = Probability::NEVER,
+        /// The share of the remaining operations that withdraw one of the client's own values.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub withdrawals: Probability = Probability::NEVER,
+    }
+}
+
+fn plan(options: BroadcastOptions) -> Result<WorkloadPlan<Broadcast>, OptionsError> {
+    let mix = OperationMix::new()
+        .share(options.reads, Target::Any, |_| BroadcastOp::Read)
+        .share_of_kept(options.withdrawals, Target::Any, BroadcastOp::Withdraw)
+        .rest(Target::Any, |client| BroadcastOp::Publish(client.unique()))
+        .keep(|op, _| if let BroadcastOp::Publish(value) = op { Some(*value) } else { None });
+    Ok(options.plan(mix))
+}
+
+impl fmt::Display for BroadcastOp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BroadcastOp::Publish(value) => write!(f, "publish {value}"),
+            BroadcastOp::Withdraw(value) => write!(f, "withdraw {value}"),
+            BroadcastOp::Read => f.write_str("read"),
+        }
+    }
+}
+
+impl fmt::Display for BroadcastRet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BroadcastRet::Published => f.write_str("published"),
+            BroadcastRet::Withdrawn => f.write_str("withdrawn"),
+            BroadcastRet::Values(values) if values.len() == 1 => f.write_str("1 value"),
+            BroadcastRet::Values(values) => write!(f, "{} values", values.len()),
+        }
+    }
+}
+
+/// Translates the history to set operations: publish is add, and withdraw is remove.
+fn finals(records: &[HistoryRecord<Broadcast>]) -> Finals {
+    let ask = |op: &BroadcastOp| match op {
+        BroadcastOp::Publish(value) => SetOp::Add(*value),
+        BroadcastOp::Withdraw(value) => SetOp::Remove(*value),
+        BroadcastOp::Read => SetOp::Read,
+    };
+    let answer = |ret: &BroadcastRet| match ret {
+        BroadcastRet::Published => SetRet::Done,
+        BroadcastRet::Withdrawn => SetRet::Answer(true),
+        BroadcastRet::Values(values) => SetRet::Members(values.iter().copied().collect()),
+    };
+    Finals::of::<Broadcast>(records, ask, answer)
+}

@@ -1,0 +1,173 @@
+//! The `counter` service: an eventually consistent counter.
+//!
+//! Hosts may reply from local state, so reads can be stale and need not be monotonic. Acknowledged
+//! additions are never lost: after [`crate::Protocol::convergence_bound`], every host returns the
+//! full sum. This matches challenge 4 of Gossip Glomers.
+
+use seedbed_checkers::{CounterOp, CounterRet, Explanation, Outcome, Verdict, scans};
+use seedbed_interface::AnyService;
+use seedbed_sim::{NodeId, OpId, Target, VecSet};
+use serde_json::Value;
+
+use crate::options::chance;
+use crate::units::Probability;
+use crate::{
+    CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
+    WorkloadPlan, translated, workload_options,
+};
+
+crate::service! {
+    /// The `counter` service. A host delivers its new value after each change.
+    pub Counter = "counter": CounterOp => CounterRet, item = i64
+}
+
+impl TestableService for Counter {
+    const ABOUT: &'static str =
+        "a counter that accepts additions at any host and converges to their sum";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![WorkloadKind::new(
+            "adds",
+            "each client adds small numbers at random hosts and may read the sum",
+            plan,
+        )]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(CounterOp, Target)> {
+        members.iter().map(|host| (CounterOp::Read, Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![
+            CheckKind::new(
+                "all-counted",
+                "every host ends up with the sum of all additions",
+                all_counted,
+            ),
+            CheckKind::new("replicas-equal", "all hosts end up with the same sum", replicas_equal),
+            CheckKind::new(
+                "reads-sound",
+                "every read lies between the sums of the decrements and increments so far",
+                reads_sound,
+            ),
+        ]
+    }
+
+    fn parse_op(value: &Value) -> Result<CounterOp, OptionsError> {
+        match value {
+            Value::String(text) if text == "read" => Ok(CounterOp::Read),
+            Value::Number(number) => number.as_i64().map(CounterOp::Add).ok_or_else(|| {
+                OptionsError::new(
+                    "",
+                    format!("invalid amount {number}: use a signed 64-bit integer"),
+                )
+            }),
+            other => Err(OptionsError::new(
+                "",
+                format!("expected an integer to add, or \"read\", not {other}"),
+            )),
+        }
+    }
+}
+
+workload_options! {
+    /// The options of the workload `adds`.
+    struct CounterOptions(clients = 3, timeout_secs = 1) {
+        /// The share of operations that are reads.
+        #[range("0%..100%", usual = "0%..100%")]
+        reads: Probability = Probability::NEVER,
+        /// The share of updates that are decrements. A grow-only counter rejects them.
+        #[range("0%..100%", usual = "0%..100%")]
+        decrements: Probability = Probability::NEVER,
+    }
+}
+
+fn plan(options: CounterOptions) -> Result<WorkloadPlan<Counter>, OptionsError> {
+    let decrements = chance(options.decrements);
+    let mix = OperationMix::<Counter>::new()
+        .share(options.reads, Target::Any, |_| CounterOp::Read)
+        .rest(Target::Any, move |client| {
+            let number = 1 + client.rng.below(5) as i64;
+            CounterOp::Add(if client.rng.chance(decrements) { -number } else { number })
+        });
+    Ok(options.plan(mix))
+}
+
+/// The history of all additions and the final reads.
+fn finals(records: &[HistoryRecord<Counter>]) -> seedbed_checkers::History<CounterOp, CounterRet> {
+    let last: VecSet<OpId> =
+        records.iter().filter(|record| record.last).map(|record| record.op).collect();
+    translated(
+        records,
+        |id, op| (matches!(op, CounterOp::Add(_)) || last.contains(&id)).then_some(*op),
+        |ret| *ret,
+    )
+}
+
+fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
+    let scan = scans::counter(&finals(records), 0);
+    if scan.report.acknowledged == 0 || scan.report.reads == 0 {
+        return Verdict::unknown("all-counted: needs an addition and a final read".to_owned());
+    }
+    scan.verdict
+}
+
+/// Checks that no read includes an addition that started after the read ended. A read may miss any
+/// addition.
+fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
+    let history = translated(records, |_, op| Some(*op), |ret| *ret);
+    // For each invocation: its time, and the lowest and highest possible sums from then on.
+    let mut bounds = vec![(0, 0_i128, 0_i128)];
+    let mut has_read = false;
+    for operation in history.operations() {
+        if let CounterOp::Add(number) = operation.op
+            && !matches!(operation.outcome, Outcome::Fail)
+        {
+            let (_, least, most) = bounds[bounds.len() - 1];
+            let (down, up) = (i128::from(number.min(0)), i128::from(number.max(0)));
+            bounds.push((operation.invoked_ns, least + down, most + up));
+        }
+    }
+    for (id, operation) in history.iter() {
+        let Outcome::Ok(CounterRet::Value(value)) = operation.outcome else { continue };
+        has_read = true;
+        let ended_ns = operation.ended_ns.unwrap_or(u64::MAX);
+        let known = bounds.partition_point(|(since, ..)| *since <= ended_ns);
+        let (_, least, most) = bounds[known - 1];
+        if !(least..=most).contains(&i128::from(value)) {
+            let summary = format!("a read returned {value}, expected {least} to {most}");
+            return Verdict::Fail(Explanation::new("reads-sound", summary, &history, [id]));
+        }
+    }
+    if has_read {
+        Verdict::Pass
+    } else {
+        Verdict::unknown("reads-sound: no read completed".to_owned())
+    }
+}
+
+fn replicas_equal(records: &[HistoryRecord<Counter>]) -> Verdict {
+    let history = finals(records);
+    let mut first = None;
+    for (id, operation) in history.iter() {
+        let (CounterOp::Read, Outcome::Ok(CounterRet::Value(sum))) =
+            (operation.op, &operation.outcome)
+        else {
+            continue;
+        };
+        let (other, expected) = *first.get_or_insert((id, *sum));
+        if expected != *sum {
+            let summary = format!("final reads disagree: one returned {expected}, another {sum}");
+            let explanation = Explanation::new("replicas-equal", summary, &history, [other, id]);
+            return Verdict::Fail(explanation);
+        }
+    }
+    match first {
+        Some(_) => Verdict::Pass,
+        None => Verdict::unknown("replicas-equal: no final read completed".into()),
+    }
+}

@@ -1,0 +1,181 @@
+//! Checks on the final reads of eventually consistent sets.
+
+use std::collections::BTreeSet;
+
+use seedbed_checkers::scans::{SetReport, StaleReads, set_full};
+use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet, Verdict};
+use seedbed_sim::OpId;
+
+use crate::{HistoryMeasure, HistoryRecord, TestableService, translated};
+
+/// Measures how long values take to appear in all reads (the stable latencies of Gossip Glomers).
+pub(super) fn readings<S: TestableService>(
+    finals: fn(&[HistoryRecord<S>]) -> Finals,
+) -> Vec<HistoryMeasure<S>> {
+    let reading = |name, about, number: fn(&SetReport) -> u64| HistoryMeasure {
+        name,
+        about,
+        of: Box::new(move |records| {
+            let report = set_full(&finals(records).history, StaleReads::Allowed).report;
+            (report.stable > 0).then(|| number(&report) as f64)
+        }),
+    };
+    vec![
+        reading(
+            "stale_values",
+            "the number of values that a read missed after they were known to exist",
+            |report| report.stale,
+        ),
+        reading(
+            "stable_p50_ns",
+            "the median time until a known value appears in all reads",
+            |report| report.stable_latency.p50_ns,
+        ),
+        reading(
+            "stable_max_ns",
+            "the longest time until a known value appears in all reads",
+            |report| report.stable_latency.greatest_ns,
+        ),
+    ]
+}
+
+/// A history of set operations, with the ids of its final operations.
+pub(super) struct Finals {
+    history: History<SetOp<u64>, SetRet<u64>>,
+    finals: Vec<OperationId>,
+}
+
+impl Finals {
+    /// Translates a client history. The result of a removal must say whether the value was present.
+    pub(super) fn of<S: TestableService>(
+        records: &[HistoryRecord<S>],
+        ask: impl Fn(&S::Op) -> SetOp<u64>,
+        answer: impl Fn(&S::Ret) -> SetRet<u64>,
+    ) -> Finals {
+        let last: BTreeSet<OpId> =
+            records.iter().filter(|record| record.last).map(|record| record.op).collect();
+        let asked = std::cell::RefCell::new(Vec::new());
+        let ask = |id, op: &S::Op| {
+            asked.borrow_mut().push(id);
+            Some(ask(op))
+        };
+        let history = translated(records, ask, answer);
+        let asked = asked.into_inner();
+        let finals = history.iter().zip(asked).filter(|(_, id)| last.contains(id));
+        let finals = finals.map(|((id, _), _)| id).collect();
+        Finals { history, finals }
+    }
+
+    /// The successful final reads and their results.
+    fn reads(&self) -> impl Iterator<Item = (OperationId, BTreeSet<u64>)> + '_ {
+        self.finals.iter().filter_map(|id| match &self.history.operation(*id).outcome {
+            Outcome::Ok(SetRet::Members(members)) => Some((*id, members.iter().copied().collect())),
+            _ => None,
+        })
+    }
+
+    /// Calls the closure on each final read. For a wrong read, the closure returns a summary and
+    /// evidence.
+    fn judge(
+        &self,
+        clause: &str,
+        wrong: impl Fn(&BTreeSet<u64>) -> Option<(String, Vec<OperationId>)>,
+    ) -> Verdict {
+        let mut is_judged = false;
+        for (id, members) in self.reads() {
+            is_judged = true;
+            if let Some((summary, evidence)) = wrong(&members) {
+                let evidence = evidence.into_iter().chain([id]);
+                return Verdict::Fail(Explanation::new(clause, summary, &self.history, evidence));
+            }
+        }
+        if is_judged {
+            Verdict::Pass
+        } else {
+            Verdict::unknown(format!("{clause}: no final read completed"))
+        }
+    }
+
+    /// The acknowledged additions of values that no client tried to remove.
+    fn kept(&self) -> Vec<(u64, OperationId)> {
+        let mut added: Vec<(u64, OperationId)> = Vec::new();
+        let mut removed = BTreeSet::new();
+        for (id, operation) in self.history.iter() {
+            match (&operation.op, &operation.outcome) {
+                (SetOp::Add(value), Outcome::Ok(_)) => added.push((*value, id)),
+                (SetOp::Remove(value), _) => {
+                    removed.insert(*value);
+                }
+                _ => {}
+            }
+        }
+        added.retain(|(value, _)| !removed.contains(value));
+        added
+    }
+
+    /// The share of [`Self::kept`] that the last final read lacks.
+    pub(super) fn lost_share(&self) -> Option<f64> {
+        let (added, (_, members)) = (self.kept(), self.reads().last()?);
+        let lost = added.iter().filter(|(value, _)| !members.contains(value)).count();
+        (!added.is_empty()).then(|| lost as f64 / added.len() as f64)
+    }
+
+    /// Final reads contain every acknowledged value, unless a client tried to remove it.
+    pub(super) fn nothing_lost(&self) -> Verdict {
+        let added = self.kept();
+        if added.is_empty() {
+            return Verdict::unknown("nothing-lost: no value was added and kept".to_owned());
+        }
+        self.judge("nothing-lost", |members| {
+            let (value, id) = added.iter().find(|(value, _)| !members.contains(value))?;
+            Some((format!("{value} was added, but is missing from a final read"), vec![*id]))
+        })
+    }
+
+    /// Final reads contain no removed value. Assumes that each value is added only once.
+    pub(super) fn nothing_revived(&self) -> Verdict {
+        let removed = self.history.iter().filter_map(|(id, operation)| {
+            match (&operation.op, &operation.outcome) {
+                (SetOp::Remove(value), Outcome::Ok(SetRet::Answer(true))) => Some((*value, id)),
+                _ => None,
+            }
+        });
+        let removed: Vec<(u64, OperationId)> = removed.collect();
+        if removed.is_empty() {
+            return Verdict::unknown("nothing-revived: no value was removed".to_owned());
+        }
+        self.judge("nothing-revived", |members| {
+            let (value, id) = removed.iter().find(|(value, _)| members.contains(value))?;
+            Some((format!("{value} was removed, but appears in a final read"), vec![*id]))
+        })
+    }
+
+    /// All final reads return the same values.
+    pub(super) fn replicas_equal(&self) -> Verdict {
+        let Some((first, expected)) = self.reads().next() else {
+            return Verdict::unknown("replicas-equal: no final read completed".into());
+        };
+        self.judge("replicas-equal", |members| {
+            let value = members.symmetric_difference(&expected).next()?;
+            Some((format!("final reads disagree: only some contain {value}"), vec![first]))
+        })
+    }
+
+    /// All reads return only values that a client added.
+    pub(super) fn nothing_invented(&self) -> Verdict {
+        let added = self.history.operations().iter().filter_map(|operation| match operation.op {
+            SetOp::Add(value) if !matches!(operation.outcome, Outcome::Fail) => Some(value),
+            _ => None,
+        });
+        let added: BTreeSet<u64> = added.collect();
+        for (id, operation) in self.history.iter() {
+            let Outcome::Ok(SetRet::Members(members)) = &operation.outcome else { continue };
+            if let Some(value) = members.iter().find(|value| !added.contains(value)) {
+                let summary = format!("a read returned {value}, which no client added");
+                let verdict = Explanation::new("only-added", summary, &self.history, [id]);
+                return Verdict::Fail(verdict);
+            }
+        }
+        Verdict::Pass
+    }
+}

@@ -1,0 +1,346 @@
+//! Converts a `kv` history for the checkers, which treat each key as a separate object.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use seedbed_checkers::judge::{self, KvHistory, Level, VersionedKvHistory};
+use seedbed_checkers::weak::{ConsistencyLevel, EVENTUAL_CONVERGENCE};
+use seedbed_checkers::{
+    Budget, History, HistoryError, KvOp as MapOp, KvRet as MapRet, OperationId, Process, Value,
+    Verdict, VersionedKvOp as VersionedOp, VersionedKvRet as VersionedRet,
+};
+use seedbed_sim::{HistoryEvent, InvariantError, OpId, ensure};
+
+use super::staleness::compound_keys;
+use super::{Kv, KvOp, KvRet, Text};
+use crate::protocol::history::process_of;
+use crate::{CheckKind, HistoryMeasure, HistoryRecord, checkable};
+
+/// The first number for synthetic processes. The conversion splits a `ReadAll` into one get per
+/// key, and assigns each get to such a process.
+const READERS_FROM: u32 = 1 << 24;
+
+pub(super) fn linearizable() -> CheckKind<Kv> {
+    CheckKind::new(
+        seedbed_checkers::linearizable::NAME,
+        "each key behaves like a single copy that executes one operation at a time",
+        |records| {
+            let keys = KeyUsage::of(records);
+            let mut verdict = keys.not_judged();
+            if !keys.versioned.is_empty() {
+                let versioned = of_versions(records, &keys);
+                let found = judge::linearizable_versioned_kv(&versioned, Budget::default());
+                verdict = found.merge(verdict);
+            }
+            let plain = of_keys(records, &keys, ReadAllSplit::Concurrent);
+            judge::linearizable_kv(&plain, Budget::default()).merge(verdict)
+        },
+    )
+}
+
+pub(super) fn sessions() -> CheckKind<Kv> {
+    CheckKind::new(
+        "sessions",
+        "session guarantees hold for get, put and delete, such as read-your-writes",
+        |records| {
+            let keys = KeyUsage::of(records);
+            let history = of_keys(records, &keys, ReadAllSplit::Sequential);
+            judge::session_guarantees(&history, Budget::default()).merge(keys.not_judged())
+        },
+    )
+}
+
+/// The levels below linearizability. All but convergence judge only `get`, `put` and `delete`.
+pub(super) fn weak_levels() -> Vec<CheckKind<Kv>> {
+    let level = |level: Level| {
+        CheckKind::new(level.name(), level.about(), move |records| {
+            let keys = KeyUsage::of(records);
+            match level {
+                Level::EventualConvergence => converged(records, keys),
+                _ => judge_level(level, records, &keys).merge(keys.not_judged()),
+            }
+        })
+    };
+    let levels = ConsistencyLevel::ALL.map(Level::Weak).into_iter();
+    levels.chain([Level::EventualConvergence]).map(level).collect()
+}
+
+/// The final reads agree. On keys with only `get` and `put`, they must also return a written value.
+fn converged(records: &[HistoryRecord<Kv>], mut keys: KeyUsage) -> Verdict {
+    let agreement = CheckKind::<Kv>::from_calls(EVENTUAL_CONVERGENCE, "", |calls| {
+        let mut finals = calls.iter().filter(|call| call.is_final && call.ret().is_some());
+        let Some(first) = finals.next() else { return Ok(()) };
+        finals.try_for_each(|call| {
+            let differs =
+                || InvariantError::from("two final reads differ").item(first.id).item(call.id);
+            ensure(call.ret() == first.ret(), differs)
+        })
+    });
+    let has_final = records.iter().any(|it| it.last && matches!(it.event, HistoryEvent::Ok(_)));
+    let compound = compound_keys(invocations(records));
+    keys.plain.retain(|key| !compound.contains(key));
+    let registers = match has_final && keys.plain.is_empty() {
+        true => Verdict::Pass,
+        false => judge_level(Level::EventualConvergence, records, &keys),
+    };
+    registers.merge((agreement.judge)(records))
+}
+
+fn judge_level(level: Level, records: &[HistoryRecord<Kv>], keys: &KeyUsage) -> Verdict {
+    let all = || of_keys(records, keys, ReadAllSplit::Concurrent);
+    match level {
+        // A client sends its final reads to every host, so they are not part of its session.
+        Level::Weak(level) => {
+            let regular: Vec<_> = records.iter().filter(|record| !record.last).cloned().collect();
+            let history = of_keys(&regular, keys, ReadAllSplit::Sequential);
+            judge::consistent_kv(level, &history, Budget::default())
+        }
+        Level::EventualConvergence => {
+            let quiet = records.iter().find(|record| record.last);
+            judge::converged_kv(&all(), quiet.map_or(u64::MAX, |record| record.time.nanos()))
+        }
+        _ => judge::linearizable_kv(&all(), Budget::default()),
+    }
+}
+
+/// The number of the strongest level that the keys with only `get` and `put` satisfy. A level
+/// whose check runs out of budget does not count.
+pub(super) fn strongest_level() -> HistoryMeasure<Kv> {
+    const LADDER: [Level; 5] = [
+        Level::EventualConvergence,
+        Level::Weak(ConsistencyLevel::Pram),
+        Level::Weak(ConsistencyLevel::Causal),
+        Level::Weak(ConsistencyLevel::Sequential),
+        Level::Linearizable,
+    ];
+    let about = "the strongest level that holds: 5 linearizable, 4 sequential, 3 causal, 2 pram, \
+                 1 eventual convergence, 0 none";
+    HistoryMeasure::new("consistency_level", about, |records| {
+        let (mut keys, compound) = (KeyUsage::of(records), compound_keys(invocations(records)));
+        keys.plain.retain(|key| !compound.contains(key));
+        let holds = |level: &Level| judge_level(*level, records, &keys).is_pass();
+        let rank = || LADDER.iter().rposition(holds).map_or(0.0, |rank| rank as f64 + 1.0);
+        (!keys.plain.is_empty()).then(rank)
+    })
+}
+
+/// Formats the history for `run --history`, so that `seedbed judge` can read it. Uses the model
+/// `kv`, or `versioned-kv` if all keys are versioned. If neither model covers the whole history,
+/// writes the service's own operations.
+pub(super) fn text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError> {
+    let keys = KeyUsage::of(records);
+    let is_modelled = keys.accounts.is_empty() && keys.unmodelled.is_none();
+    match (is_modelled, keys.plain.is_empty(), keys.versioned.is_empty()) {
+        (true, _, true) => of_keys(records, &keys, ReadAllSplit::Concurrent).to_json_lines(),
+        (true, true, false) => of_versions(records, &keys).to_json_lines(),
+        (_, _, _) => checkable::<Kv>(records).to_json_lines(),
+    }
+}
+
+/// The keys of a history, grouped by the model that checks them.
+struct KeyUsage {
+    /// Keys used in transfers. A transfer spans two keys, so these cannot be checked one by one.
+    accounts: BTreeSet<Text>,
+    /// Keys used in versioned operations.
+    versioned: BTreeSet<Text>,
+    /// Keys used in unversioned operations.
+    plain: BTreeSet<Text>,
+    /// A key in an operation that no single-key model has: `Read`, `Write` or `PutMany`.
+    unmodelled: Option<Text>,
+}
+
+impl KeyUsage {
+    fn of(records: &[HistoryRecord<Kv>]) -> KeyUsage {
+        let (mut accounts, mut versioned) = (BTreeSet::new(), BTreeSet::new());
+        let (mut plain, mut unmodelled) = (BTreeSet::new(), BTreeSet::new());
+        for op in invocations(records) {
+            match op {
+                KvOp::Transfer(from, to, _) => accounts.extend([from.clone(), to.clone()]),
+                KvOp::GetVersioned(key) | KvOp::PutVersioned(key, ..) => {
+                    versioned.insert(key.clone());
+                }
+                KvOp::Get(key)
+                | KvOp::Put(key, _)
+                | KvOp::Append(key, _)
+                | KvOp::Delete(key)
+                | KvOp::CompareAndSet(key, ..) => {
+                    plain.insert(key.clone());
+                }
+                KvOp::Read(_) | KvOp::Write(..) | KvOp::PutMany(_) => {
+                    unmodelled.extend(op.read_key().into_iter().chain(op.changes()).cloned());
+                }
+                KvOp::ReadAll | KvOp::Scan(..) | KvOp::With(..) | KvOp::Configure(_) => {}
+            }
+        }
+        plain.retain(|key| !accounts.contains(key) && !unmodelled.contains(key));
+        KeyUsage { accounts, versioned, plain, unmodelled: unmodelled.pop_first() }
+    }
+
+    /// Returns `Unknown` if a key fits no single-key model, and `Pass` otherwise.
+    fn not_judged(&self) -> Verdict {
+        let unknown = |why: String| Verdict::unknown(why);
+        if let Some(key) = self.accounts.first() {
+            return unknown(format!("the key `{key}` is used in transfers; use the check `bank`"));
+        }
+        if let Some(key) = &self.unmodelled {
+            return unknown(format!(
+                "this check cannot judge `read`, `write` or `put_many` on `{key}`"
+            ));
+        }
+        let both = self.versioned.iter().find(|key| self.plain.contains(*key));
+        both.map_or(Verdict::Pass, |key| {
+            unknown(format!("the key `{key}` has both versioned and unversioned operations"))
+        })
+    }
+}
+
+/// The keys used in transfers.
+pub(super) fn accounts(records: &[HistoryRecord<Kv>]) -> BTreeSet<Text> {
+    KeyUsage::of(records).accounts
+}
+
+fn invocations(records: &[HistoryRecord<Kv>]) -> impl Iterator<Item = &KvOp> {
+    records.iter().filter_map(|record| match &record.event {
+        HistoryEvent::Invoke { op, .. } => Some(op.plain()),
+        HistoryEvent::Ok(_) | HistoryEvent::Fail | HistoryEvent::Info => None,
+    })
+}
+
+/// How to split a `ReadAll` or a `Scan` into single-key gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReadAllSplit {
+    /// Concurrent gets, each by a separate process. This is sound because an atomic read of all
+    /// keys is also an atomic read of each key.
+    Concurrent,
+    /// Sequential gets by the client itself, at the time of the reply.
+    Sequential,
+}
+
+/// Translates the service's operations to a single-key model.
+struct Translation<O, R> {
+    /// Returns the key and the translated operation, or `None` if the model does not cover it.
+    ask: fn(&KvOp) -> Option<(&Text, O)>,
+    /// Builds a read of a key.
+    get: fn(&Text) -> O,
+    /// Translates the result of an operation on a key.
+    answer: fn(&Text, &O, &KvRet) -> R,
+}
+
+/// The history of the unversioned keys. A missing key reads as nil.
+fn of_keys(records: &[HistoryRecord<Kv>], keys: &KeyUsage, reads: ReadAllSplit) -> KvHistory {
+    let translation = Translation {
+        ask: |op| match op {
+            // An empty append is a no-op: it does not even create the key.
+            KvOp::Append(_, more) if more.is_empty() => None,
+            KvOp::Get(key) => Some((key, MapOp::Get(text_of(key)))),
+            KvOp::Put(key, new) => Some((key, MapOp::Put(text_of(key), value_of(new)))),
+            KvOp::Append(key, more) => Some((key, MapOp::Append(text_of(key), text_of(more)))),
+            KvOp::Delete(key) => Some((key, MapOp::Delete(text_of(key)))),
+            KvOp::CompareAndSet(key, old, new) => {
+                Some((key, MapOp::CompareAndSet(text_of(key), value_of(old), value_of(new))))
+            }
+            _ => None,
+        },
+        get: |key| MapOp::Get(text_of(key)),
+        answer: |key, op, ret| match (op, ret) {
+            (MapOp::CompareAndSet(..), ret) => MapRet::Swapped(*ret == KvRet::Done),
+            (_, KvRet::Value(found)) => MapRet::Value(value_of(found)),
+            (_, KvRet::All(found)) => MapRet::Value(value_of(found.value(key))),
+            (_, KvRet::AllSiblings(found)) => {
+                let newest = found.get(key).and_then(|siblings| siblings.first());
+                MapRet::Value(newest.map_or(Value::Nil, |value| value_of(value)))
+            }
+            (_, _) => MapRet::Done,
+        },
+    };
+    by_key(records, &keys.plain, reads, &translation)
+}
+
+/// The history of the versioned keys.
+fn of_versions(records: &[HistoryRecord<Kv>], keys: &KeyUsage) -> VersionedKvHistory {
+    let translation = Translation {
+        ask: |op| match op {
+            KvOp::GetVersioned(key) => Some((key, VersionedOp::Get(text_of(key)))),
+            KvOp::PutVersioned(key, new, version) => {
+                Some((key, VersionedOp::Put(text_of(key), text_of(new), *version)))
+            }
+            _ => None,
+        },
+        get: |key| VersionedOp::Get(text_of(key)),
+        answer: |key, _, ret| match ret {
+            KvRet::Versioned(value, version) => VersionedRet::Value(text_of(value), *version),
+            KvRet::All(found) => match found.get(key) {
+                Some(held) => VersionedRet::Value(text_of(&held.value), held.version),
+                None => VersionedRet::NoKey,
+            },
+            KvRet::NoKey => VersionedRet::NoKey,
+            KvRet::Refused => VersionedRet::VersionMismatch,
+            KvRet::AllSiblings(_) => VersionedRet::NoKey,
+            KvRet::Done | KvRet::Value(_) | KvRet::Siblings(..) | KvRet::Config(_) => {
+                VersionedRet::Done
+            }
+        },
+    };
+    by_key(records, &keys.versioned, ReadAllSplit::Concurrent, &translation)
+}
+
+fn text_of(text: &str) -> Value {
+    Value::Text(text.to_owned())
+}
+
+/// The empty string stands for a missing key.
+fn value_of(text: &str) -> Value {
+    if text.is_empty() { Value::Nil } else { text_of(text) }
+}
+
+/// Translates the operations on `keys` and drops all others.
+fn by_key<O, R>(
+    records: &[HistoryRecord<Kv>],
+    keys: &BTreeSet<Text>,
+    reads: ReadAllSplit,
+    translation: &Translation<O, R>,
+) -> History<O, R> {
+    let mut history = History::new();
+    let mut open: BTreeMap<OpId, (_, Vec<(OperationId, Text)>)> = BTreeMap::new();
+    let mut readers = READERS_FROM;
+    for record in records {
+        let (process, time_ns) = (process_of(record), record.time.nanos());
+        if let HistoryEvent::Invoke { op, .. } = &record.event {
+            let (op, mut begun) = (op.plain(), Vec::new());
+            if let Some((key, op)) = (translation.ask)(op).filter(|(key, _)| keys.contains(*key)) {
+                begun.push((history.invoke(process, time_ns, op), key.clone()));
+            } else if reads == ReadAllSplit::Concurrent {
+                begun.extend(keys.iter().filter(|key| op.scans(key)).map(|key| {
+                    readers += 1;
+                    let process = Process { client: readers, generation: 1 };
+                    (history.invoke(process, time_ns, (translation.get)(key)), key.clone())
+                }));
+            }
+            open.insert(record.op, (op, begun));
+            continue;
+        }
+        let Some((asked, begun)) = open.remove(&record.op) else { continue };
+        for (id, key) in begun {
+            match &record.event {
+                HistoryEvent::Ok(ret) => {
+                    let ret = (translation.answer)(&key, &history.operation(id).op, ret);
+                    history.ok(id, time_ns, ret);
+                }
+                HistoryEvent::Fail => history.fail(id, time_ns),
+                HistoryEvent::Info | HistoryEvent::Invoke { .. } => history.info(id, time_ns),
+            }
+        }
+        if let (
+            ReadAllSplit::Sequential,
+            HistoryEvent::Ok(ret @ (KvRet::All(_) | KvRet::AllSiblings(_))),
+        ) = (reads, &record.event)
+        {
+            for key in keys.iter().filter(|key| asked.scans(key)) {
+                let op = (translation.get)(key);
+                let answer = (translation.answer)(key, &op, ret);
+                let id = history.invoke(process, time_ns, op);
+                history.ok(id, time_ns, answer);
+            }
+        }
+    }
+    history
+}

@@ -1,0 +1,284 @@
+//! The `kv` service: a map from strings to strings.
+//!
+//! Each consistency model is a check of its own, from `linearizable` down to
+//! `eventual-convergence`. The check `promised` selects those that the protocol claims. A client
+//! may retry with the same [`seedbed_sim::OpId`] until it gets a reply.
+//!
+//! A store may keep concurrent values of a key as *siblings*. `Read` returns all of them, with a
+//! context. A `Write` with that context replaces exactly those siblings.
+//!
+//! A missing key reads as the empty string, whether it was deleted or never written.
+//!
+//! Every write increments the key's *version*, and a put can be conditional on it. If several
+//! clients put with the same version, only one succeeds, so the server needs no sessions. But if a
+//! retried put is rejected, the client cannot know whether its first attempt succeeded. Such an
+//! operation ends as `info` (`ErrMaybe` in MIT 6.5840, lab 2 of 2025).
+//!
+//! After heal, every client reads all keys at every host. Each reply must reflect all previously
+//! acknowledged writes.
+
+mod accounts;
+mod cart;
+mod history;
+mod keys;
+mod load;
+mod lock;
+mod parse;
+mod probe;
+mod sessions;
+mod shards;
+mod staleness;
+
+use std::fmt;
+
+use seedbed_checkers::HistoryError;
+use seedbed_interface::AnyService;
+use seedbed_sim::{NodeId, Retry, Service, Target, VecMap};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use smol_str::SmolStr;
+
+pub use keys::{Keys, VersionedValue};
+pub use sessions::Sessions;
+pub use shards::{ShardConfig, ShardOp};
+
+use crate::parts::causality::CausalContext;
+use crate::{
+    CheckKind, HistoryMeasure, HistoryRecord, OptionsError, TestableService, WorkloadKind,
+};
+
+/// The `kv` service.
+#[derive(Debug)]
+pub enum Kv {}
+
+/// A key or a value. Short strings are stored inline, and long ones are reference-counted.
+pub type Text = SmolStr;
+
+/// A client operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KvOp {
+    /// Return the key's value.
+    Get(Text),
+    /// Replace the key's value.
+    Put(Text, Text),
+    /// Append to the key's value.
+    Append(Text, Text),
+    /// Delete the key.
+    Delete(Text),
+    /// Set the key to a new value if it has the expected one: (key, expected, new).
+    CompareAndSet(Text, Text, Text),
+    /// Move an amount from the first account to the second. An account is a key with an integer
+    /// value, which may be negative. A missing account holds 0.
+    Transfer(Text, Text, u64),
+    /// Return all keys with their values.
+    ReadAll,
+    /// Return the key's value and its version.
+    GetVersioned(Text),
+    /// Replace the key's value if it has this version. Version 0 requires a missing key.
+    PutVersioned(Text, Text, u64),
+    /// Return all siblings of the key, with their context.
+    Read(Text),
+    /// Replace the siblings that the context covers. A store without siblings ignores the context.
+    Write(Text, Text, Box<CausalContext>),
+    /// Replace the values of several keys. In Cassandra, they must be columns of one row.
+    PutMany(Vec<(Text, Text)>),
+    /// Execute the operation at a consistency level. Stores other than Cassandra ignore the level.
+    With(Consistency, Box<KvOp>),
+    /// An operator's request. Only a sharded store executes it.
+    Configure(Box<ShardOp>),
+    /// Return the keys from the first up to, but excluding, the second. An empty end has no limit.
+    Scan(Text, Text),
+}
+
+/// How many replicas must answer a request, in Cassandra's terms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Consistency {
+    /// One replica.
+    One,
+    /// A majority of the replicas.
+    Quorum,
+    /// A majority of the replicas in the coordinator's zone.
+    LocalQuorum,
+    /// Every replica.
+    All,
+    /// A majority, through Paxos.
+    Serial,
+}
+
+/// The result of a completed operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KvRet {
+    /// The value read.
+    Value(Text),
+    /// The operation succeeded.
+    Done,
+    /// The expected value or version did not match, so nothing changed.
+    Refused,
+    /// The result of `ReadAll` and `Scan`.
+    All(Keys),
+    /// A value, and its version.
+    Versioned(Text, u64),
+    /// The key is missing, and so has no version.
+    NoKey,
+    /// The siblings of a key, newest first, and their context.
+    Siblings(Vec<Text>, Box<CausalContext>),
+    /// The result of `ReadAll` in a store with siblings. The newest sibling comes first.
+    AllSiblings(VecMap<Text, Vec<Text>>),
+    /// The result of [`ShardOp::Query`].
+    Config(Box<ShardConfig>),
+}
+
+/// The item that a store delivers after it applies an operation.
+#[derive(Clone, PartialEq, Eq, Serialize)]
+pub struct Applied {
+    /// The position of the operation in the total order, from 1. There may be gaps.
+    pub index: u64,
+    /// The operation, or `None` if the store installed a snapshot up to `index`.
+    pub op: Option<KvOp>,
+}
+
+/// The format in traces: `Delete("x") as applied at index 3`.
+impl fmt::Debug for Applied {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.op {
+            Some(op) => write!(f, "{op:?} as applied at index {}", self.index),
+            None => write!(f, "a snapshot as applied up to index {}", self.index),
+        }
+    }
+}
+
+impl KvOp {
+    /// The operation without its consistency level.
+    pub fn plain(&self) -> &KvOp {
+        if let KvOp::With(_, op) = self { op.plain() } else { self }
+    }
+
+    /// The key of a single-key read.
+    pub fn read_key(&self) -> Option<&Text> {
+        match self.plain() {
+            KvOp::Get(key) | KvOp::GetVersioned(key) | KvOp::Read(key) => Some(key),
+            _ => None,
+        }
+    }
+
+    /// The keys that the operation may change.
+    pub fn changes(&self) -> Vec<&Text> {
+        match self {
+            KvOp::Get(_) | KvOp::GetVersioned(_) | KvOp::Read(_) | KvOp::ReadAll => Vec::new(),
+            KvOp::Configure(_) | KvOp::Scan(..) => Vec::new(),
+            KvOp::Put(key, _)
+            | KvOp::Append(key, _)
+            | KvOp::Delete(key)
+            | KvOp::CompareAndSet(key, ..)
+            | KvOp::Write(key, ..)
+            | KvOp::PutVersioned(key, ..) => vec![key],
+            KvOp::PutMany(pairs) => pairs.iter().map(|(key, _)| key).collect(),
+            KvOp::With(_, op) => op.changes(),
+            KvOp::Transfer(from, to, _) => vec![from, to],
+        }
+    }
+
+    /// Whether the operation is `ReadAll`, or a `Scan` that includes the key.
+    pub fn scans(&self, key: &str) -> bool {
+        match self.plain() {
+            KvOp::Scan(from, to) => **from <= *key && (to.is_empty() || *key < **to),
+            op => *op == KvOp::ReadAll,
+        }
+    }
+
+    /// Whether the operation is read-only.
+    pub fn is_read(&self) -> bool {
+        self.read_key().is_some() || matches!(self.plain(), KvOp::ReadAll | KvOp::Scan(..))
+    }
+}
+
+impl fmt::Display for KvOp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            KvOp::Get(key) => write!(f, "get {key}"),
+            KvOp::Put(key, value) => write!(f, "put {key} {value:?}"),
+            KvOp::Append(key, value) => write!(f, "append {key} {value:?}"),
+            KvOp::Delete(key) => write!(f, "delete {key}"),
+            KvOp::CompareAndSet(key, old, new) => write!(f, "set {key} from {old:?} to {new:?}"),
+            KvOp::Transfer(from, to, amount) => write!(f, "transfer {amount} from {from} to {to}"),
+            KvOp::ReadAll => f.write_str("read all"),
+            KvOp::Scan(from, to) => write!(f, "scan from {from:?} to {to:?}"),
+            KvOp::GetVersioned(key) => write!(f, "get {key} and its version"),
+            KvOp::PutVersioned(key, value, version) => {
+                write!(f, "put {key} {value:?} at version {version}")
+            }
+            KvOp::Read(key) => write!(f, "read the siblings of {key}"),
+            KvOp::Write(key, value, _) => write!(f, "write {key} {value:?}"),
+            KvOp::PutMany(pairs) => write!(f, "put {pairs:?}"),
+            KvOp::Configure(op) => write!(f, "configure {op:?}"),
+            KvOp::With(level, op) => write!(f, "{op} at level {level:?}"),
+        }
+    }
+}
+
+impl Service for Kv {
+    const NAME: &'static str = "kv";
+    type Op = KvOp;
+    type Ret = KvRet;
+    type Item = Applied;
+    const RETRY: Retry = Retry::SameOperation;
+
+    fn describe_op(op: &KvOp) -> String {
+        op.to_string()
+    }
+}
+
+impl TestableService for Kv {
+    const ABOUT: &'static str = "a key/value store";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![
+            load::workload(),
+            accounts::workload(),
+            lock::workload(),
+            cart::workload(),
+            probe::workload(),
+            shards::workload(),
+        ]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(KvOp, Target)> {
+        members.iter().map(|host| (KvOp::ReadAll, Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        let mut checks = vec![history::linearizable(), history::sessions()];
+        checks.extend(history::weak_levels());
+        checks.extend([staleness::check(), accounts::check(), lock::check()]);
+        checks.extend(cart::checks());
+        checks
+    }
+
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        let others = staleness::measures().into_iter().chain(cart::measures());
+        others.chain([history::strongest_level()]).collect()
+    }
+
+    fn history_text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError> {
+        history::text(records)
+    }
+
+    fn parse_op(value: &Value) -> Result<KvOp, OptionsError> {
+        parse::parse(value)
+    }
+
+    fn committed(item: &Applied) -> Option<(u64, Value)> {
+        Some((item.index, parse::to_script(item.op.as_ref()?)))
+    }
+
+    fn caught_up(item: &Applied) -> Option<u64> {
+        item.op.is_none().then_some(item.index)
+    }
+}

@@ -1,0 +1,116 @@
+//! Stale reads and latencies, computed from the client history.
+//!
+//! A read is *stale* if a newer write was acknowledged before the read began. A write is *newer*
+//! if it began after the returned write was acknowledged. (Bailis et al., "Probabilistically
+//! Bounded Staleness", VLDB 2012, section 3.)
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use seedbed_checkers::Verdict;
+use seedbed_sim::{InvariantError, InvariantResult, SimTime, violation};
+
+use super::{Kv, KvOp, KvRet, Text};
+use crate::protocol::checks::latency_quantile;
+use crate::units::Nanos;
+use crate::{Call, CheckKind, HistoryMeasure, calls};
+
+/// A successful read, with the newer writes that it missed.
+struct Staleness<'a> {
+    read: &'a Call<Kv>,
+    missed: u64,
+    /// The missed write that was acknowledged first.
+    first: Option<&'a Call<Kv>>,
+}
+
+impl Staleness<'_> {
+    fn age_ns(&self) -> u64 {
+        self.first.map_or(0, |write| self.read.invoked.nanos() - write.ended.nanos())
+    }
+}
+
+/// The keys that see operations other than `get` and `put`.
+pub(super) fn compound_keys<'a>(ops: impl Iterator<Item = &'a KvOp>) -> BTreeSet<&'a Text> {
+    ops.filter(|op| !matches!(op.plain(), KvOp::Put(..))).flat_map(KvOp::changes).collect()
+}
+
+fn reads(calls: &[Call<Kv>]) -> Vec<Staleness<'_>> {
+    let compound = compound_keys(calls.iter().map(|call| &call.op));
+    let mut acknowledged: BTreeMap<&Text, Vec<&Call<Kv>>> = BTreeMap::new();
+    // If a value repeats, the write that ends last makes a read of it the least stale.
+    let mut ends: BTreeMap<(&Text, &str), SimTime> = BTreeMap::new();
+    for call in calls {
+        let KvOp::Put(key, value) = call.op.plain() else { continue };
+        let end = ends.entry((key, value)).or_insert(call.ended);
+        *end = call.ended.max(*end);
+        acknowledged.entry(key).or_default().extend(call.ret().map(|_| call));
+    }
+    acknowledged.values_mut().for_each(|writes| writes.sort_by_key(|write| write.ended));
+    let mut reads = Vec::new();
+    for read in calls {
+        let (KvOp::Get(key), Some(KvRet::Value(value))) = (read.op.plain(), read.ret()) else {
+            continue;
+        };
+        if compound.contains(key) {
+            continue;
+        }
+        // `None` stands for the initial value, which is older than every write.
+        let written = ends.get(&(key, value.as_str())).copied();
+        let writes = acknowledged.get(key).map_or(&[][..], Vec::as_slice);
+        let writes = &writes[..writes.partition_point(|write| write.ended <= read.invoked)];
+        let writes = &writes[writes.partition_point(|write| Some(write.ended) <= written)..];
+        let mut newer = writes.iter().copied().filter(|write| Some(write.invoked) > written);
+        reads.push(Staleness { read, missed: newer.clone().count() as u64, first: newer.next() });
+    }
+    reads
+}
+
+pub(super) fn check() -> CheckKind<Kv> {
+    let about = "no `get` misses a newer `put` that was acknowledged before it began";
+    let name = "no-stale-reads";
+    let judged =
+        CheckKind::<Kv>::from_calls(name, about, |it| reads(it).iter().try_for_each(fresh));
+    CheckKind::new(name, about, move |records| {
+        let calls = calls::<Kv>(records);
+        let is_get = |call: &&Call<Kv>| matches!(call.ret(), Some(KvRet::Value(_)));
+        let coverage = match calls.iter().filter(is_get).count() {
+            0 => Verdict::unknown(format!("{name}: no `get` succeeded")),
+            gets if gets == reads(&calls).len() => Verdict::Pass,
+            _ => Verdict::unknown(format!("{name} judges only keys whose writes are all `put`")),
+        };
+        (judged.judge)(records).merge(coverage)
+    })
+}
+
+fn fresh(staleness: &Staleness<'_>) -> InvariantResult {
+    let (read, Some(write)) = (staleness.read, staleness.first) else { return Ok(()) };
+    let age = Nanos(staleness.age_ns()).approximate();
+    let text = format!("`{}` missed `{}`, acknowledged {age} earlier", read.op, write.op);
+    violation(InvariantError::new(text).item(write.id).item(read.id))
+}
+
+pub(super) fn measures() -> Vec<HistoryMeasure<Kv>> {
+    let of_reads = |name, about, of: fn(&[Staleness<'_>]) -> f64| {
+        HistoryMeasure::new(name, about, move |records| {
+            let calls = calls::<Kv>(records);
+            Some(reads(&calls)).filter(|reads| !reads.is_empty()).map(|reads| of(&reads))
+        })
+    };
+    let tail = |name, about, is_read: bool| {
+        HistoryMeasure::new(name, about, move |records| {
+            latency_quantile::<Kv>(records, 999, &|op| op.is_read() == is_read)
+        })
+    };
+    vec![
+        of_reads("stale_reads", "the share of reads that missed an acknowledged write", |reads| {
+            reads.iter().filter(|read| read.missed > 0).count() as f64 / reads.len() as f64
+        }),
+        of_reads("staleness_ns", "the age of the oldest write that a read missed", |reads| {
+            reads.iter().map(Staleness::age_ns).max().unwrap_or_default() as f64
+        }),
+        of_reads("staleness_versions", "the most writes that one read missed", |reads| {
+            reads.iter().map(|read| read.missed).max().unwrap_or_default() as f64
+        }),
+        tail("read_latency_p999_ns", "the 99.9th percentile latency of reads", true),
+        tail("write_latency_p999_ns", "the 99.9th percentile latency of writes", false),
+    ]
+}

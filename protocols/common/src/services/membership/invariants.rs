@@ -1,0 +1,62 @@
+//! Invariants of all membership protocols.
+
+use seedbed_sim::{Invariant, InvariantError, Node, Observation, Watch, ensure, invariant};
+
+use super::{MemberStatus, MemberUpdate, Membership};
+use crate::parts::host_map::HostMap;
+
+/// A host's record of a member that died or left.
+#[derive(Clone, Copy, Debug, Default)]
+struct Tombstone {
+    /// The highest version at which the member was marked as gone.
+    version: u64,
+    /// Whether the host has forgotten that the member existed.
+    is_forgotten: bool,
+}
+
+/// A host marks a dead member alive again only after it sees a newer version from that member, or
+/// after the member reboots (Das et al. 2002, section 4.2; andydunstall/piko#314).
+///
+/// Within the contract, the invariant holds if hosts remember dead members for longer than any
+/// outage lasts. A host that has forgotten a running member may rediscover that member.
+pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>> {
+    // Keyed by observer, then by member.
+    let mut tombstones: HostMap<HostMap<Tombstone>> = HostMap::default();
+    let about = "a member marked dead is marked alive again only with a newer version";
+    let watches = Watch::DELIVERED.and(Watch::BOOTED);
+    invariant::<N>("no-resurrection", about, watches, move |seen, world| {
+        match *seen {
+            Observation::Booted { host, .. } => {
+                tombstones.remove(host);
+                for tombstones in tombstones.values_mut() {
+                    tombstones.remove(host);
+                }
+            }
+            // A host that has left remembers nothing when it comes back.
+            Observation::Delivered { host, item }
+                if item.member == host && item.standing == MemberStatus::Left =>
+            {
+                tombstones.remove(host);
+            }
+            Observation::Delivered { host, item: &MemberUpdate { member, standing, version } } => {
+                let tombstones = tombstones.get_or_insert_with(host, HostMap::default);
+                if !standing.takes_part() {
+                    let tombstone = tombstones.get_or_insert_with(member, Tombstone::default);
+                    tombstone.version = version.max(tombstone.version);
+                    tombstone.is_forgotten = standing == MemberStatus::Forgotten;
+                } else if let Some(tombstone) = tombstones.remove(member) {
+                    let may_return = tombstone.is_forgotten && world.node(member).is_some();
+                    ensure(version > tombstone.version || may_return, || {
+                        let message = format!(
+                            "{host} changed {member} from dead to {standing} without a newer \
+                             version from {member}"
+                        );
+                        InvariantError::new(message).hosts(&[host, member])
+                    })?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    })
+}

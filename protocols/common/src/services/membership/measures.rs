@@ -1,0 +1,188 @@
+//! Detection times and false positives of failure detectors.
+
+use seedbed_sim::{Node, NodeId, Observation, SimTime, VecMap, VecSet, View, Watch};
+
+use super::{MemberStatus, MemberUpdate, Membership};
+use crate::{Measure, Totals};
+
+pub(super) fn all<N: Node<Service = Membership>>() -> Vec<Box<dyn Measure<N>>> {
+    let kinds = [
+        DetectionMetric::FirstSuspicion,
+        DetectionMetric::FirstDetection,
+        DetectionMetric::FullDetection,
+        DetectionMetric::Dissemination,
+        DetectionMetric::FalseSuspicions,
+        DetectionMetric::FalseDeaths,
+        DetectionMetric::FalseDeathsAtHealthy,
+    ];
+    kinds.into_iter().map(|metric| Box::new(DetectionMeasure::new(metric)) as Box<_>).collect()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DetectionMetric {
+    FirstSuspicion,
+    FirstDetection,
+    FullDetection,
+    Dissemination,
+    FalseSuspicions,
+    FalseDeaths,
+    FalseDeathsAtHealthy,
+}
+
+/// Compares the hosts' views of each other with their true state.
+#[derive(Debug)]
+struct DetectionMeasure {
+    metric: DetectionMetric,
+    /// The hosts that crashed without leaving first.
+    down: VecMap<NodeId, Crash>,
+    /// The hosts that left gracefully.
+    left: VecSet<NodeId>,
+    /// The measured time for each crash.
+    took_ns: Vec<u64>,
+    false_positives: u64,
+}
+
+/// A host that has crashed.
+#[derive(Debug)]
+struct Crash {
+    /// The start of the measured interval.
+    since: SimTime,
+    /// The hosts that have marked this host dead.
+    known_to: VecSet<NodeId>,
+    /// Whether the measured interval has ended.
+    is_over: bool,
+}
+
+impl DetectionMeasure {
+    fn new(metric: DetectionMetric) -> DetectionMeasure {
+        let (down, left) = (VecMap::new(), VecSet::new());
+        DetectionMeasure { metric, down, left, took_ns: Vec::new(), false_positives: 0 }
+    }
+
+    fn on_update<N: Node>(&mut self, observer: NodeId, update: &MemberUpdate, world: &View<'_, N>) {
+        let MemberUpdate { member, standing, .. } = *update;
+        match standing {
+            MemberStatus::Left => self.left.insert(member),
+            MemberStatus::Alive => self.left.remove(&member),
+            MemberStatus::Suspect | MemberStatus::Dead | MemberStatus::Forgotten => false,
+        };
+        if let Some(crash) = self.down.get_mut(&member) {
+            crash.learn(self.metric, observer, standing, world, &mut self.took_ns);
+        } else if world.node(member).is_some()
+            && !self.left.contains(&member)
+            && !world.was_disturbed(member)
+        {
+            let counts = match self.metric {
+                DetectionMetric::FalseSuspicions => standing == MemberStatus::Suspect,
+                DetectionMetric::FalseDeaths => standing == MemberStatus::Dead,
+                DetectionMetric::FalseDeathsAtHealthy => {
+                    standing == MemberStatus::Dead && !world.was_disturbed(observer)
+                }
+                _ => false,
+            };
+            self.false_positives += u64::from(counts);
+        }
+    }
+}
+
+impl Crash {
+    fn learn<N: Node>(
+        &mut self,
+        metric: DetectionMetric,
+        observer: NodeId,
+        standing: MemberStatus,
+        world: &View<'_, N>,
+        took_ns: &mut Vec<u64>,
+    ) {
+        match standing {
+            MemberStatus::Dead => self.known_to.insert(observer),
+            MemberStatus::Alive => self.known_to.remove(&observer),
+            MemberStatus::Suspect | MemberStatus::Left | MemberStatus::Forgotten => false,
+        };
+        if standing == MemberStatus::Dead
+            && metric == DetectionMetric::Dissemination
+            && self.known_to.len() == 1
+        {
+            self.since = world.now();
+        }
+        let happens = match metric {
+            DetectionMetric::FirstSuspicion => {
+                matches!(standing, MemberStatus::Suspect | MemberStatus::Dead)
+            }
+            DetectionMetric::FirstDetection => standing == MemberStatus::Dead,
+            DetectionMetric::FullDetection | DetectionMetric::Dissemination => {
+                world.nodes().all(|(host, _)| self.known_to.contains(&host))
+            }
+            DetectionMetric::FalseSuspicions
+            | DetectionMetric::FalseDeaths
+            | DetectionMetric::FalseDeathsAtHealthy => false,
+        };
+        if happens && !self.is_over {
+            self.is_over = true;
+            took_ns.push((world.now() - self.since).as_nanos() as u64);
+        }
+    }
+}
+
+impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
+    fn name(&self) -> &'static str {
+        match self.metric {
+            DetectionMetric::FirstSuspicion => "first_suspicion_ns",
+            DetectionMetric::FirstDetection => "first_detection_ns",
+            DetectionMetric::FullDetection => "full_detection_ns",
+            DetectionMetric::Dissemination => "dissemination_ns",
+            DetectionMetric::FalseSuspicions => "false_suspicions",
+            DetectionMetric::FalseDeaths => "false_deaths",
+            DetectionMetric::FalseDeathsAtHealthy => "false_deaths_at_healthy",
+        }
+    }
+
+    fn about(&self) -> &'static str {
+        match self.metric {
+            DetectionMetric::FirstSuspicion => "the mean time from a crash to the first suspicion",
+            DetectionMetric::FirstDetection => "the mean time from a crash to its first detection",
+            DetectionMetric::FullDetection => {
+                "the mean time until all running hosts have detected a crash"
+            }
+            DetectionMetric::Dissemination => {
+                "the mean time from the first detection of a crash to the last"
+            }
+            DetectionMetric::FalseSuspicions => "how often a healthy host was suspected",
+            DetectionMetric::FalseDeaths => "how often a healthy host was declared dead",
+            DetectionMetric::FalseDeathsAtHealthy => {
+                "how often a healthy host declared another healthy host dead"
+            }
+        }
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::DELIVERED.and(Watch::CRASHED).and(Watch::BOOTED)
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
+        match *seen {
+            Observation::Delivered { host, item } => self.on_update(host, item, world),
+            Observation::Crashed { host } if !self.left.contains(&host) => {
+                let crash = Crash { since: world.now(), known_to: VecSet::new(), is_over: false };
+                self.down.insert(host, crash);
+            }
+            Observation::Booted { host, .. } => {
+                self.down.remove(&host);
+                self.left.remove(&host);
+            }
+            _ => {}
+        }
+    }
+
+    fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+        match self.metric {
+            DetectionMetric::FalseSuspicions
+            | DetectionMetric::FalseDeaths
+            | DetectionMetric::FalseDeathsAtHealthy => Some(self.false_positives as f64),
+            _ => {
+                let sum: u64 = self.took_ns.iter().sum();
+                (!self.took_ns.is_empty()).then(|| sum as f64 / self.took_ns.len() as f64)
+            }
+        }
+    }
+}

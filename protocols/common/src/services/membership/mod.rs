@@ -1,0 +1,282 @@
+//! The `membership` service: tracks which hosts are in the cluster.
+//!
+//! Each member keeps a member list. Clients can read a host's list, or ask a host to leave
+//! gracefully or to rejoin.
+//!
+//! The guarantees are weak. A slow host is indistinguishable from a crashed one, so it may be
+//! marked dead for a while. Eventually, however, crashes are detected, false positives are
+//! corrected and all lists agree. The check `rolls-agree` compares the lists after
+//! [`crate::Protocol::convergence_bound`].
+
+mod invariants;
+mod measures;
+mod workloads;
+
+use std::fmt;
+
+use seedbed_checkers::{Explanation, Outcome, Verdict};
+use seedbed_interface::AnyService;
+use seedbed_sim::{Node, NodeId, Service, Target, VecSet, codec};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use invariants::no_resurrection;
+
+use crate::{
+    CheckKind, HistoryRecord, Measure, OptionsError, TestableService, WorkloadKind, checkable,
+};
+
+/// The `membership` service.
+#[derive(Debug)]
+pub enum Membership {}
+
+/// A client operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MembershipOp {
+    /// Return the host's member list.
+    Members,
+    /// Leave the cluster gracefully.
+    Leave,
+    /// Rejoin the cluster.
+    Join,
+}
+
+/// The result of a completed operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MembershipRet {
+    /// The host's member list.
+    Roll(MemberList),
+    /// The host has left.
+    Left,
+    /// The host has joined.
+    Joined,
+}
+
+/// One host's view of the membership.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberList {
+    /// The host that holds this view.
+    pub of: Option<NodeId>,
+    /// The live members, including suspects and the host itself.
+    pub alive: VecSet<NodeId>,
+    /// The members marked dead.
+    pub dead: VecSet<NodeId>,
+    /// The members that left gracefully.
+    pub left: VecSet<NodeId>,
+}
+
+impl MemberList {
+    /// Builds a host's member list from the status of each member. `of` is the list's owner.
+    pub fn new(
+        of: NodeId,
+        members: impl IntoIterator<Item = (NodeId, MemberStatus)>,
+    ) -> MemberList {
+        let mut roll = MemberList { of: Some(of), ..MemberList::default() };
+        for (member, standing) in members {
+            match standing {
+                MemberStatus::Alive | MemberStatus::Suspect => roll.alive.insert(member),
+                MemberStatus::Dead => roll.dead.insert(member),
+                MemberStatus::Left => roll.left.insert(member),
+                MemberStatus::Forgotten => false,
+            };
+        }
+        roll
+    }
+
+    /// The list of a host that has left. It contains only that host.
+    pub fn after_leaving(host: NodeId) -> MemberList {
+        MemberList { of: Some(host), left: VecSet::from([host]), ..MemberList::default() }
+    }
+
+    /// Whether the owner of this list is still a member.
+    fn takes_part(&self) -> bool {
+        self.of.is_none_or(|host| !self.left.contains(&host))
+    }
+}
+
+/// A change in a host's view of one member. Membership protocols deliver these.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct MemberUpdate {
+    /// The member concerned.
+    pub member: NodeId,
+    /// The new status.
+    pub standing: MemberStatus,
+    /// The value of the member's own counter, such as its SWIM incarnation. A higher version is
+    /// newer.
+    pub version: u64,
+}
+
+/// The format in traces: `n2 as dead (version 3)`.
+impl fmt::Debug for MemberUpdate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} as {} (version {})", self.member, self.standing, self.version)
+    }
+}
+
+/// The status of a member, as seen by one host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MemberStatus {
+    /// The member is active.
+    Alive,
+    /// The member did not respond, and has a short time to refute the suspicion.
+    Suspect,
+    /// The member is considered to have failed.
+    Dead,
+    /// The member left gracefully.
+    Left,
+    /// The member has been gone long enough for its entry to be removed.
+    Forgotten,
+}
+
+impl MemberStatus {
+    /// Whether the member is alive or only suspected.
+    pub fn takes_part(self) -> bool {
+        matches!(self, MemberStatus::Alive | MemberStatus::Suspect)
+    }
+}
+
+/// One member's contribution to the digest of a member list. The digest is the XOR of all
+/// contributions. Only members that are active or have left contribute.
+pub fn member_digest(member: NodeId, standing: MemberStatus) -> u64 {
+    let sort: u8 = match standing {
+        MemberStatus::Alive | MemberStatus::Suspect => 1,
+        MemberStatus::Left => 2,
+        MemberStatus::Dead | MemberStatus::Forgotten => return 0,
+    };
+    codec::digest_of(&(member, sort))
+}
+
+impl fmt::Display for MemberStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            MemberStatus::Alive => "alive",
+            MemberStatus::Suspect => "suspected",
+            MemberStatus::Dead => "dead",
+            MemberStatus::Left => "gone",
+            MemberStatus::Forgotten => "forgotten",
+        })
+    }
+}
+
+impl Service for Membership {
+    const NAME: &'static str = "membership";
+    type Op = MembershipOp;
+    type Ret = MembershipRet;
+    type Item = MemberUpdate;
+
+    fn describe_op(op: &MembershipOp) -> String {
+        op.to_string()
+    }
+}
+
+impl TestableService for Membership {
+    const ABOUT: &'static str =
+        "cluster membership: hosts join and leave, and each keeps a member list";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![workloads::readers(), workloads::churn()]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(MembershipOp, Target)> {
+        members.iter().map(|host| (MembershipOp::Members, Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![CheckKind::new(
+            "rolls-agree",
+            "final member lists match the active members and mark no departed host dead",
+            rolls_agree,
+        )]
+    }
+
+    fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
+        measures::all()
+    }
+
+    fn parse_op(value: &Value) -> Result<MembershipOp, OptionsError> {
+        serde_json::from_value(value.clone()).map_err(|_| {
+            OptionsError::new(
+                "",
+                format!("expected \"members\", \"leave\" or \"join\", not {value}"),
+            )
+        })
+    }
+}
+
+impl fmt::Display for MembershipOp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            MembershipOp::Members => "members",
+            MembershipOp::Leave => "leave",
+            MembershipOp::Join => "join",
+        })
+    }
+}
+
+impl fmt::Display for MembershipRet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MembershipRet::Roll(roll) => write!(
+                f,
+                "{} alive, {} dead, {} left",
+                roll.alive.len(),
+                roll.dead.len(),
+                roll.left.len()
+            ),
+            MembershipRet::Left => f.write_str("left"),
+            MembershipRet::Joined => f.write_str("joined"),
+        }
+    }
+}
+
+/// Checks the member lists returned by the final reads.
+fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
+    let finals: Vec<HistoryRecord<Membership>> =
+        records.iter().filter(|record| record.last).cloned().collect();
+    let history = checkable::<Membership>(&finals);
+    let rolls: Vec<_> = history
+        .iter()
+        .filter_map(|(id, operation)| match &operation.outcome {
+            Outcome::Ok(MembershipRet::Roll(roll)) => Some((id, roll)),
+            _ => None,
+        })
+        .collect();
+    let of = |takes_part: bool| -> VecSet<NodeId> {
+        let rolls = rolls.iter().filter(|(_, roll)| roll.takes_part() == takes_part);
+        rolls.filter_map(|(_, roll)| roll.of).collect()
+    };
+    let (there, gone) = (of(true), of(false));
+    if there.is_empty() {
+        return Verdict::unknown("rolls-agree: no final read of an active member completed".into());
+    }
+    for (id, roll) in rolls.iter().filter(|(_, roll)| roll.takes_part()) {
+        let names = |hosts: Vec<&NodeId>| {
+            hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+        };
+        let missing: Vec<&NodeId> = there.difference(&roll.alive).collect();
+        // Report a listed host as extra only if it has left. Other hosts without a final read may
+        // have joined during the run.
+        let extra: Vec<&NodeId> = roll.alive.intersection(&gone).collect();
+        let marked_dead: Vec<&NodeId> = roll.dead.intersection(&gone).collect();
+        if missing.is_empty() && extra.is_empty() && marked_dead.is_empty() {
+            continue;
+        }
+        let of = roll.of.map_or("a host".to_owned(), |host| host.to_string());
+        let summary = if !missing.is_empty() {
+            format!("{of} does not list these running members as alive: {}", names(missing))
+        } else if !extra.is_empty() {
+            format!("{of} lists {} as alive after a graceful leave", names(extra))
+        } else {
+            format!("{of} lists {} as dead after a graceful leave", names(marked_dead))
+        };
+        return Verdict::Fail(Explanation::new("rolls-agree", summary, &history, [*id]));
+    }
+    Verdict::Pass
+}

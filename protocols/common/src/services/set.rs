@@ -1,0 +1,95 @@
+//! The `set` service: an eventually consistent set of numbers.
+//!
+//! Hosts may reply from local state, but acknowledged updates are never lost. After
+//! [`crate::Protocol::convergence_bound`], every host has exactly the values that were added and
+//! not removed. A removal takes effect only if the contacted host has the value; the reply says
+//! whether it did.
+
+use seedbed_checkers::{SetOp, SetRet};
+use seedbed_interface::AnyService;
+use seedbed_sim::{NodeId, Target};
+use serde_json::Value;
+
+use super::final_reads::{Finals, readings};
+use crate::units::Probability;
+use crate::{
+    CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, TestableService,
+    WorkloadKind, WorkloadPlan, workload_options,
+};
+
+crate::service! {
+    /// The `set` service. A host delivers the new size of its set after each change.
+    pub Set = "set": SetOp<u64> => SetRet<u64>, item = u64
+}
+
+impl TestableService for Set {
+    const ABOUT: &'static str = "an eventually consistent set of numbers";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![WorkloadKind::new(
+            "elements",
+            "each client adds unique values at random hosts and may remove some",
+            plan,
+        )]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(SetOp<u64>, Target)> {
+        members.iter().map(|host| (SetOp::Read, Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![
+            CheckKind::new(
+                "nothing-lost",
+                "every host ends up with all values that were added and not removed",
+                |records| finals(records).nothing_lost(),
+            ),
+            CheckKind::new("nothing-revived", "no host ends up with a removed value", |records| {
+                finals(records).nothing_revived()
+            }),
+            CheckKind::new("replicas-equal", "all hosts end up with the same values", |records| {
+                finals(records).replicas_equal()
+            }),
+            CheckKind::new("reads-sound", "reads return only values that were added", |records| {
+                finals(records).nothing_invented()
+            }),
+        ]
+    }
+
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        readings(finals)
+    }
+
+    fn parse_op(value: &Value) -> Result<SetOp<u64>, OptionsError> {
+        serde_json::from_value(value.clone()).map_err(|_| {
+            let expected = "expected {\"add\": 1}, {\"remove\": 1}, {\"contains\": 1} or \"read\"";
+            OptionsError::new("", format!("{expected}, not {value}"))
+        })
+    }
+}
+
+fn finals(records: &[HistoryRecord<Set>]) -> Finals {
+    Finals::of::<Set>(records, SetOp::clone, SetRet::clone)
+}
+
+workload_options! {
+    /// The options of the workload `elements`.
+    struct SetOptions(clients = 3, timeout_secs = 1) {
+        /// The share of operations that remove one of the client's own values. A grow-only set
+        /// rejects them.
+        #[range("0%..100%", usual = "0%..100%")]
+        removals: Probability = Probability::NEVER,
+    }
+}
+
+fn plan(options: SetOptions) -> Result<WorkloadPlan<Set>, OptionsError> {
+    let mix = OperationMix::new()
+        .share_of_kept(options.removals, Target::Any, SetOp::Remove)
+        .rest(Target::Any, |client| SetOp::Add(client.unique()))
+        .keep(|op, _| if let SetOp::Add(value) = op { Some(*value) } else { None });
+    Ok(options.plan(mix))
+}

@@ -1,0 +1,114 @@
+//! The `transactions` service: groups of reads and writes on registers.
+//!
+//! A transaction is a session with one host: `Begin`, reads and writes, then `Commit` or `Abort`.
+//! A later step may depend on an earlier read. `Run` is the short form, with all steps in one
+//! request. A client abandons its transaction if a step does not succeed.
+//!
+//! The service promises no isolation level. Each level is a check of its own, and the check
+//! `promised` selects those that the protocol claims. The checks need unique values for each key.
+
+mod history;
+mod load;
+
+use std::fmt;
+
+use seedbed_checkers::HistoryError;
+use seedbed_interface::AnyService;
+use seedbed_sim::{Never, NodeId, Service, Target};
+use serde::{Deserialize, Serialize};
+
+use crate::services::kv::Text;
+use crate::{CheckKind, HistoryMeasure, HistoryRecord, TestableService, WorkloadKind};
+
+/// The `transactions` service.
+#[derive(Debug)]
+pub enum Transactions {}
+
+/// One step of a transaction. In scripts: `{"read": "x"}` or `{"write": ["x", 1]}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Access {
+    /// Returns the value of a key.
+    Read(Text),
+    /// Sets the value of a key.
+    Write(Text, u64),
+}
+
+/// A client request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TransactionRequest {
+    /// Starts a transaction at this host, and abandons the client's previous one.
+    Begin,
+    /// Executes steps of the open transaction, in order.
+    Do(Vec<Access>),
+    /// Commits the open transaction.
+    Commit,
+    /// Discards the open transaction.
+    Abort,
+    /// Begins a transaction, executes the steps in order, and commits.
+    Run(Vec<Access>),
+}
+
+/// The results of the reads in a request, in order. `None` stands for a key without a value.
+pub type ReadValues = Vec<Option<u64>>;
+
+impl TransactionRequest {
+    /// The steps in this request.
+    pub fn accesses(&self) -> &[Access] {
+        match self {
+            Self::Do(accesses) | Self::Run(accesses) => accesses,
+            Self::Begin | Self::Commit | Self::Abort => &[],
+        }
+    }
+}
+
+impl fmt::Display for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Access::Read(key) => write!(f, "read {key}"),
+            Access::Write(key, value) => write!(f, "write {key} {value}"),
+        }
+    }
+}
+
+impl Service for Transactions {
+    const NAME: &'static str = "transactions";
+    type Op = TransactionRequest;
+    type Ret = ReadValues;
+    type Item = Never;
+
+    fn describe_op(op: &TransactionRequest) -> String {
+        let steps: Vec<String> = op.accesses().iter().map(Access::to_string).collect();
+        if steps.is_empty() { format!("{op:?}").to_lowercase() } else { steps.join(", ") }
+    }
+}
+
+impl TestableService for Transactions {
+    const ABOUT: &'static str = "transactions that read and write registers";
+
+    fn erased() -> &'static dyn AnyService {
+        crate::protocol::erase::service::<Self>()
+    }
+
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![load::workload()]
+    }
+
+    fn final_operations(members: &[NodeId]) -> Vec<(TransactionRequest, Target)> {
+        let reads = TransactionRequest::Run((1..=2).map(load::key).map(Access::Read).collect());
+        members.iter().map(|host| (reads.clone(), Target::Host(*host))).collect()
+    }
+
+    fn checks() -> Vec<CheckKind<Self>> {
+        history::checks()
+    }
+
+    fn history_measures() -> Vec<HistoryMeasure<Self>> {
+        history::measures()
+    }
+
+    fn history_text(records: &[HistoryRecord<Self>]) -> Result<String, HistoryError> {
+        history::transactions(records).to_json_lines()
+    }
+}

@@ -1,0 +1,221 @@
+//! MapReduce jobs. A job is a map function and a reduce function.
+//!
+//! To add one, implement [`Job`], put it into a [`JobSet`] and register the protocol with it:
+//!
+//! ```
+//! use seedbed_gfs::directory::Directory;
+//! use seedbed_mapreduce::{
+//!     Job, JobSet, MapEmitter, MapReduce, Record, ReduceEmitter, Standard,
+//! };
+//!
+//! /// Counts lines by their first letter.
+//! struct Initials;
+//!
+//! impl Job for Initials {
+//!     fn name(&self) -> &'static str {
+//!         "initials"
+//!     }
+//!
+//!     fn about(&self) -> &'static str {
+//!         "counts lines by their first letter"
+//!     }
+//!
+//!     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
+//!         if let Some(letter) = line.text.chars().next() {
+//!             out.pair(letter, "");
+//!         }
+//!     }
+//!
+//!     fn reduce(&self, letter: &str, lines: &[&str], out: &mut ReduceEmitter<'_>) {
+//!         out.line(letter, lines.len());
+//!     }
+//! }
+//!
+//! struct Mine;
+//!
+//! impl JobSet for Mine {
+//!     fn jobs() -> Vec<Box<dyn Job>> {
+//!         let mut jobs = Standard::jobs();
+//!         jobs.push(Box::new(Initials));
+//!         jobs
+//!     }
+//! }
+//!
+//! // seedbed::main(Registry::standard().with::<MapReduce<Directory, Mine>>())
+//! # fn is_a_protocol<P: seedbed_common::Protocol>() {}
+//! # is_a_protocol::<MapReduce<Directory, Mine>>();
+//! ```
+
+mod labs;
+mod texts;
+
+use std::fmt::{self, Display, Write as _};
+use std::time::Duration;
+
+use seedbed_sim::VecMap;
+use seedbed_sim::digest::Digest;
+use seedbed_sim::rng::mix;
+
+/// A map function and a reduce function.
+///
+/// Both must be deterministic, because a task may run several times and on several workers at once.
+pub trait Job {
+    /// The job's name in scenario files, in lower case with hyphens.
+    fn name(&self) -> &'static str;
+
+    /// A one-line description.
+    fn about(&self) -> &'static str;
+
+    /// Processes one input line.
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>);
+
+    /// Processes all values of a key, in sorted order.
+    fn reduce(&self, key: &str, values: &[&str], out: &mut ReduceEmitter<'_>);
+
+    /// Combines a map task's values for a key before they are sent. This must not change the result
+    /// of [`Job::reduce`]. The default returns `None`, which leaves the values as they are.
+    fn combine(&self, key: &str, values: &[&str]) -> Option<String> {
+        let _ = (key, values);
+        None
+    }
+
+    /// Assigns a key to one of `count` reduce tasks. The default hashes the key.
+    fn partition(&self, key: &str, count: u32) -> u32 {
+        let mut digest = Digest::new();
+        digest.fold_bytes(key.as_bytes());
+        (mix(digest.value(), 0) % u64::from(count)) as u32
+    }
+
+    /// How many bytes `[map, reduce]` produce per 1000 bytes of blank input. Blank input has a size
+    /// but no data. The default is 1000 for both.
+    fn yields(&self) -> [u64; 2] {
+        [1000, 1000]
+    }
+}
+
+/// The jobs that scenarios can run.
+pub trait JobSet: 'static {
+    /// All jobs in the set.
+    fn jobs() -> Vec<Box<dyn Job>>;
+
+    /// Finds a job by name.
+    fn find(name: &str) -> Option<Box<dyn Job>> {
+        Self::jobs().into_iter().find(|job| job.name() == name)
+    }
+}
+
+/// The jobs that come with seedbed.
+#[derive(Debug)]
+pub enum Standard {}
+
+impl JobSet for Standard {
+    fn jobs() -> Vec<Box<dyn Job>> {
+        vec![
+            Box::new(texts::WordCount),
+            Box::new(texts::Indexer),
+            Box::new(texts::Grep),
+            Box::new(texts::Sort),
+            Box::new(texts::Links),
+            Box::new(labs::MapTiming),
+            Box::new(labs::ReduceTiming),
+            Box::new(labs::Long),
+            Box::new(labs::LateReduce),
+            Box::new(labs::Crash),
+            Box::new(labs::Poison),
+        ]
+    }
+}
+
+/// A line of the input.
+#[derive(Clone, Copy, Debug)]
+pub struct Record<'a> {
+    /// The file's name, without directories.
+    pub file: &'a str,
+    /// The line's byte offset in the file.
+    pub offset: u64,
+    /// The line, without the newline.
+    pub text: &'a str,
+    /// The argument that the client passed to the job.
+    pub argument: &'a str,
+}
+
+/// The side effects of a task's map or reduce calls.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SideEffects {
+    pub(super) counters: VecMap<String, u64>,
+    /// The total time requested with `pause`.
+    pub(super) pause: Duration,
+    /// Whether a function called `crash`.
+    pub(super) crashed: bool,
+    /// The random state, seeded differently for each attempt.
+    pub(super) chance: u64,
+}
+
+/// Defines the methods that both map and reduce functions can call.
+macro_rules! effects {
+    ($name:ident) => {
+        impl $name<'_> {
+            /// Adds to one of the job's counters. Only one attempt of each task is counted.
+            pub fn count(&mut self, counter: &str, by: u64) {
+                *self.effects.counters.entry(counter.to_owned()).or_default() += by;
+            }
+
+            /// Adds simulated time to the task.
+            pub fn pause(&mut self, time: Duration) {
+                self.effects.pause += time;
+            }
+
+            /// Crashes the worker, like a segmentation fault.
+            pub fn crash(&mut self) {
+                self.effects.crashed = true;
+            }
+
+            /// A random number below `bound` that varies between attempts. Use it only to simulate
+            /// failures and delays: the output must not depend on it.
+            pub fn random(&mut self, bound: u64) -> u64 {
+                self.effects.chance = mix(self.effects.chance, 1);
+                self.effects.chance % bound.max(1)
+            }
+        }
+
+        impl fmt::Debug for $name<'_> {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_struct(stringify!($name)).finish_non_exhaustive()
+            }
+        }
+    };
+}
+
+/// Collects the output of a map function.
+pub struct MapEmitter<'t> {
+    pub(super) pairs: &'t mut Vec<(String, String)>,
+    pub(super) effects: &'t mut SideEffects,
+}
+
+impl MapEmitter<'_> {
+    /// Emits a key/value pair.
+    pub fn pair(&mut self, key: impl Display, value: impl Display) {
+        self.pairs.push((key.to_string(), value.to_string()));
+    }
+}
+
+/// Collects the output of a reduce function.
+pub struct ReduceEmitter<'t> {
+    pub(super) text: &'t mut String,
+    pub(super) effects: &'t mut SideEffects,
+}
+
+impl ReduceEmitter<'_> {
+    /// Emits a line with the key and the value, separated by a space.
+    pub fn line(&mut self, key: impl Display, value: impl Display) {
+        let _ = writeln!(self.text, "{key} {value}");
+    }
+
+    /// Emits a line unchanged.
+    pub fn plain(&mut self, line: impl Display) {
+        let _ = writeln!(self.text, "{line}");
+    }
+}
+
+effects!(MapEmitter);
+effects!(ReduceEmitter);

@@ -1,0 +1,61 @@
+//! The options of the protocol.
+
+use std::time::Duration;
+
+use super::bugs::Bug;
+use seedbed_common::options;
+use seedbed_common::units::{Nanos, Probability, Size, Throughput};
+
+options! {
+    /// How jobs are run.
+    #[serde(bound(deserialize = "F: Default + serde::Deserialize<'de>"))]
+    pub struct MapReduceParams<F> {
+        /// The options of the file system that stores input and output, including its planted bugs.
+        pub files: F = F::default(),
+        /// How many map tasks a worker runs at once.
+        #[range("0..1000", usual = "1..16")]
+        pub map_slots: u32 = 1,
+        /// How many reduce tasks a worker runs at once, in addition to its map tasks.
+        #[range("0..1000", usual = "1..16")]
+        pub reduce_slots: u32 = 1,
+        /// How often a worker sends a heartbeat, which also asks for work.
+        #[range("1ns..1000h", usual = "1ms..10s")]
+        pub heartbeat: Nanos = Nanos::from_millis(500),
+        /// How long a worker may be silent before it is presumed dead: 10 seconds in the MIT lab.
+        #[range("1ns..1000h", usual = "1s..10min")]
+        pub worker_timeout: Nanos = Nanos::from_secs(10),
+        /// How long a task runs before an idle worker may start a backup attempt (section 3.6).
+        /// `null` disables backups.
+        #[range("1ns..1000h", usual = "500ms..10min")]
+        pub backup_after: Option<Nanos> = Some(Nanos::from_secs(10)),
+        /// The share of map tasks that must finish before reduce tasks start: 100% in the MIT lab.
+        #[range("0%..100%", usual = "0%..100%")]
+        pub reduce_after: Probability = Probability::ALWAYS,
+        /// The maximum number of concurrent fetches per reduce task.
+        #[range("1..1000000", usual = "1..100")]
+        pub fetches: u32 = 5,
+        /// A reduce task waits until a worker has this number of new map outputs, then fetches them
+        /// together. Ignored once all map tasks have finished.
+        #[range("1..1000000", usual = "1..1000")]
+        pub fetch_batch: u32 = 1,
+        /// How long a reduce task waits before it retries a fetch.
+        #[range("1ns..1000h", usual = "100ms..5min")]
+        pub fetch_timeout: Nanos = Nanos::from_secs(2),
+        /// The throughput of a map task on a host at full speed.
+        #[range("1B/s..1000GB/s", usual = "100B/s..10GB/s")]
+        pub map_rate: Throughput = Throughput(20_000_000),
+        /// The throughput of a reduce task on a host at full speed.
+        #[range("1B/s..1000GB/s", usual = "100B/s..10GB/s")]
+        pub reduce_rate: Throughput = Throughput(20_000_000),
+        /// The amount of output that a reduce task writes per request.
+        #[range("1B..1GiB", usual = "256B..64MiB")]
+        pub piece: Size = Size(256 * 1024),
+        /// A published bug to plant.
+        pub bug: Option<Bug> = None,
+    }
+}
+
+pub(super) fn time_for(bytes: u64, rate: Throughput) -> Duration {
+    let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(rate.0.max(1));
+    Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
+}

@@ -1,0 +1,224 @@
+//! Raft's milestones and measures.
+
+use seedbed_common::parts::leader::{LeaderCrashes, leaderless_time, longest_outage};
+use seedbed_common::{Measure, Totals};
+use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
+
+use super::log::{Index, Term};
+use super::node::{Raft, Role};
+
+pub(super) const LEADER_DEPOSED: &str = "leader-deposed";
+pub(super) const UNCOMMITTED_ENTRY_TRUNCATED: &str = "uncommitted-entry-truncated";
+pub(super) const COMMIT_AFTER_RESTART: &str = "commit-after-restart";
+pub(super) const DISK_DAMAGE_NOTICED: &str = "disk-damage-noticed";
+pub(super) const QUORUM_LOST: &str = "quorum-lost";
+pub(super) const SNAPSHOT_INSTALLED: &str = "snapshot-installed";
+pub(super) const MEMBERS_CHANGED: &str = "members-changed";
+pub(super) const LEADERSHIP_HANDED_OVER: &str = "leadership-handed-over";
+pub(super) const STALE_TERM_MESSAGE: &str = "stale-term-message";
+
+const REPORTED: [(&str, &str); 9] = [
+    (LEADER_DEPOSED, "a leader has stepped down"),
+    (UNCOMMITTED_ENTRY_TRUNCATED, "a follower has removed entries that conflict with its leader's"),
+    (COMMIT_AFTER_RESTART, "a restarted host has advanced its commit index"),
+    (DISK_DAMAGE_NOTICED, "a host has detected corrupt files and refused to start"),
+    (QUORUM_LOST, "a leader has lost its quorum and stepped down"),
+    (SNAPSHOT_INSTALLED, "a follower has installed a snapshot from its leader"),
+    (MEMBERS_CHANGED, "a membership change is complete"),
+    (LEADERSHIP_HANDED_OVER, "a leader has told its successor to begin an election"),
+    (STALE_TERM_MESSAGE, "a host has received a message that is two or more terms old"),
+];
+
+/// The milestones that Raft's code reports. A node that hosts several Raft nodes must declare them.
+pub fn reported_milestones<N: Node>() -> Vec<Milestone<N>> {
+    REPORTED.map(|(name, about)| Milestone::reported(name, about)).into()
+}
+
+pub(super) fn milestones() -> Vec<Milestone<Raft>> {
+    let reported = |name| {
+        let (_, about) = REPORTED.iter().find(|it| it.0 == name).expect("a name in the table");
+        Milestone::reported(name, about)
+    };
+    vec![
+        Milestone::anywhere(
+            "leader-elected",
+            "a candidate has won an election",
+            |_, _, node: &Raft| node.is_leader(),
+        ),
+        Milestone::each_host(
+            "leader-known",
+            "the host is the leader or knows the leader",
+            |_, _, node: &Raft| node.is_leader() || node.leader().is_some(),
+        ),
+        Milestone::each_host(
+            "first-commit",
+            "the host knows that an entry is committed",
+            |_, _, node: &Raft| node.commit() > 0,
+        ),
+        reported(LEADER_DEPOSED),
+        Milestone::anywhere(
+            "split-vote",
+            "all running hosts have voted in the same term, and no candidate has a majority",
+            is_split,
+        ),
+        reported(UNCOMMITTED_ENTRY_TRUNCATED),
+        reported(COMMIT_AFTER_RESTART),
+        reported(DISK_DAMAGE_NOTICED),
+        reported(QUORUM_LOST),
+        Milestone::anywhere(
+            "snapshot-taken",
+            "a host has a durable snapshot",
+            |_, _, node: &Raft| node.snapshot().index > 0,
+        ),
+        reported(SNAPSHOT_INSTALLED),
+        reported(MEMBERS_CHANGED),
+        reported(LEADERSHIP_HANDED_OVER),
+        Milestone::anywhere(
+            "logs-agree",
+            "all running members have the same, fully committed log",
+            logs_agree,
+        ),
+        reported(STALE_TERM_MESSAGE),
+    ]
+}
+
+fn logs_agree(world: &View<'_, Raft>, _: NodeId, node: &Raft) -> bool {
+    let end = |node: &Raft| (node.log().last_index(), node.log().last_term(), node.commit());
+    let last = node.log().last_index();
+    let mut members = world.nodes().filter(|(host, _)| node.members().includes(*host));
+    last > 0 && node.commit() == last && members.all(|(_, other)| end(other) == end(node))
+}
+
+/// Whether the candidate's election ended in a split vote. False if the node is not a candidate.
+fn is_split(world: &View<'_, Raft>, _: NodeId, candidate: &Raft) -> bool {
+    if !matches!(candidate.role(), Role::Candidate(_)) {
+        return false;
+    }
+    let term = candidate.term();
+    let all_voted =
+        || world.nodes().map(|(_, node)| node.voted_for().filter(|_| node.term() == term));
+    let voted = |host: NodeId| {
+        world.node(host).filter(|node| node.term() == term).and_then(Raft::voted_for)
+    };
+    let members = candidate.members();
+    let wins = |candidate: NodeId| members.is_quorum(|host| voted(host) == Some(candidate));
+    all_voted().all(|vote| vote.is_some())
+        && members.is_quorum(|host| voted(host).is_some())
+        && !members.voters.iter().any(|host| wins(*host))
+}
+
+pub(super) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
+    let about = "the longest time from a leader's crash until a later term's entry was committed";
+    let has_committed = |crashed, node: &Raft| node.log().term_at(node.commit()) > Some(crashed);
+    vec![
+        leaderless_time(),
+        longest_outage("recovery_time_ns", about, has_committed),
+        Box::<FirstElections>::default(),
+        Box::<EntriesCommitted>::default(),
+        Box::new(MessagesPerEntry(EntriesCommitted::default())),
+    ]
+}
+
+/// Measures how often the first election after a leader crash ends in a split vote. Ignores
+/// elections that are still open at the end of the run.
+#[derive(Clone, Debug, Default)]
+struct FirstElections {
+    leadership: LeaderCrashes,
+    /// The term of the first candidate since the crash.
+    term: Option<Term>,
+    decided: u64,
+    split: u64,
+}
+
+impl Measure<Raft> for FirstElections {
+    fn name(&self) -> &'static str {
+        "first_election_split"
+    }
+
+    fn about(&self) -> &'static str {
+        "the share of leader crashes after which the first election had no winner"
+    }
+
+    fn watches(&self) -> Watch {
+        LeaderCrashes::WATCHES
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
+        self.leadership.observe(seen, world.now());
+        let Observation::Handled { node, .. } = seen else { return };
+        let Some((crashed, _)) = self.leadership.missed.filter(|(term, _)| node.term() > *term)
+        else {
+            return;
+        };
+        match node.role() {
+            Role::Candidate(_) => _ = self.term.get_or_insert(node.term()),
+            Role::Leader(_) => {
+                let first = self.term.take().unwrap_or(crashed + 1);
+                self.decided += 1;
+                self.split += u64::from(node.term() > first);
+                self.leadership.missed = None;
+            }
+            Role::Follower(_) => {}
+        }
+    }
+
+    fn value(&self, _: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        (self.decided > 0).then(|| self.split as f64 / self.decided as f64)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct EntriesCommitted {
+    index: Index,
+}
+
+impl Measure<Raft> for EntriesCommitted {
+    fn name(&self) -> &'static str {
+        "entries_committed"
+    }
+
+    fn about(&self) -> &'static str {
+        "committed entries, including those without a command"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::HANDLED
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, _: &View<'_, Raft>) {
+        if let Observation::Handled { node, .. } = seen {
+            self.index = self.index.max(node.commit());
+        }
+    }
+
+    fn value(&self, _: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        Some(self.index as f64)
+    }
+}
+
+/// The number of messages per committed entry, including those for elections, heartbeats and reads.
+#[derive(Clone, Copy, Debug)]
+struct MessagesPerEntry(EntriesCommitted);
+
+impl Measure<Raft> for MessagesPerEntry {
+    fn name(&self) -> &'static str {
+        "messages_per_entry"
+    }
+
+    fn about(&self) -> &'static str {
+        "messages between hosts per committed entry"
+    }
+
+    fn watches(&self) -> Watch {
+        self.0.watches()
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
+        self.0.observe(seen, world);
+    }
+
+    fn value(&self, run: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+        let sent: u64 = run.messages.by_kind.iter().sum();
+        (self.0.index > 0).then(|| sent as f64 / self.0.index as f64)
+    }
+}

@@ -1,0 +1,100 @@
+//! The file `state`: term and vote.
+//!
+//! Writes alternate between two slots in separate sectors. A slot holds a sequence number, the
+//! term, the vote and a checksum. Recovery uses the valid slot with the higher number. Each update
+//! touches a single sector, which a crash leaves either old or new.
+
+use seedbed_sim::digest::Digest;
+use seedbed_sim::{DiskHandle, DiskResult, NodeId};
+
+use super::{RecoveryError, with_one_bit_flipped};
+use crate::log::Term;
+use seedbed_common::FileRange;
+
+pub(crate) const STATE: &str = "state";
+
+/// The offset of the second slot: one sector after the first.
+const SLOT_BYTES: u64 = 512;
+/// Sequence number, term, vote, checksum.
+const STATE_BYTES: usize = 32;
+/// The checksum seed.
+const SEED: u64 = 0x7365_6564_6265_6421;
+
+/// The content of a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct State {
+    pub(super) sequence: u64,
+    pub(crate) term: Term,
+    pub(crate) voted_for: Option<NodeId>,
+}
+
+pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<State>, RecoveryError> {
+    if !disk.exists(STATE) {
+        return Ok(None);
+    }
+    let bytes = disk.read(STATE)?;
+    if has_bit_flip(&bytes) {
+        return Err(RecoveryError::Corrupt(STATE.to_owned()));
+    }
+    Ok(read_state(&bytes))
+}
+
+/// Overwrites the older slot.
+pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
+    let State { sequence, term, voted_for } = state;
+    let vote = voted_for.map_or(0, |host| u64::from(host.number()) + 1);
+    let words = [sequence, term, vote, checksum_of(sequence, term, vote)];
+    let mut bytes = [0; STATE_BYTES];
+    for (chunk, word) in bytes.chunks_exact_mut(8).zip(words) {
+        chunk.copy_from_slice(&word.to_le_bytes());
+    }
+    disk.write_at(STATE, sequence % 2 * SLOT_BYTES, &bytes)
+}
+
+/// The newest valid slot.
+pub(crate) fn read_state(bytes: &[u8]) -> Option<State> {
+    slots(bytes).filter_map(read_slot).max_by_key(|state| state.sequence)
+}
+
+/// The range in which recovery detects a flipped bit: the newest slot.
+pub(super) fn checked_range(bytes: &[u8]) -> Option<FileRange> {
+    let numbered = (0..).zip(slots(bytes).map(read_slot));
+    let newest = numbered.max_by_key(|(_, state)| state.map_or(0, |state| state.sequence));
+    let (slot, _) = newest.filter(|(_, state)| state.is_some())?;
+    let start = slot * SLOT_BYTES;
+    Some((STATE.to_owned(), start..start + STATE_BYTES as u64))
+}
+
+fn slots(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    bytes.chunks(SLOT_BYTES as usize).take(2)
+}
+
+/// Whether the newest slot has exactly one flipped bit. Corruption of the older slot is harmless.
+fn has_bit_flip(bytes: &[u8]) -> bool {
+    let newest = read_state(bytes).map_or(0, |state| state.sequence);
+    slots(bytes).filter_map(corrected).any(|state| state.sequence > newest)
+}
+
+/// Repairs an invalid slot that has exactly one flipped bit.
+fn corrected(slot: &[u8]) -> Option<State> {
+    let bytes = slot.get(..STATE_BYTES).filter(|_| read_slot(slot).is_none())?;
+    with_one_bit_flipped(bytes, read_slot)
+}
+
+fn read_slot(bytes: &[u8]) -> Option<State> {
+    let mut words = [0; 4];
+    for (word, chunk) in words.iter_mut().zip(bytes.get(..STATE_BYTES)?.chunks_exact(8)) {
+        *word = u64::from_le_bytes(chunk.try_into().ok()?);
+    }
+    let [sequence, term, vote, checksum] = words;
+    let valid = sequence > 0 && checksum == checksum_of(sequence, term, vote);
+    let voted_for = vote.checked_sub(1).and_then(|number| u32::try_from(number).ok());
+    valid.then_some(State { sequence, term, voted_for: voted_for.map(NodeId::from_number) })
+}
+
+fn checksum_of(sequence: u64, term: Term, vote: u64) -> u64 {
+    let mut digest = Digest::from_value(SEED);
+    digest.fold2(sequence, term);
+    digest.fold(vote);
+    digest.value()
+}

@@ -1,0 +1,158 @@
+//! A sharded key/value store (MIT 6.5840, lab 5).
+//!
+//! Each key belongs to one *shard*, and each shard to one [group](seedbed_raft::multi). Group 0 is the
+//! *configuration service*. It keeps a numbered list of assignments, and rebalances the shards with
+//! the fewest moves when groups join or leave. The host that a client contacts routes its request.
+//!
+//! # Moving a shard
+//!
+//! Every group polls for the next configuration, and puts it into its log. It takes one
+//! configuration at a time, and only after all its moves of the previous one are complete.
+//!
+//! 1. The old owner applies the configuration, and stops serving the shard.
+//! 2. It sends `install-shard` with the keys and the client sessions.
+//! 3. The new owner logs the shard, and serves it at once, even if other shards are still missing.
+//! 4. It answers `delete-shard`. Only then does the old owner delete its copy.
+//!
+//! A group checks that it owns a key when it *applies* the operation. A check on arrival would be
+//! too early, because a configuration may be ahead of the operation in the log. A request keeps
+//! its id at the new owner, whose copy of the sessions detects a duplicate.
+//!
+//! # Differences from the lab
+//!
+//! - The old owner pushes a shard.
+//! - The configuration service is a Raft group, as in the labs until 2024. Raft's terms fence off
+//!   an old controller.
+//! - A group is a number with fixed hosts, so `join` takes no list of servers.
+//! - All reads go through the log. `read-all` reads shard by shard, and is not atomic.
+//!
+//! # Left out
+//!
+//! Operations on the keys of several shards, which are rejected, and the expiry of sessions.
+
+mod config;
+mod invariants;
+mod machine;
+mod node;
+mod router;
+
+use std::time::Duration;
+
+use seedbed_common::units::Nanos;
+use seedbed_common::{OptionsError, Protocol, Schema, Selector, Status, Tolerance, options};
+use seedbed_raft::multi::{self, GroupParams, raft_safety};
+use seedbed_raft::{Raft, reported_milestones};
+use seedbed_sim::{Context, Invariant, Milestone};
+
+pub use node::{ShardedKv, ShardedMessage};
+
+type ShardedCtx<'a> = Context<'a, ShardedKv>;
+
+seedbed_common::bugs! {
+    OwnerCheckedOnArrival = "owner-checked-on-arrival" breaks "linearizable" {
+        about: "A group checks that it owns a key when it appends the operation, not when it \
+                applies it.",
+        source: "MIT 6.5840, lab 5, omitting the check in the state machine",
+    }
+    DeletedBeforeCommit = "deleted-before-commit" breaks "shards-kept" {
+        about: "The new owner acknowledges a shard when it appends it, before that commits.",
+        source: "MIT 6.5840, lab 5, challenge 1",
+    }
+    SessionsNotMoved = "sessions-not-moved" breaks "linearizable" {
+        about: "A shard moves without its client sessions.",
+        source: "MIT 6.5840, lab 5, omitting at-most-once semantics across moves",
+    }
+    InstalledTwice = "installed-twice" breaks "linearizable" {
+        about: "A repeated `install-shard` replaces a shard that is already being served.",
+        source: "MIT 6.5840, lab 5, omitting the check for duplicates",
+    }
+    LateDelete = "late-delete" breaks "one-owner" {
+        about: "A delayed `delete-shard` erases a shard that has since returned to the group.",
+        source: "MIT 6.5840, lab 5, challenge 1, omitting the configuration number",
+    }
+    RebalancedFromScratch = "rebalanced-from-scratch" breaks "fewest-moves" {
+        about: "The configuration service reassigns all shards after each change.",
+        source: "MIT 6.824, lab 4A, omitting minimal transfers",
+    }
+}
+
+options! {
+    /// The options of the sharded store.
+    pub struct ShardedParams {
+        /// The Raft groups. Group 0 is the configuration service, and the others store shards.
+        #[nested(GroupParams::schema)]
+        pub groups: GroupParams = GroupParams::default(),
+        /// The number of shards.
+        #[range("1..1000", usual = "1..100")]
+        pub shards: u32 = 10,
+        /// The number of groups that join at the start, from group 1 on. With 0, clients wait
+        /// until an operator sends `join`.
+        #[range("0..10000", usual = "0..10")]
+        pub joined: u32 = 1,
+        /// How often a host repeats its unanswered messages, and polls for a configuration.
+        #[range("1ms..1000h", usual = "10ms..1s")]
+        pub retry: Nanos = Nanos::from_millis(50),
+        /// A published bug to plant.
+        pub bug: Option<Bug> = None,
+    }
+}
+
+impl Protocol for ShardedKv {
+    const NAME: &'static str = "sharded-kv";
+    const ABOUT: &'static str = "a key/value store whose shards move between Raft groups";
+    const OPTIONS: fn() -> Schema = ShardedParams::schema;
+
+    fn invariants(_: &ShardedParams) -> Vec<Box<dyn Invariant<Self>>> {
+        use invariants::{fewest_moves, one_owner, shards_kept};
+        vec![raft_safety(), fewest_moves(), shards_kept(), one_owner()]
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let own = [
+            Milestone::reported("shard-moved", "an old owner has deleted a shard"),
+            Milestone::reported("wrong-group", "a group has refused a key that it does not serve"),
+            Milestone::everywhere(
+                "shards-settled",
+                "every group has completed the latest configuration",
+                |world, _, node: &ShardedKv| invariants::is_settled(node, world),
+            ),
+        ];
+        own.into_iter().chain(reported_milestones()).collect()
+    }
+
+    fn selectors() -> Vec<Selector<Self>> {
+        multi::selectors()
+    }
+
+    fn status(&self) -> Status {
+        multi::status(self)
+    }
+
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
+        BUGS
+    }
+
+    fn check_params(params: &ShardedParams) -> Result<(), OptionsError> {
+        let (count, least) = (params.groups.count, params.joined.max(1) + 1);
+        if count < least {
+            let why = "group 0 stores no shards, and `joined` groups follow it";
+            let message = format!("`groups.count` is {count}, but must be at least {least}: {why}");
+            return Err(OptionsError::new(if count > 1 { "joined" } else { "groups" }, message));
+        }
+        Ok(())
+    }
+
+    fn guarantees(_: &ShardedParams) -> Vec<&'static str> {
+        vec!["linearizable"]
+    }
+
+    fn tolerance(params: &ShardedParams, hosts: usize) -> Tolerance {
+        Tolerance { crashes: params.groups.minority(hosts), clocks: true, ..Tolerance::default() }
+    }
+
+    /// The time for elections. It does not cover a backlog of many configurations, or shards that
+    /// take seconds to transfer.
+    fn convergence_bound(params: &ShardedParams, hosts: usize) -> Duration {
+        Raft::liveness_bound(&params.groups.raft, hosts)
+    }
+}

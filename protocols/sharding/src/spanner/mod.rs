@@ -1,0 +1,223 @@
+//! Spanner: transactions across Raft groups (Corbett et al., OSDI 2012).
+//!
+//! Each key belongs to one [group](seedbed_raft::multi). The host that a client contacts runs the
+//! client's *session*, which is the client library of the paper.
+//!
+//! # Two-phase commit over Raft
+//!
+//! A session reads at the leaders, which take shared locks. It buffers its writes. To commit, it
+//! sends `prepare` to every group of the transaction. The first group is the *coordinator*.
+//!
+//! 1. Each other group takes its locks, logs them with the writes, and sends its `vote`.
+//! 2. The coordinator takes its locks too. With all votes, it logs the decision and its own writes.
+//! 3. Each other group logs the `outcome`, and releases its locks.
+//!
+//! A commit over k groups thus takes 2k - 1 log entries. A new leader finds the prepared
+//! transactions in its state machine, and repeats their votes. A crash blocks a transaction only
+//! while a group has no majority.
+//!
+//! *Wound-wait* prevents deadlocks: an older transaction aborts a younger one that holds its lock,
+//! and a younger one waits. Only its coordinator can abort a prepared transaction.
+//!
+//! With `true_time: false`, this is the whole protocol, and all reads take locks.
+//!
+//! # TrueTime
+//!
+//! Each host knows an interval that contains the true time ([`Context::wall_clock_interval`]).
+//!
+//! | rule | section |
+//! |---|---|
+//! | A commit timestamp is above the coordinator's `latest` and all prepare timestamps. | 4.2.1 |
+//! | *Commit wait*: no host reveals a commit before its `earliest` is past the timestamp. | 4.1.2 |
+//! | A leader needs a *lease*, and waits for the end of the previous one. | 4.1.1 |
+//! | A read-only transaction takes no locks. It reads the versions at its `latest`. | 4.1.4 |
+//! | A replica answers such a read once no write can appear at or below its timestamp. | 4.1.3 |
+//!
+//! The first two rules give *external consistency*: a transaction that starts after another one has
+//! ended gets a higher timestamp. It breaks if the true time leaves the interval of a host.
+//!
+//! # Differences from the paper
+//!
+//! - The groups run Raft instead of Paxos. A lease is an entry of the log.
+//! - The commit wait delays the outcome and every read of the new versions, but holds no locks.
+//! - A new leader loses the locks of unprepared transactions. `prepare` takes them again, and
+//!   checks that the versions that were read are still current.
+//! - A prepared transaction delays only the reads of its own keys, as section 4.2.4 suggests.
+//! - Only a list of reads is a read-only transaction. An interactive transaction always takes
+//!   locks.
+//!
+//! # Left out
+//!
+//! Directories and their moves, schema changes, a leader's abdication, and garbage collection of
+//! versions and outcomes.
+
+mod bugs;
+mod checks;
+mod leader;
+mod locks;
+mod message;
+mod node;
+mod session;
+mod snapshot;
+mod tablet;
+
+use std::time::Duration;
+
+use seedbed_common::units::Nanos;
+use seedbed_common::{
+    FaultClass, Measure, OptionsError, Protocol, Schema, Selector, Status, Tolerance, options,
+};
+use seedbed_raft::multi::{self, GroupParams, raft_safety};
+use seedbed_raft::{Raft, reported_milestones};
+use seedbed_sim::{Context, Invariant, Milestone};
+use serde::{Deserialize, Serialize};
+
+pub use bugs::Bug;
+pub use message::SpannerMessage;
+pub use node::Spanner;
+
+type SpannerCtx<'a> = Context<'a, Spanner>;
+
+options! {
+    /// The options of Spanner.
+    pub struct SpannerParams {
+        /// The Raft groups.
+        #[nested(GroupParams::schema)]
+        pub groups: GroupParams = GroupParams::default(),
+        /// Whether to use clocks. `false` leaves two-phase commit over Raft groups, without leases
+        /// and commit wait. All reads then take locks.
+        pub true_time: bool = true,
+        /// The reaction to a lock conflict: `wound-wait`, `no-wait` (abort) or `timeout` (wait).
+        pub conflicts: ConflictRule = ConflictRule::WoundWait,
+        /// How long a leader keeps the locks of an idle transaction, and a replica a waiting read.
+        #[range("1ms..1000h", usual = "100ms..1min")]
+        pub lock_timeout: Nanos = Nanos::from_secs(1),
+        /// The length of a leader's lease. A group stops for up to this time if its leader fails.
+        #[range("100ms..1000h", usual = "500ms..10s")]
+        pub lease: Nanos = Nanos::from_secs(10),
+        /// How often an idle leader logs a timestamp, so that followers can serve newer reads.
+        #[range("1ms..1000h", usual = "100ms..1min")]
+        pub advance: Nanos = Nanos::from_secs(8),
+        /// The replica that serves a read-only transaction: `leader` or `nearest`.
+        pub snapshot_reads: ReadReplica = ReadReplica::Leader,
+        /// How far in the past a read-only transaction reads. Above 0, histories are serializable,
+        /// but not in real time.
+        #[range("0s..1000h", usual = "0s..1min")]
+        pub staleness: Nanos = Nanos::ZERO,
+        /// How often a host repeats its unanswered messages, and checks its leases and locks.
+        #[range("1ms..1000h", usual = "10ms..1s")]
+        pub retry: Nanos = Nanos::from_millis(50),
+        /// A published bug to plant.
+        pub bug: Option<Bug> = None,
+    }
+}
+
+/// The reaction of a transaction that needs a lock of another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ConflictRule {
+    /// It aborts a younger holder, and waits for an older one.
+    WoundWait,
+    /// It aborts itself.
+    NoWait,
+    /// It waits. A deadlock lasts until `lock_timeout`.
+    Timeout,
+}
+
+/// The replica that serves a read-only transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ReadReplica {
+    /// The leader. Its lease lets it answer without a log entry.
+    Leader,
+    /// The replica on the session's host, or else in its zone. A follower that is not recent
+    /// enough asks the leader to log a timestamp.
+    Nearest,
+}
+
+impl Protocol for Spanner {
+    const NAME: &'static str = "spanner";
+    const ABOUT: &'static str = "two-phase commit over Raft groups, with TrueTime (Corbett et al.)";
+    const OPTIONS: fn() -> Schema = SpannerParams::schema;
+
+    fn invariants(params: &SpannerParams) -> Vec<Box<dyn Invariant<Self>>> {
+        let timed = [checks::snapshots_exact(), checks::external_consistency(params.staleness)];
+        let always = [raft_safety(), checks::outcomes_agree()];
+        always.into_iter().chain(timed.into_iter().filter(|_| params.true_time)).collect()
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let own = [
+            Milestone::reported("wounded", "an older transaction has aborted a younger one"),
+            Milestone::reported("resumed", "a new leader has found a prepared transaction"),
+            Milestone::reported("lease-awaited", "a leader has waited for its predecessor's lease"),
+            Milestone::reported("read-held-back", "a prepared transaction has delayed a snapshot"),
+            Milestone::reported("follower-read", "a follower has served a snapshot"),
+            Milestone::everywhere(
+                "all-resolved",
+                "no replica has a prepared transaction",
+                |_, _, node: &Spanner| node.tablets().all(|tablet| tablet.prepared.is_empty()),
+            ),
+        ];
+        own.into_iter().chain(reported_milestones()).collect()
+    }
+
+    fn measures() -> Vec<Box<dyn Measure<Self>>> {
+        checks::measures()
+    }
+
+    fn selectors() -> Vec<Selector<Self>> {
+        multi::selectors()
+    }
+
+    fn status(&self) -> Status {
+        multi::status(self)
+    }
+
+    fn bugs() -> &'static [seedbed_common::BugInfo] {
+        bugs::BUGS
+    }
+
+    fn check_params(params: &SpannerParams) -> Result<(), OptionsError> {
+        if !params.true_time && params.staleness > Nanos::ZERO {
+            let message = "`staleness` needs `true_time`: without it, all reads take locks";
+            return Err(OptionsError::new("staleness", message));
+        }
+        if !params.true_time && params.snapshot_reads == ReadReplica::Nearest {
+            let message = "`nearest` needs `true_time`: without it, all reads take locks";
+            return Err(OptionsError::new("snapshot_reads", message));
+        }
+        if params.true_time && params.lease.0 / 4 < params.retry.0 {
+            let (lease, least) = (params.lease, Nanos(4 * params.retry.0));
+            let message =
+                format!("`lease` is {lease}, but must be at least {least}: four times `retry`");
+            return Err(OptionsError::new("lease", message));
+        }
+        Ok(())
+    }
+
+    fn guarantees(params: &SpannerParams) -> Vec<&'static str> {
+        let is_stale = params.staleness > Nanos::ZERO;
+        vec![if is_stale { "serializable" } else { "strict-serializable" }]
+    }
+
+    fn tolerance(params: &SpannerParams, hosts: usize) -> Tolerance {
+        let (crashes, clocks) = (params.groups.minority(hosts), !params.true_time);
+        Tolerance { crashes, clocks, ..Tolerance::default() }
+    }
+
+    /// Wrong clocks can reorder transactions, but cannot break their isolation.
+    fn holds_beyond_tolerance(_: &SpannerParams, fault_class: FaultClass, property: &str) -> bool {
+        let timeless = ["raft-safety", "outcomes-agree", "snapshots-exact", "serializable"];
+        fault_class == FaultClass::Crashes
+            || (fault_class == FaultClass::Clocks && timeless.contains(&property))
+    }
+
+    /// A group needs a leader, a lease, the end of abandoned locks, and a few retries.
+    fn convergence_bound(params: &SpannerParams, hosts: usize) -> Duration {
+        let lease = if params.true_time { params.lease } else { Nanos::ZERO };
+        let election = Raft::liveness_bound(&params.groups.raft, hosts);
+        let retries = params.retry.duration() * (params.groups.replicas + 2);
+        election + lease.duration() + params.lock_timeout.duration() + retries
+    }
+}
