@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::explain::Explanation;
 use crate::format::{Nanos, Reseed, Scenario};
 use crate::run::{RunOptions, RunOutput, Verdict};
-use crate::sweep::{Runner, Unit};
+use crate::unit::{Runner, Unit};
 use crate::threads::parallel_for;
 
 /// The number of equal intervals into which the search first splits the events before the failure.

@@ -18,7 +18,8 @@ use serde_json::Value;
 use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{RunOptions, TraceLevel};
 use crate::shrink::ScenarioLoader;
-use crate::sweep::{DigestMismatch, Job, Runner, SweepPlan};
+use crate::sweep::{DigestMismatch, Job, SweepPlan};
+use crate::unit::{Runner};
 use crate::threads::STACK_BYTES;
 
 /// The runs that a child process must repeat.

@@ -15,6 +15,7 @@ pub mod study;
 pub mod sweep;
 pub mod text;
 pub mod threads;
+mod unit;
 
 pub use registry::{Registry, RunPlan};
 pub use seedbed_format as format;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::canonical;
 use crate::failure::{Build, Failure};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
-use crate::sweep::{Runner, Unit};
+use crate::unit::{Runner, Unit};
 use crate::threads::parallel_for;
 use seedbed_sim::VecMap;
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::Registry;
 use crate::format::{Catalog, DiskFiles, Document, load_document};
 use crate::run::{RunOptions, RunOutput};
-use crate::sweep::{Point, Reachable, Runner, Unit, plan_units};
+use crate::unit::{Point, Reachable, Runner, Unit, plan_units};
 
 /// A runner that can also load scenarios from JSON values.
 pub trait ScenarioLoader: Runner {

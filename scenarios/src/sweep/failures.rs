@@ -5,7 +5,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::plan::{Job, Runner, SweepPlan, Unit};
+use super::plan::{Job, SweepPlan};
+use crate::unit::{Runner, Unit};
 use crate::failure::{Build, Failure, FailureReport};
 use crate::run::{RunOptions, RunOutput, TraceLevel};
 

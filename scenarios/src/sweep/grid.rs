@@ -5,9 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::format::Path;
-
-/// The values of `--set` and `--vary`, by path.
-pub type Point = VecMap<String, Value>;
+use crate::unit::Point;
 
 /// One `--vary path=a,b,c`. The results header stores it as `[path, values]`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]

@@ -42,15 +42,16 @@ mod unreached;
 mod workers;
 
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
-pub use grid::{Point, Vary, grid_points};
-pub use judge::{Criteria, Finding, Judgement, judge};
+pub use grid::{Vary, grid_points};
+pub use crate::unit::{Point, Criteria, Runner, ScenarioGrid, Unit, plan_units, Reachable};
+pub use judge::{Finding, Judgement, judge};
 pub use merge::{MergeOutcome, merge};
 pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, run_sweep,
 };
 pub use over_time::{OverTime, Reach};
 pub use overview::{Overview, recount};
-pub use plan::{Job, Runner, ScenarioGrid, SweepPlan, Unit, UnitInfo, plan_units};
+pub use plan::{Job, SweepPlan, UnitInfo};
 pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use shard::Shard;
 pub use spread::{MeasureSpread, Spread, ViolationSpread, parts_of};
@@ -61,7 +62,7 @@ pub use store::{
 pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
 pub use tally::{FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally};
 pub use timeline::Timeline;
-pub use unreached::{Reachable, Unreached, UnreachedList, unreached};
+pub use unreached::{Unreached, UnreachedList, unreached};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]

@@ -13,7 +13,8 @@ use serde_json::json;
 
 use super::failures::{WrittenFailure, remove_displaced};
 use super::judge::{Judgement, judge};
-use super::plan::{Job, Runner, SweepPlan, UnitInfo};
+use super::plan::{Job, SweepPlan, UnitInfo};
+use crate::unit::{Runner};
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
 use super::store::{

@@ -2,34 +2,9 @@
 
 use std::sync::Arc;
 
-use seedbed_sim::{VecMap, VecSet};
-use serde_json::Value;
-
-use super::grid::Point;
-use super::judge::Criteria;
 use super::seeds::Seeds;
 use super::shard::Shard;
-use super::unreached::Reachable;
-use crate::canonical;
-use crate::format::Scenario;
-use crate::run::{RunOptions, RunOutput};
-
-/// A combination of a scenario, a protocol and a point of the grid.
-#[derive(Clone, Debug)]
-pub struct Unit {
-    /// The scenario, with the point's values set.
-    pub scenario: Arc<Scenario>,
-    /// The scenario as self-contained JSON, for failure files.
-    pub json: Arc<Value>,
-    /// The protocol.
-    pub protocol: String,
-    /// The values of `--set` and `--vary`.
-    pub point: Point,
-    /// The pass criteria.
-    pub standard: Arc<Criteria>,
-    /// The name of its failure files, without seed and extension.
-    pub file_stem: String,
-}
+use crate::unit::{Criteria, Point, Reachable, Unit};
 
 /// A unit as stored in results. This is enough to check its runs without the scenario.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,18 +20,6 @@ pub struct UnitInfo {
     /// The milestones and message kinds that runs should reach. `None` before a sweep, and in older
     /// results.
     pub reachable: Option<Arc<Reachable>>,
-}
-
-/// Executes runs. Tests substitute fake implementations.
-pub trait Runner: Sync {
-    /// Runs a unit with a seed.
-    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput;
-
-    /// The milestones and message kinds that a sweep of `protocol` should reach. A runner that
-    /// wraps another must forward this call.
-    fn reachable(&self, _protocol: &str) -> Option<Reachable> {
-        None
-    }
 }
 
 /// One run of the plan.
@@ -83,74 +46,6 @@ pub struct SweepPlan {
     pub counts: Vec<u64>,
     /// The total number of runs in this shard. `None` if unbounded.
     pub total: Option<u64>,
-}
-
-/// A scenario at every point of the grid, in the order of the grid.
-pub type ScenarioGrid = Vec<(Point, Scenario, Value)>;
-
-/// The units of scenarios: ordered by name, protocol and point.
-///
-/// # Errors
-/// Fails if two scenarios, or their failure files, would have the same name.
-pub fn plan_units(scenarios: Vec<ScenarioGrid>) -> Result<Vec<Unit>, String> {
-    let mut named: VecMap<String, ScenarioGrid> = VecMap::new();
-    let mut stems: VecMap<String, String> = VecMap::new();
-    for points in scenarios {
-        let Some((_, first, _)) = points.first() else { continue };
-        let name = first.name.clone();
-        if let Some(other) = stems.insert(name.replace('/', "-"), name.clone()) {
-            return Err(if other == name {
-                format!("two scenario files are named `{name}`")
-            } else {
-                format!("the failure files of `{other}` and `{name}` would collide: rename one")
-            });
-        }
-        named.insert(name, points);
-    }
-    Ok(named.into_values().flat_map(units_of).collect())
-}
-
-fn units_of(points: ScenarioGrid) -> Vec<Unit> {
-    let Some((_, first, _)) = points.first() else { return Vec::new() };
-    let standard = Arc::new(Criteria::of(first));
-    // The variants of a study may have different protocols.
-    let names = points.iter().flat_map(|(_, scenario, _)| scenario.protocol.0.clone());
-    let protocols: VecSet<String> = names.collect();
-    let (many_protocols, many_points) = (protocols.len() > 1, points.len() > 1);
-    let points: Vec<(Point, Arc<Scenario>, Arc<Value>)> = points
-        .into_iter()
-        .map(|(point, scenario, json)| (point, Arc::new(scenario), Arc::new(json)))
-        .collect();
-    let mut units = Vec::new();
-    for protocol in &protocols {
-        for (point, scenario, json) in points.iter().filter(|it| it.1.protocol.0.contains(protocol))
-        {
-            let named = many_protocols.then_some(protocol.as_str());
-            let file_stem = file_stem(&scenario.name, named, many_points.then_some(point));
-            units.push(Unit {
-                scenario: Arc::clone(scenario),
-                json: Arc::clone(json),
-                protocol: protocol.clone(),
-                point: point.clone(),
-                standard: Arc::clone(&standard),
-                file_stem,
-            });
-        }
-    }
-    units
-}
-
-/// See [`Unit::file_stem`]. Pass the protocol or point only if the scenario has several.
-pub(super) fn file_stem(scenario: &str, protocol: Option<&str>, point: Option<&Point>) -> String {
-    let mut stem = scenario.to_owned();
-    if let Some(protocol) = protocol {
-        stem = format!("{stem}-{protocol}");
-    }
-    if let Some(point) = point {
-        let hash = canonical::hash_value(&Value::from_iter(point.clone())) >> 32;
-        stem = format!("{stem}-{hash:08x}");
-    }
-    stem.replace('/', "-")
 }
 
 impl SweepPlan {

@@ -3,7 +3,7 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::grid::Point;
+use crate::unit::{Point};
 use super::over_time::OverTime;
 use crate::histogram::Histogram;
 use crate::run::{RunRecord, Verdict};

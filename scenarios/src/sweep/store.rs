@@ -13,8 +13,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::grid::{Point, Vary, grid_points};
-use super::judge::Criteria;
+use super::grid::{Vary, grid_points};
+use crate::unit::{Point, Criteria};
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
 use super::strategy::Strategy;

@@ -3,7 +3,7 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::judge::Criteria;
+use crate::unit::{Criteria};
 use super::outcome::SignatureSummary;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;

@@ -1,6 +1,5 @@
 //! The milestones and message kinds that no run of a sweep has reached.
 
-use seedbed_interface::Vocabulary;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
@@ -9,31 +8,6 @@ use super::outcome::Summary;
 use super::plan::UnitInfo;
 use super::tally::UnitTally;
 use crate::run::{Received, add_received};
-
-/// The milestones and message kinds that a sweep should reach. The results header stores them, so
-/// that `merge` does not need the protocol.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reachable {
-    /// The protocol's own milestones. Kernel milestones are excluded, because they depend on the
-    /// scenario's faults.
-    milestones: Vec<String>,
-    /// The message kinds. Invariant: entry `i` matches digit `i` of a
-    /// [`KindSet`](crate::run::KindSet).
-    kinds: Vec<String>,
-    /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
-    receives: VecMap<String, Vec<String>>,
-}
-
-impl Reachable {
-    pub(crate) fn new(words: Vocabulary) -> Reachable {
-        let mut receives: VecMap<String, Vec<String>> = VecMap::new();
-        for &(role, kinds) in words.receives {
-            receives.entry(role.to_owned()).or_default().extend(kinds.iter().map(|&it| it.into()));
-        }
-        let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
-        Reachable { milestones, kinds: words.kinds, receives }
-    }
-}
 
 /// The parts of one protocol that no run has reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,9 +8,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::failures::{ShortestFailures, trace_failure};
-use super::judge::Criteria;
+use crate::unit::{Criteria, Runner};
 use super::outcome::DigestMismatch;
-use super::plan::{Job, Runner, SweepPlan, UnitInfo};
+use super::plan::{Job, SweepPlan, UnitInfo};
 use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;

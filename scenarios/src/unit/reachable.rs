@@ -1,0 +1,31 @@
+//! The milestones and message kinds that the runs of a protocol can reach.
+
+use seedbed_interface::Vocabulary;
+use seedbed_sim::VecMap;
+use serde::{Deserialize, Serialize};
+
+/// The milestones and message kinds that a sweep should reach. The results header stores them, so
+/// that `merge` does not need the protocol.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reachable {
+    /// The protocol's own milestones. Kernel milestones are excluded, because they depend on the
+    /// scenario's faults.
+    pub(crate) milestones: Vec<String>,
+    /// The message kinds. Invariant: entry `i` matches digit `i` of a
+    /// [`KindSet`](crate::run::KindSet).
+    pub(crate) kinds: Vec<String>,
+    /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
+    pub(crate) receives: VecMap<String, Vec<String>>,
+}
+
+impl Reachable {
+    pub(crate) fn new(words: Vocabulary) -> Reachable {
+        let mut receives: VecMap<String, Vec<String>> = VecMap::new();
+        for &(role, kinds) in words.receives {
+            receives.entry(role.to_owned()).or_default().extend(kinds.iter().map(|&kind| kind.into()));
+        }
+        let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
+        Reachable { milestones, kinds: words.kinds, receives }
+    }
+}
+
