@@ -102,83 +102,55 @@
 //! - No selectors, schedules, random faults or verdicts. The caller chooses the faults and checks
 //!   the histories.
 
-mod client;
+// A folder imports only folders that come before it in this order, which `tests/layers.rs` checks:
+// util, clock, disk, network, node, check, kernel.
+mod check;
 pub mod clock;
-pub mod codec;
-mod config;
-mod context;
-mod counters;
-pub mod digest;
 pub mod disk;
-pub mod distribution;
-mod effects;
-mod hosted;
-mod id;
-mod invariant;
-mod invariants;
 mod kernel;
-mod lift;
-mod machine;
-mod milestone;
-mod milestones;
 mod network;
 mod node;
-mod nodes;
-mod observer;
-mod payloads;
-mod queue;
-mod receipts;
-pub mod rng;
-mod shared;
-mod sim;
-mod slab;
-pub mod testing;
-mod time;
-mod trace;
-mod typed_nodes;
-mod value;
-mod vec_map;
-mod view;
+mod util;
 
-pub use client::{
-    AnyWorkload, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,
-    ClientConfig, ClientView, HistoryEvent, Next, OperationCounts, Outcome, Record, Target,
-    Workload,
-};
-pub use config::{
-    Buggify, Config, Cpu, DiskConfig, HostConfig, Limits, LinkConfig, NetworkConfig, ZonesConfig,
-};
-pub use context::{Context, DiskHandle};
-pub use counters::MessageCounts;
-pub use disk::{
-    CrashModel, Cursor, DiskError, DiskFault, DiskResult, DiskView, FailureMode, Rate, SpaceLimit,
-};
-pub use distribution::Distribution;
-pub use hosted::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
-pub use id::{HoldId, NodeId, OpId};
-pub use invariant::{
+pub use check::invariant::{
     Invariant, InvariantError, InvariantResult, Observation, Subject, Watch, ensure, invariant,
     state_invariant, violation,
 };
+pub use check::lift::lift;
+pub use check::milestone::{HostValue, Milestone};
+pub use check::observer::{Observer, ObserverEvent};
+pub use check::view::View;
+pub use disk::{
+    CrashModel, Cursor, DiskError, DiskFault, DiskResult, DiskView, FailureMode, Rate, SpaceLimit,
+};
+pub use kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
+pub use kernel::counters::MessageCounts;
+pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_LOST};
+pub use kernel::trace::{TraceEntry, TraceEvent, Tracer};
 pub use kernel::{
-    ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel, Limit,
+    ClockFault, Condition, CrashPoint, CrashTiming, Fault, Input, InputEvent, Kernel,
     NODE_PANICKED, Stop, Submission, Taken, Violation, panic_message,
 };
-pub use lift::lift;
-pub use milestone::{HostValue, Milestone};
 pub use network::{
-    BusyPeriod, Capacity, LinkFilter, Links, MessageAction, MessageRule, NodeSet, PortsConfig,
-    Shaping, StreamConfig, Transport,
+    BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Capacity, LinkConfig, LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig,
+    Shaping, StreamConfig, Transport, ZonesConfig
 };
-pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service};
-pub use observer::{Observer, ObserverEvent};
-pub use rng::{Probability, Rng};
+pub use node::client::{
+    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, OperationCounts, Outcome, Record, Target,
+    Workload,
+};
+pub use node::context::{Context, DiskHandle};
+pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
+pub use node::shared::Buggify;
+pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
 pub use seedbed_derive::Message;
 #[doc(hidden)]
 pub use seedbed_derive::MessageOfSeedbed;
-pub use sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_LOST};
-pub use time::{LocalTime, SimTime};
-pub use trace::{TraceEntry, TraceEvent, Tracer};
-pub use value::Value;
-pub use vec_map::{VecMap, VecSet};
-pub use view::View;
+pub use util::distribution::Distribution;
+pub use util::id::{HoldId, NodeId, OpId};
+pub use util::limit::Limit;
+pub use util::rng::{Probability, Rng};
+pub use util::time::{LocalTime, SimTime};
+pub use util::value::Value;
+pub use util::vec_map::{VecMap, VecSet};
+pub use util::{codec, digest, distribution, rng};

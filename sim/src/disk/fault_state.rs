@@ -9,8 +9,8 @@ use super::file::{File, FileId};
 use super::rot::Rot;
 use super::sync::SyncId;
 use super::tree::Tree;
-use crate::rng::mix;
-use crate::time::duration_nanos;
+use crate::util::rng::mix;
+use crate::util::time::duration_nanos;
 
 #[derive(Clone, Debug)]
 struct Held {

@@ -3,18 +3,18 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::client::{
+use crate::node::client::{
     AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Record, Target,
 };
-use crate::id::{NodeId, OpId};
+use crate::util::id::{NodeId, OpId};
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
 use crate::node::{Answer, Retry};
-use crate::rng::{Purpose, Rng};
-use crate::time::SimTime;
-use crate::trace::{TraceEvent, format_truncated};
-use crate::value::Value;
+use crate::util::rng::{Purpose, Rng};
+use crate::util::time::SimTime;
+use crate::kernel::trace::{TraceEvent, format_truncated};
+use crate::util::value::Value;
 
 /// After every `EQUAL_TRIES` failures, a final operation's timeout grows by `attempt_timeout`.
 const EQUAL_TRIES: u32 = 4;

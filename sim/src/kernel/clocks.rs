@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::clock::{Clocks, Drift, Strobe};
-use crate::id::{HoldId, NodeId};
+use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::faults::Fault;
-use crate::time::{SimTime, duration_nanos};
+use crate::util::time::{SimTime, duration_nanos};
 
 /// A fault of a host's clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

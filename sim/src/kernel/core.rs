@@ -5,26 +5,28 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use crate::client::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND};
-use crate::config::{Config, Limits};
-use crate::counters::MessageCounts;
-use crate::digest::Digest;
+use crate::network::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Links, Network, Shaping};
+use crate::kernel::config::{Config, Limits};
+use crate::kernel::counters::MessageCounts;
+use crate::util::digest::Digest;
 use crate::disk::{CrashModel, SyncId};
-use crate::effects::RawEffect;
-use crate::id::{HoldId, NodeId};
-use crate::invariant::{InvariantError, NamedViolation, Watch};
+use crate::node::effects::RawEffect;
+use crate::util::id::{HoldId, NodeId};
+use crate::check::invariant::{InvariantError, NamedViolation, Watch};
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
-use crate::kernel::{Limit, Stop, Violation, limits};
-use crate::network::{Links, Network, Shaping};
-use crate::observer::{Observer, ObserverEvent};
-use crate::queue::{Key, Queue};
-use crate::receipts::Receipts;
-use crate::rng::{Probability, Purpose};
-use crate::shared::Shared;
-use crate::slab::Slab;
-use crate::time::SimTime;
-use crate::trace::{TraceEntry, TraceEvent, Tracer};
+use crate::kernel::{Stop, Violation, limits};
+use crate::util::limit::Limit;
+use crate::check::observer::{Observer, ObserverEvent};
+use crate::util::queue::{Key, Queue};
+use crate::kernel::receipts::Receipts;
+use crate::util::rng::{Probability, Purpose};
+use crate::node::shared::Shared;
+use crate::node::Node;
+use crate::check::view::{NodeTable, View};
+use crate::util::slab::Slab;
+use crate::util::time::SimTime;
+use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer};
 
 /// A queued event other than a message.
 #[derive(Clone, Copy, Debug)]
@@ -304,6 +306,12 @@ impl Core {
             tracer: None,
             observers: Vec::new(),
         }
+    }
+
+    /// The state that invariants and milestones see.
+    #[inline]
+    pub(crate) fn view<'a, N: Node>(&'a self, nodes: &'a dyn NodeTable<N>) -> View<'a, N> {
+        View { nodes, machines: &self.hosts, shared: &self.shared, now: self.now, directory: "" }
     }
 
     #[inline]

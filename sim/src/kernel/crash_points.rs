@@ -3,13 +3,13 @@
 use serde::Serialize;
 
 use crate::disk::CrashModel;
-use crate::effects::RawEffect;
-use crate::id::{HoldId, NodeId};
+use crate::node::effects::RawEffect;
+use crate::util::id::{HoldId, NodeId};
 use crate::kernel::core::InternalEvent;
 use crate::kernel::faults::Fault;
 use crate::kernel::{Kernel, Stop};
-use crate::rng::{mix, scale};
-use crate::time::{SimTime, duration_nanos};
+use crate::util::rng::{mix, scale};
+use crate::util::time::{SimTime, duration_nanos};
 
 /// The point of execution at which a host crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

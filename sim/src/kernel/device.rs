@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use crate::disk::{Disk, DiskError, DiskFault, SyncId, SyncRequest};
-use crate::id::{HoldId, NodeId};
+use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::host::{Host, PlannedStep, PlannedSync};
 use crate::kernel::step::tag;
-use crate::nodes::Event;
-use crate::trace::TraceEvent;
+use crate::kernel::erased_nodes::Event;
+use crate::kernel::trace::TraceEvent;
 
 impl Kernel {
     /// Defers the effects of a step until its busy time and its reads are over.
@@ -184,7 +184,7 @@ impl Kernel {
         let Some(error) = self.core.hosts[id.index()].cold().disk_errors.pop_front() else {
             return;
         };
-        let path = crate::rng::hash_name(&error.path);
+        let path = crate::util::rng::hash_name(&error.path);
         self.core.event(tag::DISK_ERROR | u64::from(id.number()), path);
         self.core.trace(Some(id), TraceEvent::DiskError, &error);
         self.handle(id, |nodes, core| nodes.disk_error(id, error, core));

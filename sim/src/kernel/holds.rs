@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::id::{HoldId, NodeId};
+use crate::util::id::{HoldId, NodeId};
 use crate::kernel::crash_points::CrashTiming;
 use crate::kernel::faults::{Fault, FaultTarget};
 

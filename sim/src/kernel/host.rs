@@ -4,16 +4,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::clock::Drift;
-use crate::config::{Cpu, DiskConfig, HostConfig};
+use crate::kernel::config::{Cpu, DiskConfig, HostConfig};
 use crate::disk::{DiskError, SyncId};
-use crate::effects::RawEffect;
-use crate::id::{HoldId, NodeId};
+use crate::node::effects::RawEffect;
+use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Stop;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::crash_points::PendingCrash;
-use crate::machine::Machine;
-use crate::rng::{Purpose, Streams};
-use crate::time::SimTime;
+use crate::node::machine::Machine;
+use crate::check::view::MachineTable;
+use crate::util::rng::{Purpose, Streams};
+use crate::util::time::SimTime;
 
 /// The kernel's state for one host. The protocol's node is stored separately.
 pub(crate) struct Host {
@@ -145,6 +146,12 @@ pub(crate) struct PlannedSync {
     pub(crate) usual_ns: u64,
     /// The completion time at the device's current speed.
     pub(crate) done: SimTime,
+}
+
+impl MachineTable for Vec<Host> {
+    fn machine(&self, host: NodeId) -> &Machine {
+        &self[host.index()].machine
+    }
 }
 
 impl Host {

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::config::Cpu;
+use crate::kernel::config::Cpu;
 use crate::disk::{SyncRequest, SyncScope};
-use crate::id::{HoldId, NodeId};
+use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::faults::{Fault, tag};
-use crate::nodes::Event;
-use crate::trace::TraceEvent;
+use crate::kernel::erased_nodes::Event;
+use crate::kernel::trace::TraceEvent;
 
 impl Kernel {
     /// Whether `host` is in the cluster now, even if it is down. Initial members and joined spares

@@ -1,38 +1,14 @@
-//! Limits that end a run without a verdict, and the estimate of a run's memory.
+//! Checks the limits of a run, and estimates its memory.
 //!
 //! The estimate uses counts and encoded sizes only. So a run stops at the same event on every
 //! machine, traced or not.
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::client::HistoryEvent;
-use crate::config::Limits;
+use crate::node::client::HistoryEvent;
+use crate::kernel::config::Limits;
 use crate::kernel::{Kernel, Stop};
-
-/// A limit that a run has reached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Limit {
-    /// [`Limits::events`].
-    Events,
-    /// [`Limits::events_per_instant`].
-    EventsPerInstant,
-    /// [`Limits::memory`].
-    Memory,
-    /// The queue is limited to 2^23 pending messages, 2^23 other pending events and 2^40 events per
-    /// run.
-    Queue,
-    /// Simulated time ends after 2^64 ns, or 584 years.
-    Time,
-}
-
-impl Limit {
-    /// Ends the run in the middle of an event by unwinding, so event handling needs no `Result`.
-    /// [`Kernel::run`] catches the unwind and returns [`Stop::Limit`].
-    #[cold]
-    pub(crate) fn raise(self) -> ! {
-        resume_unwind(Box::new(self))
-    }
-}
+use crate::util::limit::Limit;
 
 // Bytes for each item, rounded from the peak memory of runs on x86-64.
 const HOST_BYTES: u64 = 1_500;

@@ -1,6 +1,6 @@
 //! Queueing and transmission on links with limited bandwidth.
 
-use crate::id::NodeId;
+use crate::util::id::NodeId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::{InFlight, delivery_name};

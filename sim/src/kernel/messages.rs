@@ -6,19 +6,19 @@
 
 use std::borrow::Cow;
 
-use crate::client::{CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND};
+use crate::network::{CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, Route};
 use crate::disk::SyncId;
-use crate::id::{NodeId, OpId};
-use crate::invariant::Watch;
+use crate::util::id::{NodeId, OpId};
+use crate::check::invariant::Watch;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Clogged, Core, Slot};
-use crate::network::{Delivery, Route};
 use crate::node::Answer;
-use crate::nodes::{Event, MessageInfo};
-use crate::observer::ObserverEvent;
-use crate::time::SimTime;
-use crate::trace::{TraceEvent, format_truncated};
-use crate::value::Value;
+use crate::kernel::erased_nodes::Event;
+use crate::node::effects::MessageInfo;
+use crate::check::observer::ObserverEvent;
+use crate::util::time::SimTime;
+use crate::kernel::trace::{TraceEvent, format_truncated};
+use crate::util::value::Value;
 
 /// The metadata of a message in flight.
 #[derive(Clone, Copy, Debug)]

@@ -6,6 +6,14 @@
 
 mod clients;
 mod clocks;
+pub(crate) mod config;
+pub(crate) mod counters;
+mod erased_nodes;
+mod milestone_tracker;
+mod receipts;
+pub(crate) mod sim;
+pub(crate) mod trace;
+mod typed_nodes;
 mod core;
 mod crash;
 mod crash_points;
@@ -28,18 +36,19 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use crate::client::{AnyWorkload, ClientConfig, OperationCounts, Record};
-use crate::config::Config;
-use crate::counters::MessageCounts;
-use crate::id::{HoldId, NodeId};
-use crate::invariant::{InvariantError, Subject};
+use crate::node::client::{AnyWorkload, ClientConfig, OperationCounts, Record};
+use crate::kernel::config::{Config, Cpu};
+use crate::kernel::counters::MessageCounts;
+use crate::util::id::{HoldId, NodeId};
+use crate::check::invariant::{InvariantError, Subject};
 use crate::node::Retry;
-use crate::nodes::Nodes;
-use crate::observer::Observer;
-use crate::rng::Streams;
-use crate::time::SimTime;
-use crate::trace::Tracer;
-use crate::value::Value;
+use crate::kernel::erased_nodes::Nodes;
+use crate::check::observer::Observer;
+use crate::util::limit::Limit;
+use crate::util::rng::Streams;
+use crate::util::time::SimTime;
+use crate::kernel::trace::Tracer;
+use crate::util::value::Value;
 
 use self::clients::{Client, FinalStep};
 pub use self::clocks::ClockFault;
@@ -48,7 +57,6 @@ pub(crate) use self::core::Core;
 use self::core::{HostTimes, InternalEvent, Reached, Slot};
 pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::faults::Fault;
-pub use self::limits::Limit;
 pub(crate) use self::messages::ClientMessage;
 use self::operator::OperatorRequest;
 pub use self::operator::Submission;
@@ -150,7 +158,7 @@ impl Kernel {
         let mut kernel = Kernel {
             core: Core::new(&config, kinds),
             nodes,
-            has_slow_hosts: config.hosts.iter().any(|host| host.cpu != crate::Cpu::PLAIN),
+            has_slow_hosts: config.hosts.iter().any(|host| host.cpu != Cpu::PLAIN),
             config,
             clients: Vec::new(),
             finals: Vec::new(),

@@ -5,18 +5,18 @@
 //! changes the state of one host only. Disks and handlers take no time, so only the caller
 //! advances the clock. The search over schedules relies on both.
 
-use crate::codec;
-use crate::digest::Digest;
+use crate::util::codec;
+use crate::util::digest::Digest;
 use crate::disk::CrashModel;
-use crate::id::NodeId;
+use crate::util::id::NodeId;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{Body, InFlight};
 use crate::kernel::{Kernel, Stop};
-use crate::machine::Machine;
+use crate::node::machine::Machine;
 use crate::network::Delivery;
 use crate::node::Answer;
-use crate::rng::{Draws, Rng};
-use crate::time::SimTime;
+use crate::util::rng::{Draws, Rng};
+use crate::util::time::SimTime;
 
 /// An event that a schedule can choose for a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

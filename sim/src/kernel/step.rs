@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use crate::disk::SyncId;
-use crate::effects::RawEffect;
-use crate::id::NodeId;
-use crate::invariant::Watch;
+use crate::node::effects::RawEffect;
+use crate::util::id::NodeId;
+use crate::check::invariant::Watch;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::crash_points::StepEnd;
 use crate::kernel::host::Timer;
 use crate::kernel::messages::InFlight;
-use crate::nodes::{Event, Nodes};
-use crate::observer::ObserverEvent;
-use crate::sim::RESTARTED;
-use crate::time::SimTime;
-use crate::trace::TraceEvent;
+use crate::kernel::erased_nodes::{Event, Nodes};
+use crate::check::observer::ObserverEvent;
+use crate::kernel::sim::RESTARTED;
+use crate::util::time::SimTime;
+use crate::kernel::trace::TraceEvent;
 
 /// Digest tags for events. The low bits hold the host number.
 pub(super) mod tag {
@@ -391,7 +391,7 @@ impl Kernel {
         timer.ticket = Some(slot);
         timer.queued_at = timer.at;
         let raw = Slot::InternalEvent(slot).pack();
-        self.core.queue.push(crate::queue::Key::pack(timer.at, timer.sequence, raw));
+        self.core.queue.push(crate::util::queue::Key::pack(timer.at, timer.sequence, raw));
     }
 
     fn on_timer(&mut self, slot: u32, id: NodeId, entry: u32, incarnation: u32) {

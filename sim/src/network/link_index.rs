@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::links::{LinkId, Links, Product};
-use crate::id::NodeId;
-use crate::vec_map::VecSet;
+use crate::util::id::NodeId;
+use crate::util::vec_map::VecSet;
 
 /// Numbered sets of links, indexed by node.
 #[derive(Clone, Debug, Default)]

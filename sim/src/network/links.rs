@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 
-use crate::codec;
-use crate::id::NodeId;
+use crate::util::codec;
+use crate::util::id::NodeId;
 
 /// A directed link.
 pub(crate) type LinkId = (NodeId, NodeId);

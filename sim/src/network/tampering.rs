@@ -1,8 +1,8 @@
 //! Message corruption and misdirection.
 
-use crate::id::NodeId;
-use crate::rng::{Probability, mix, scale};
-use crate::vec_map::VecSet;
+use crate::util::id::NodeId;
+use crate::util::rng::{Probability, mix, scale};
+use crate::util::vec_map::VecSet;
 
 /// Lanes for [`mix`], which derives independent values from a message's word.
 mod lanes {

@@ -1,0 +1,129 @@
+//! Dispatches observations to the invariants that watch them.
+
+use crate::util::id::NodeId;
+use crate::check::invariant::{Invariant, InvariantError, NamedViolation, Observation, Watch};
+use crate::node::Node;
+use crate::check::view::View;
+
+/// Invariants of one protocol, in the order in which they were declared.
+pub(crate) struct InvariantDispatcher<N: Node> {
+    /// Consecutive invariants lifted from the same hosted protocol share one entry.
+    list: Vec<Box<dyn Invariant<N>>>,
+    /// All names, including those of merged invariants. Only the top-level protocol uses them.
+    names: Vec<&'static str>,
+    /// For each observation kind, the indices of its watchers in `list`. Violated invariants are
+    /// removed.
+    watching: [Vec<u16>; Watch::COUNT],
+    /// Each node's [`Node::state_fingerprint`] at its last checked step. Only the top-level protocol has
+    /// stamps. An unchanged stamp also skips the invariants of hosted protocols.
+    stamps: Vec<Option<u64>>,
+}
+
+impl<N: Node> InvariantDispatcher<N> {
+    pub(crate) fn new(list: Vec<Box<dyn Invariant<N>>>) -> Self {
+        let mut invariants = InvariantDispatcher {
+            list: Vec::with_capacity(list.len()),
+            names: Vec::with_capacity(list.len()),
+            watching: Default::default(),
+            stamps: Vec::new(),
+        };
+        for invariant in list {
+            invariants.add(invariant);
+        }
+        invariants
+    }
+
+    fn add(&mut self, mut invariant: Box<dyn Invariant<N>>) {
+        self.names.push(invariant.name());
+        let is_joined = self.list.last_mut().is_some_and(|last| last.join(&mut *invariant));
+        if !is_joined {
+            self.list.push(invariant);
+        }
+        let index = self.list.len() - 1;
+        let watches = self.list[index].watches();
+        for (bit, watchers) in self.watching.iter_mut().enumerate() {
+            if watches.contains(Watch::bit(bit)) && watchers.last() != Some(&(index as u16)) {
+                watchers.push(index as u16);
+            }
+        }
+    }
+
+    pub(crate) fn append(&mut self, others: &mut Self) {
+        for invariant in others.list.drain(..) {
+            self.add(invariant);
+        }
+    }
+
+    /// The names, in declared order.
+    pub(crate) fn names(&self) -> &[&'static str] {
+        &self.names
+    }
+
+    /// Panics if the list is empty.
+    pub(crate) fn first(&self) -> &dyn Invariant<N> {
+        &*self.list[0]
+    }
+
+    /// Records the stamp and returns whether it changed. Always true for nodes without a stamp.
+    #[inline]
+    pub(crate) fn update_stamp(&mut self, host: NodeId, stamp: Option<u64>) -> bool {
+        if stamp.is_none() {
+            return true;
+        }
+        if self.stamps.len() <= host.index() {
+            self.stamps.resize(host.index() + 1, None);
+        }
+        std::mem::replace(&mut self.stamps[host.index()], stamp) != stamp
+    }
+
+    /// Forces a check of the host's next step, after a crash or boot.
+    pub(crate) fn forget_stamp(&mut self, host: NodeId) {
+        if let Some(stamp) = self.stamps.get_mut(host.index()) {
+            *stamp = None;
+        }
+    }
+
+    #[inline]
+    pub(crate) fn watched(&self, watch: Watch) -> bool {
+        !self.watching[watch.index()].is_empty()
+    }
+
+    /// The observation kinds that at least one invariant watches.
+    pub(crate) fn watches(&self) -> Watch {
+        let watched = (0..Watch::COUNT).map(Watch::bit).filter(|watch| self.watched(*watch));
+        watched.fold(Watch::NOTHING, Watch::and)
+    }
+
+    /// Passes an observation to its watchers. Returns the violations in declared order.
+    #[inline]
+    pub(crate) fn show(
+        &mut self,
+        watch: Watch,
+        seen: &Observation<'_, N>,
+        world: &View<'_, N>,
+    ) -> Option<Vec<NamedViolation>> {
+        let mut found = Vec::new();
+        for &index in &self.watching[watch.index()] {
+            if let Err(broken) = self.list[usize::from(index)].observe(seen, world) {
+                found.push((index, broken));
+            }
+        }
+        if found.is_empty() { None } else { Some(self.name_broken(found)) }
+    }
+
+    #[cold]
+    fn name_broken(&mut self, broken: Vec<(u16, Box<InvariantError>)>) -> Vec<NamedViolation> {
+        let mut found = Vec::new();
+        for (index, broken) in broken {
+            if broken.lifted.is_empty() {
+                self.watching.iter_mut().for_each(|indices| indices.retain(|it| *it != index));
+                found.push((self.list[usize::from(index)].name(), *broken));
+            } else {
+                // This entry is a group of merged invariants. The group removes the violated ones
+                // itself.
+                found.extend(broken.lifted);
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,337 @@
+//! Invariants and the observations that they check.
+
+use std::any::Any;
+
+use crate::util::id::{NodeId, OpId};
+use crate::node::{Answer, Item, Node, Ret};
+use crate::check::view::View;
+
+/// A property that must hold at every moment, checked incrementally.
+///
+/// To check a host's *promises* to other hosts, use [`Observation::Sent`] and the durable disk. To
+/// check a host's *beliefs*, read its node's state. Document which of the two your invariant
+/// checks. Do not rely on the protocol's own checks. See [`invariant()`] for an example.
+pub trait Invariant<N: Node> {
+    /// The invariant's name in kebab-case, such as `election-safety`.
+    fn name(&self) -> &'static str;
+
+    /// The property in one line: `at most one leader in a term`.
+    fn about(&self) -> &'static str;
+
+    /// The kinds of observations that the invariant receives.
+    fn watches(&self) -> Watch;
+
+    /// Checks one observation and returns the violation, if any.
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult;
+
+    /// Merges the next invariant into this one if both belong to the same hosted protocol. Each
+    /// observation then needs only one conversion to that protocol's types. See [`crate::lift`].
+    #[doc(hidden)]
+    fn join(&mut self, _next: &mut dyn Invariant<N>) -> bool {
+        false
+    }
+
+    /// Lets [`Invariant::join`] downcast an invariant that [`crate::lift`] created.
+    #[doc(hidden)]
+    fn as_lifted(&mut self) -> Option<&mut dyn Any> {
+        None
+    }
+}
+
+/// The name of an invariant and its violation.
+pub(crate) type NamedViolation = (&'static str, InvariantError);
+
+/// The result of a check. The error is boxed to keep the result pointer-sized.
+/// See [`View`] for an example.
+pub type InvariantResult = Result<(), Box<InvariantError>>;
+
+/// Why a property does not hold, in one sentence. See [`state_invariant`] for an example.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InvariantError {
+    /// One sentence that names hosts, terms, indices.
+    pub message: String,
+    /// The hosts and items involved.
+    pub subject: Subject,
+    /// The violations of the invariants that [`Invariant::join`] merged, in declared order.
+    pub(crate) lifted: Vec<NamedViolation>,
+}
+
+/// The hosts and items involved in a violation. `explain` shows the last messages about them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Subject {
+    /// The hosts, starting with the one that violated the property.
+    pub hosts: Vec<NodeId>,
+    /// Identifiers as they appear in traces, such as `chunk 1` or `c1#3`. Punctuation is ignored.
+    pub items: Vec<String>,
+}
+
+impl InvariantError {
+    /// Creates a violation with an empty subject.
+    #[cold]
+    pub fn new(message: String) -> InvariantError {
+        InvariantError { message, subject: Subject::default(), lifted: Vec::new() }
+    }
+
+    /// Sets [`Subject::hosts`].
+    #[cold]
+    #[must_use]
+    pub fn hosts(mut self, hosts: &[NodeId]) -> InvariantError {
+        self.subject.hosts = hosts.to_vec();
+        self
+    }
+
+    /// Adds an identifier to [`Subject::items`].
+    #[cold]
+    #[must_use]
+    pub fn item(mut self, item: impl ToString) -> InvariantError {
+        self.subject.items.push(item.to_string());
+        self
+    }
+}
+
+impl<T: Into<String>> From<T> for InvariantError {
+    fn from(message: T) -> InvariantError {
+        InvariantError::new(message.into())
+    }
+}
+
+/// Shorthand for a broken invariant: `return violation(format!(..))`.
+/// See [`state_invariant`] for an example.
+#[cold]
+pub fn violation(message: impl Into<InvariantError>) -> InvariantResult {
+    Err(Box::new(message.into()))
+}
+
+/// Returns a violation with this message unless `holds` is true.
+///
+/// Use `ensure(..)?;` to check several conditions. The closure returns a `String`, or a [`InvariantError`]
+/// with a [`Subject`]. See [`invariant()`] for an example.
+#[inline]
+pub fn ensure<B: Into<InvariantError>>(
+    holds: bool,
+    message: impl FnOnce() -> B,
+) -> InvariantResult {
+    if holds { Ok(()) } else { violation(message()) }
+}
+
+/// Creates an invariant from a closure, which owns the invariant's state. For the other arguments,
+/// see [`Invariant::name`], [`Invariant::about`] and [`Invariant::watches`].
+///
+/// ```
+/// use std::collections::BTreeSet;
+///
+/// use seedbed_sim::{Invariant, Node, Observation, Watch, ensure, invariant};
+///
+/// fn crash_once<N: Node>() -> Box<dyn Invariant<N>> {
+///     let mut crashed = BTreeSet::new();
+///     invariant("crash-once", "no host crashes twice", Watch::CRASHED, move |seen, _| {
+///         let Observation::Crashed { host } = *seen else { return Ok(()) };
+///         ensure(crashed.insert(host), || format!("{host} has crashed a second time"))
+///     })
+/// }
+/// ```
+pub fn invariant<N: Node>(
+    name: &'static str,
+    about: &'static str,
+    watches: Watch,
+    check: impl FnMut(&Observation<'_, N>, &View<'_, N>) -> InvariantResult + 'static,
+) -> Box<dyn Invariant<N>> {
+    Box::new(FromClosure { name, about, watches, check })
+}
+
+/// Creates an invariant from a closure that checks a node's state after each of its steps.
+///
+/// ```
+/// # use seedbed_sim::*;
+/// fn one_owner<N: Node>(has_lock: fn(&N) -> bool) -> Box<dyn Invariant<N>> {
+///     state_invariant("one-owner", "at most one host has the lock", move |host, node, world| {
+///         let rival = world.nodes().find(|&(id, other)| id != host && has_lock(other));
+///         let Some((rival, _)) = rival.filter(|_| has_lock(node)) else { return Ok(()) };
+///         violation(InvariantError::new(format!("{host} and {rival} have the lock")).hosts(&[host, rival]))
+///     })
+/// }
+/// ```
+pub fn state_invariant<N: Node>(
+    name: &'static str,
+    about: &'static str,
+    mut check: impl FnMut(NodeId, &N, &View<'_, N>) -> InvariantResult + 'static,
+) -> Box<dyn Invariant<N>> {
+    invariant(name, about, Watch::HANDLED, move |seen, world| match *seen {
+        Observation::Handled { host, node } => check(host, node, world),
+        _ => Ok(()),
+    })
+}
+
+/// The result of [`invariant`].
+struct FromClosure<C> {
+    name: &'static str,
+    about: &'static str,
+    watches: Watch,
+    check: C,
+}
+
+impl<N, C> Invariant<N> for FromClosure<C>
+where
+    N: Node,
+    C: FnMut(&Observation<'_, N>, &View<'_, N>) -> InvariantResult,
+{
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn about(&self) -> &'static str {
+        self.about
+    }
+
+    fn watches(&self) -> Watch {
+        self.watches
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult {
+        (self.check)(seen, world)
+    }
+}
+
+/// A set of observation kinds. See [`invariant()`] for an example.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Watch(u16);
+
+impl Watch {
+    pub(crate) const NOTHING: Watch = Watch(0);
+    /// A handler has returned.
+    pub const HANDLED: Watch = Watch(1);
+    /// A message leaves its host.
+    pub const SENT: Watch = Watch(2);
+    /// A client's operation is answered.
+    pub const REPLIED: Watch = Watch(4);
+    /// An item is delivered upward.
+    pub const DELIVERED: Watch = Watch(8);
+    /// A sync completed.
+    pub const DURABLE: Watch = Watch(16);
+    /// A host booted.
+    pub const BOOTED: Watch = Watch(32);
+    /// A host crashed.
+    pub const CRASHED: Watch = Watch(64);
+    /// Outputs of a hosted protocol, used by [`crate::lift`].
+    pub(crate) const INNER: Watch = Watch(128);
+    /// A message has arrived and is about to be handled.
+    pub const RECEIVED: Watch = Watch(256);
+    /// How many kinds there are.
+    pub(crate) const COUNT: usize = 9;
+
+    /// The union of both sets.
+    pub const fn and(self, other: Watch) -> Watch {
+        Watch(self.0 | other.0)
+    }
+
+    /// The set that contains only the kind with this index.
+    pub(crate) const fn bit(index: usize) -> Watch {
+        Watch(1 << index)
+    }
+
+    /// Returns the index of a kind. The set must contain exactly that one kind.
+    pub(crate) const fn index(self) -> usize {
+        self.0.trailing_zeros() as usize
+    }
+
+    /// Whether all of `other` is in this set.
+    pub const fn contains(self, other: Watch) -> bool {
+        self.0 & other.0 == other.0
+    }
+}
+
+/// An event at one host that invariants can check. See [`invariant()`] for an example.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Observation<'a, N: Node> {
+    /// A handler has returned.
+    Handled {
+        /// The host that ran the handler.
+        host: NodeId,
+        /// The node's state after the step.
+        node: &'a N,
+    },
+    /// A message leaves its host, after any preceding sync. Other hosts may now rely on it.
+    Sent {
+        /// The sender.
+        from: NodeId,
+        /// The receiver, which may be the sender.
+        to: NodeId,
+        /// The message.
+        message: &'a N::Message,
+    },
+    /// A host is about to handle a message. The node's state has not changed yet.
+    Received {
+        /// The sender.
+        from: NodeId,
+        /// The receiver, which may be the sender.
+        to: NodeId,
+        /// The message.
+        message: &'a N::Message,
+    },
+    /// A reply to a client leaves its host, after any preceding sync.
+    Replied {
+        /// The replying host.
+        host: NodeId,
+        /// The operation's id.
+        op: OpId,
+        /// The answer.
+        answer: &'a Answer<Ret<N>>,
+    },
+    /// A node delivered an item upward.
+    Delivered {
+        /// The delivering host.
+        host: NodeId,
+        /// The item.
+        item: &'a Item<N>,
+    },
+    /// A disk has completed a sync.
+    Durable {
+        /// The disk's host.
+        host: NodeId,
+    },
+    /// A host has booted.
+    Booted {
+        /// The host.
+        host: NodeId,
+        /// The node's state after the boot.
+        node: &'a N,
+    },
+    /// A host has crashed. The crash model has already been applied to its disk.
+    Crashed {
+        /// The host.
+        host: NodeId,
+    },
+    /// A protocol nested in this one delivered or replied; see [`crate::lift`].
+    #[doc(hidden)]
+    Inner {
+        /// The host.
+        host: NodeId,
+        /// The reply or delivery.
+        inner: InnerRef<'a>,
+    },
+}
+
+/// A type-erased output of a hosted protocol.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum InnerRef<'a> {
+    Delivered(u64, &'a dyn Any),
+    Replied(u64, OpId, &'a dyn Any),
+}
+
+impl<N: Node> Observation<'_, N> {
+    pub(crate) fn watch(&self) -> Watch {
+        match self {
+            Observation::Handled { .. } => Watch::HANDLED,
+            Observation::Sent { .. } => Watch::SENT,
+            Observation::Received { .. } => Watch::RECEIVED,
+            Observation::Replied { .. } => Watch::REPLIED,
+            Observation::Delivered { .. } => Watch::DELIVERED,
+            Observation::Durable { .. } => Watch::DURABLE,
+            Observation::Booted { .. } => Watch::BOOTED,
+            Observation::Crashed { .. } => Watch::CRASHED,
+            Observation::Inner { .. } => Watch::INNER,
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Checks the invariants of a protocol that runs inside another one.
+
+use std::any::Any;
+
+use crate::node::embedded::Embeds;
+use crate::util::id::NodeId;
+use crate::check::invariant::{InnerRef, Invariant, InvariantError, InvariantResult, Observation, Watch};
+use crate::check::dispatch::InvariantDispatcher;
+use crate::node::{Answer, Item, Node, Ret};
+use crate::util::rng::hash_name;
+use crate::check::view::{NodeTable, View};
+
+/// Converts an invariant of the hosted protocol `S` into an invariant of the enclosing node `N`.
+/// `project` returns the hosted node (`|kv: &Kv| &kv.raft`). `directory` must be the name that was
+/// passed to `Embedded::boot`, such as `raft`.
+///
+/// See the example of [`Embedded`](crate::Embedded).
+pub fn lift<N, S>(
+    invariant: Box<dyn Invariant<S>>,
+    directory: &str,
+    project: fn(&N) -> &S,
+) -> Box<dyn Invariant<N>>
+where
+    N: Embeds<S>,
+    S: Node,
+{
+    let directory = format!("{directory}/");
+    let nest = hash_name(&directory);
+    Box::new(Lifted { invariants: InvariantDispatcher::new(vec![invariant]), directory, nest, project })
+}
+
+/// One or more consecutive invariants of a hosted protocol.
+struct Lifted<N: Node, S: Node> {
+    invariants: InvariantDispatcher<S>,
+    directory: String,
+    /// The hash of `directory`. Valid only if the enclosing node is at the top level.
+    nest: u64,
+    project: fn(&N) -> &S,
+}
+
+impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
+    fn name(&self) -> &'static str {
+        self.invariants.first().name()
+    }
+
+    fn about(&self) -> &'static str {
+        self.invariants.first().about()
+    }
+
+    fn watches(&self) -> Watch {
+        let inner = self.invariants.watches();
+        if inner.contains(Watch::DELIVERED) || inner.contains(Watch::REPLIED) {
+            inner.and(Watch::INNER)
+        } else {
+            inner
+        }
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult {
+        let here = || match world.directory {
+            "" => self.nest,
+            outer => hash_name(&[outer, &self.directory].concat()),
+        };
+        let Some(seen) = project_observation(seen, self.project, here) else {
+            return Ok(());
+        };
+        // `Watch::INNER` covers both replies and deliveries, so filter again.
+        let watch = seen.watch();
+        if !self.invariants.watched(watch) {
+            return Ok(());
+        }
+        let projected = Projected { nodes: world.nodes, project: self.project };
+        let found = world.of_hosted(&projected, &self.directory, |view| {
+            self.invariants.show(watch, &seen, view)
+        });
+        match found {
+            None => Ok(()),
+            Some(lifted) => {
+                let first = lifted[0].1.clone();
+                Err(Box::new(InvariantError { lifted, ..first }))
+            }
+        }
+    }
+
+    fn join(&mut self, next: &mut dyn Invariant<N>) -> bool {
+        let Some(next) = next.as_lifted().and_then(|next| next.downcast_mut::<Self>()) else {
+            return false;
+        };
+        let is_same = next.directory == self.directory;
+        if is_same {
+            self.invariants.append(&mut next.invariants);
+        }
+        is_same
+    }
+
+    fn as_lifted(&mut self) -> Option<&mut dyn Any> {
+        Some(self)
+    }
+}
+
+/// Converts an observation to the hosted protocol's types. Returns `None` if it does not concern
+/// that protocol.
+fn project_observation<'a, N: Embeds<S>, S: Node>(
+    seen: &Observation<'a, N>,
+    project: fn(&N) -> &S,
+    here: impl Fn() -> u64,
+) -> Option<Observation<'a, S>> {
+    Some(match *seen {
+        Observation::Handled { host, node } => Observation::Handled { host, node: project(node) },
+        Observation::Booted { host, node } => Observation::Booted { host, node: project(node) },
+        Observation::Sent { from, to, message } => {
+            Observation::Sent { from, to, message: N::inner(message)? }
+        }
+        Observation::Received { from, to, message } => {
+            Observation::Received { from, to, message: N::inner(message)? }
+        }
+        Observation::Durable { host } => Observation::Durable { host },
+        Observation::Crashed { host } => Observation::Crashed { host },
+        Observation::Inner { host, inner: InnerRef::Delivered(nest, item) } if nest == here() => {
+            Observation::Delivered { host, item: item.downcast_ref::<Item<S>>()? }
+        }
+        Observation::Inner { host, inner: InnerRef::Replied(nest, op, answer) }
+            if nest == here() =>
+        {
+            let answer = answer.downcast_ref::<Answer<Ret<S>>>()?;
+            Observation::Replied { host, op, answer }
+        }
+        // The output belongs to a sibling or a more deeply nested protocol.
+        Observation::Inner { host, inner } => Observation::Inner { host, inner },
+        // These outputs belong to the enclosing node.
+        Observation::Replied { .. } | Observation::Delivered { .. } => return None,
+    })
+}
+
+/// Maps each host to its hosted node.
+pub(crate) struct Projected<'a, N: Node, S: Node> {
+    pub(crate) nodes: &'a dyn NodeTable<N>,
+    pub(crate) project: fn(&N) -> &S,
+}
+
+impl<N: Node, S: Node> NodeTable<S> for Projected<'_, N, S> {
+    fn node(&self, host: NodeId) -> Option<&S> {
+        self.nodes.node(host).map(self.project)
+    }
+}

@@ -1,0 +1,74 @@
+//! The boundary between the kernel and a protocol.
+//!
+//! The kernel calls the nodes through one object-safe trait, once per step. The call returns the
+//! step's effects as plain data. The kernel is therefore compiled once for all protocols.
+
+use std::any::Any;
+
+use crate::disk::DiskError;
+use crate::node::effects::{Inner, MessageInfo};
+use crate::util::id::{NodeId, OpId};
+use crate::kernel::Core;
+use crate::node::Answer;
+use crate::util::value::Value;
+
+/// All nodes of a run, with their message payloads, invariants and milestones.
+///
+/// Methods that run a handler also check invariants and milestones. They leave the step's effects
+/// in [`Core::effects`].
+pub(crate) trait Nodes {
+    /// Boots the node of `host` and notifies the invariants. [`Nodes::booted`] ends the step.
+    fn boot(&mut self, host: NodeId, core: &mut Core);
+    fn booted(&mut self, host: NodeId, core: &mut Core);
+    fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core);
+    fn timer(&mut self, host: NodeId, timer: u32, core: &mut Core);
+    fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core);
+    fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core);
+    fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core);
+
+    /// The node of a running host, for traces.
+    fn node(&self, host: NodeId) -> Option<&dyn Any>;
+    /// Drops the node of `host` and its timers.
+    fn remove(&mut self, host: NodeId);
+
+    /// Raises a payload's reference count by `more`. Returns the payload's new handle.
+    fn share(&mut self, payload: u32, more: u32) -> u32;
+    /// Drops one reference to a payload.
+    fn discard(&mut self, payload: u32);
+    /// The payload as bytes.
+    fn encode(&self, payload: u32) -> Vec<u8>;
+    /// Decodes a payload; `None` if the bytes are not a message of the protocol.
+    fn decode(&mut self, bytes: &[u8]) -> Option<MessageInfo>;
+    /// The payload as text, for traces.
+    fn text(&self, payload: u32) -> String;
+    /// The tag of a timer as text, for traces.
+    fn timer_text(&self, host: NodeId, timer: u32) -> String;
+
+    /// Passes an event to the invariants. The handler methods report the end of a step themselves.
+    fn observe(&mut self, event: Event<'_>, core: &mut Core);
+    /// Evaluates all milestones again at the heal.
+    fn heal(&mut self, core: &mut Core);
+
+    /// The digest of the serialized node of `host`.
+    fn digest(&self, host: NodeId) -> u64;
+    /// Copies all nodes, timer tags and payloads. Returns false if nodes cannot be copied.
+    fn copy_from(&mut self, other: &dyn Nodes) -> bool;
+
+    /// The encoded size of all nodes and of all payloads.
+    fn encoded_bytes(&self) -> u64;
+
+    fn as_any(&self) -> &dyn Any;
+    fn as_any_mut(&mut self) -> &mut dyn Any;
+}
+
+/// A type-erased [`crate::Observation`].
+#[derive(Debug)]
+pub(crate) enum Event<'a> {
+    Sent { from: NodeId, to: NodeId, payload: u32 },
+    Received { from: NodeId, to: NodeId, payload: u32 },
+    Replied { host: NodeId, op: OpId, answer: &'a Answer<Value> },
+    Delivered { host: NodeId, item: &'a dyn Any },
+    Inner { host: NodeId, inner: &'a Inner },
+    Durable { host: NodeId },
+    Crashed { host: NodeId },
+}

@@ -1,0 +1,217 @@
+//! Evaluates the milestones of a run after each step.
+
+use std::collections::BTreeMap;
+
+use crate::util::id::NodeId;
+use crate::kernel::Core;
+use crate::check::milestone::{HostValue, Milestone, Rule};
+use crate::node::Node;
+use crate::check::view::{NodeTable, View};
+
+/// The milestones of a run. [`Core::milestones`] uses the same indices to store when the run
+/// reached each one.
+pub(crate) struct MilestoneTracker<N: Node> {
+    entries: Vec<MilestoneState<N>>,
+    /// The indices to evaluate after each step. The value `entries.len() + i` refers to
+    /// `by_host[i]`.
+    pending: Vec<u16>,
+    /// The milestones that record a time per host, in the order of [`Core::host_times`].
+    by_host: Vec<usize>,
+}
+
+struct MilestoneState<N: Node> {
+    milestone: Milestone<N>,
+    /// Used only by cluster-wide milestones.
+    digests: DigestCounts,
+}
+
+/// The digest of each host, and the number of hosts with each digest.
+#[derive(Clone, Debug, Default)]
+struct DigestCounts {
+    of: Vec<HostValue>,
+    groups: BTreeMap<u64, usize>,
+    absent: usize,
+}
+
+impl DigestCounts {
+    fn new(hosts: usize) -> DigestCounts {
+        DigestCounts { of: vec![HostValue::Nothing; hosts], ..DigestCounts::default() }
+    }
+
+    /// Updates the value of a host. Spare hosts are ignored.
+    fn set(&mut self, host: NodeId, value: HostValue) {
+        let Some(held) = self.of.get_mut(host.index()) else {
+            return;
+        };
+        if *held == value {
+            return;
+        }
+        match std::mem::replace(held, value) {
+            HostValue::Nothing => {}
+            HostValue::Digest(before) => {
+                let count = self.groups.get_mut(&before).expect("counted when it was set");
+                *count -= 1;
+                if *count == 0 {
+                    self.groups.remove(&before);
+                }
+            }
+            HostValue::Absent => self.absent -= 1,
+        }
+        match value {
+            HostValue::Nothing => {}
+            HostValue::Digest(digest) => *self.groups.entry(digest).or_default() += 1,
+            HostValue::Absent => self.absent += 1,
+        }
+    }
+
+    /// Returns the common digest if all hosts agree. `hosts` is the number of hosts.
+    fn common(&self, hosts: usize) -> Option<u64> {
+        // Fast path: the hosts usually disagree.
+        if self.groups.len() != 1 {
+            return None;
+        }
+        let (value, count) = self.groups.first_key_value()?;
+        (*count + self.absent == hosts).then_some(*value)
+    }
+}
+
+impl<N: Node> MilestoneTracker<N> {
+    /// `hosts` excludes spares.
+    pub(crate) fn new(list: Vec<Milestone<N>>, hosts: usize) -> Self {
+        let entry = |milestone: Milestone<N>| {
+            let concerns_all =
+                matches!(milestone.rule, Rule::Everywhere(_) | Rule::Converged { .. });
+            MilestoneState {
+                milestone,
+                digests: DigestCounts::new(if concerns_all { hosts } else { 0 }),
+            }
+        };
+        let entries = list.into_iter().map(entry).collect();
+        let mut milestones = MilestoneTracker { entries, pending: Vec::new(), by_host: Vec::new() };
+        milestones.reset_pending(&[]);
+        milestones
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
+        self.entries.iter().map(|entry| entry.milestone.name)
+    }
+
+    fn reset_pending(&mut self, complete: &[bool]) {
+        let is_asked = |entry: &MilestoneState<N>| {
+            !matches!(entry.milestone.rule, Rule::Reported | Rule::EachHost(_))
+        };
+        let count = self.entries.len();
+        let of_the_run = (0..count).filter(|index| is_asked(&self.entries[*index]));
+        let is_complete = |index: &usize| complete.get(*index).copied().unwrap_or_default();
+        let of_hosts = (0..self.by_host.len()).filter(|index| !is_complete(index));
+        let pending = of_the_run.chain(of_hosts.map(|index| count + index));
+        self.pending = pending.map(|index| index as u16).collect();
+    }
+
+    /// Starts recording per-host times. Returns the names of the milestones that support them.
+    pub(crate) fn keep_host_times(&mut self) -> Vec<&'static str> {
+        let is_of_hosts = |rule: &Rule<N>| match rule {
+            Rule::Everywhere(_) | Rule::EachHost(_) => true,
+            Rule::Reported | Rule::Anywhere(_) | Rule::Converged { .. } => false,
+        };
+        let entries = self.entries.iter().enumerate();
+        let by_host = entries.filter(|(_, entry)| is_of_hosts(&entry.milestone.rule));
+        self.by_host = by_host.map(|(index, _)| index).collect();
+        self.reset_pending(&[]);
+        self.by_host.iter().map(|index| self.entries[*index].milestone.name).collect()
+    }
+
+    /// Makes all milestones pending again after the heal.
+    pub(crate) fn restart(&mut self, complete: &[bool]) {
+        self.reset_pending(complete);
+        for entry in &mut self.entries {
+            entry.digests = DigestCounts::new(entry.digests.of.len());
+        }
+    }
+
+    /// Evaluates the pending milestones after a step or crash of `host`.
+    #[inline]
+    pub(crate) fn evaluate(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
+        if !self.pending.is_empty() {
+            self.evaluate_pending(host, nodes, core);
+        }
+    }
+
+    fn evaluate_pending(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
+        let mut position = 0;
+        let node = nodes.node(host);
+        while let Some(&index) = self.pending.get(position) {
+            let index = usize::from(index);
+            let is_done = match self.entries.get_mut(index) {
+                Some(entry) => {
+                    let world = core.view(nodes);
+                    entry.holds_after(&world, (host, node), core.up)
+                }
+                None => self.evaluate_for_host(index - self.entries.len(), host, nodes, core),
+            };
+            if !is_done {
+                position += 1;
+                continue;
+            }
+            // A reached milestone is not evaluated again.
+            self.pending.remove(position);
+            if index < self.entries.len() {
+                core.reach(index);
+            }
+        }
+    }
+
+    /// Evaluates a per-host milestone for one host. Returns true once all hosts have reached it.
+    #[cold]
+    #[inline(never)]
+    fn evaluate_for_host(
+        &self,
+        index: usize,
+        host: NodeId,
+        nodes: &dyn NodeTable<N>,
+        core: &mut Core,
+    ) -> bool {
+        let rule = &self.entries[self.by_host[index]].milestone.rule;
+        let (Rule::Everywhere(holds) | Rule::EachHost(holds)) = rule else {
+            return false;
+        };
+        if core.host_times[index].first[host.index()].is_some() {
+            return false;
+        }
+        let world = core.view(nodes);
+        let is_reached = world.node(host).is_some_and(|node| holds(&world, host, node));
+        let times = &mut core.host_times[index];
+        if is_reached {
+            times.first[host.index()] = Some(core.now);
+            times.missing -= 1;
+        }
+        times.is_complete()
+    }
+}
+
+impl<N: Node> MilestoneState<N> {
+    /// Whether the milestone holds, now that the state of `host` may have changed. `up` counts the
+    /// members that are up.
+    #[inline]
+    fn holds_after(
+        &mut self,
+        world: &View<'_, N>,
+        (host, node): (NodeId, Option<&N>),
+        up: usize,
+    ) -> bool {
+        match &self.milestone.rule {
+            Rule::Reported | Rule::EachHost(_) => false,
+            Rule::Anywhere(holds) => node.is_some_and(|node| holds(world, host, node)),
+            Rule::Everywhere(holds) => {
+                let now = node.is_some_and(|node| holds(world, host, node));
+                self.digests.set(host, if now { HostValue::Digest(0) } else { HostValue::Nothing });
+                // Spare hosts do not count.
+                host.index() < self.digests.of.len() && self.digests.common(up).is_some()
+            }
+            Rule::Converged { value_of, holds } => {
+                self.digests.set(host, node.map(value_of).unwrap_or_default());
+                self.digests.common(up).is_some_and(|common| holds(world, common))
+            }
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! A simulation with the types of its protocol.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
+use std::time::Duration;
+
+use crate::node::client::{ClientConfig, Record, Target, Workload};
+use crate::kernel::config::Config;
+use crate::util::id::NodeId;
+use crate::check::invariant::{Invariant, Watch};
+use crate::check::dispatch::InvariantDispatcher;
+use crate::kernel::{Kernel, Stop, Submission};
+use crate::check::milestone::Milestone;
+use crate::kernel::milestone_tracker::MilestoneTracker;
+use crate::node::{Message, Node, Op, Ret, Service};
+use crate::util::time::SimTime;
+use crate::kernel::typed_nodes::TypedNodes;
+use crate::util::value::Value;
+use crate::check::view::View;
+
+/// A running simulation of one protocol: a [`Kernel`] with typed access to its nodes and
+/// operations.
+pub struct Sim<N: Node> {
+    kernel: Kernel,
+    protocol: PhantomData<fn() -> N>,
+}
+
+impl<N: Node> fmt::Debug for Sim<N> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (now, events) = (self.now(), self.events());
+        f.debug_struct("Sim").field("now", &now).field("events", &events).finish_non_exhaustive()
+    }
+}
+
+impl<N: Node> Deref for Sim<N> {
+    type Target = Kernel;
+
+    fn deref(&self) -> &Kernel {
+        &self.kernel
+    }
+}
+
+impl<N: Node> DerefMut for Sim<N> {
+    fn deref_mut(&mut self) -> &mut Kernel {
+        &mut self.kernel
+    }
+}
+
+impl<N: Node> Sim<N> {
+    /// A simulation at time zero, whose hosts all boot with the same params.
+    pub fn new(config: Config, params: N::Params) -> Self {
+        let params = Rc::new(params);
+        let params = config.hosts.iter().map(|_| Rc::clone(&params)).collect();
+        Sim::with_params(config, params)
+    }
+
+    /// A simulation at time zero, with the params of each host.
+    pub fn with_params(config: Config, params: Vec<Rc<N::Params>>) -> Self {
+        assert_eq!(params.len(), config.hosts.len(), "`params` must have one entry per host");
+        let nodes = TypedNodes::<N>::new(params, MilestoneTracker::new(Vec::new(), 0));
+        let retry = <N::Service as Service>::RETRY;
+        let kernel = Kernel::new(config, N::Message::kinds(), Box::new(nodes), retry);
+        let mut sim = Sim { kernel, protocol: PhantomData };
+        sim.set_milestones(Vec::new());
+        sim
+    }
+
+    fn nodes(&self) -> &TypedNodes<N> {
+        self.kernel.nodes.as_any().downcast_ref().expect("the nodes have type `N`")
+    }
+
+    fn nodes_mut(&mut self) -> &mut TypedNodes<N> {
+        self.kernel.nodes.as_any_mut().downcast_mut().expect("the nodes have type `N`")
+    }
+
+    /// Calls [`Kernel::run`]. Without this wrapper, the borrow checker would reject
+    /// `sim.run(sim.now() + second)`.
+    pub fn run(&mut self, until: SimTime) -> Stop {
+        self.kernel.run(until)
+    }
+
+    /// Sets the invariants. Call once, before the first event. Violations of one event are reported
+    /// in the order of this list.
+    pub fn set_invariants(&mut self, invariants: Vec<Box<dyn Invariant<N>>>) {
+        let invariants = InvariantDispatcher::new(invariants);
+        let core = &mut self.kernel.core;
+        core.invariants = invariants.names().to_vec();
+        core.observed = invariants.watches();
+        core.shared.watches_inner = invariants.watched(Watch::INNER);
+        self.nodes_mut().invariants = invariants;
+    }
+
+    /// Adds the protocol's milestones to the kernel's own. Call once, before the first event.
+    pub fn set_milestones(&mut self, milestones: Vec<Milestone<N>>) {
+        let core = &self.kernel.core;
+        let mut all = kernel_milestones(core.network.has_streams());
+        all.extend(milestones);
+        // Spare hosts come last.
+        let members = core.hosts.iter().rposition(|host| !host.is_spare);
+        let milestones = MilestoneTracker::new(all, members.map_or(0, |last| last + 1));
+        self.kernel.declare_milestones(milestones.names());
+        self.nodes_mut().milestones = milestones;
+    }
+
+    /// Records when each host first satisfies each per-host milestone. Call once, before the first
+    /// event and after [`Sim::set_milestones`].
+    pub fn keep_host_times(&mut self) {
+        let names = self.nodes_mut().milestones.keep_host_times();
+        self.kernel.keep_host_times(names);
+    }
+
+    /// Records the status of each node just before it handles a message, for
+    /// [`Kernel::receivers`]. This does not change the run.
+    pub fn record_receivers(&mut self, status_of: fn(&N) -> &'static str) {
+        self.nodes_mut().status_of = Some(status_of);
+    }
+
+    /// Adds a client that runs `program`, beginning at `start`.
+    pub fn add_client(
+        &mut self,
+        program: Box<dyn Workload<N::Service>>,
+        config: ClientConfig,
+        start: SimTime,
+    ) {
+        self.kernel.add_client(Box::new(program), config, start);
+    }
+
+    /// A read-only view of all nodes and disks.
+    pub fn view(&self) -> View<'_, N> {
+        self.kernel.core.view(&self.nodes().hosts)
+    }
+
+    /// The history of client operations, in order.
+    pub fn history(&self) -> Vec<Record<Op<N>, Ret<N>>> {
+        self.records().iter().map(|record| record.typed::<N::Service>()).collect()
+    }
+
+    /// Sets the params that `host` uses from its next boot. `text` describes them for the digest.
+    pub fn set_params(&mut self, host: NodeId, params: Rc<N::Params>, text: &str) {
+        self.nodes_mut().hosts[host.index()].params = params;
+        self.kernel.fold_params(host, text);
+    }
+
+    /// Passes an operation directly to `host`. Returns its number for [`Sim::submission`], or
+    /// `None` if the host is down.
+    pub fn submit(&mut self, host: NodeId, op: Op<N>) -> Option<u64> {
+        self.kernel.submit(host, Value::new(op))
+    }
+
+    /// The typed form of [`Kernel::ask`].
+    pub fn ask(&mut self, op: Op<N>, before: Option<u64>) -> u64 {
+        self.kernel.ask(Value::new(op), before)
+    }
+
+    /// The status of an operator's operation.
+    pub fn submission(&self, number: u64) -> Submission<Ret<N>> {
+        let Submission { accepted, answer } = self.kernel.submission(number).clone();
+        let answer = answer.map(|answer| answer.map(|ret| ret.get::<Ret<N>>().clone()));
+        Submission { accepted, answer }
+    }
+
+    /// Stops the workloads. Each client completes its pending operation, then repeats each of
+    /// `finals` until it is `ok`.
+    pub fn finish_clients(&mut self, finals: Vec<(Op<N>, Target)>) {
+        self.finish_clients_later(Vec::new(), Duration::ZERO, finals);
+    }
+
+    /// Like [`Sim::finish_clients`], in two phases. Clients run the operations in `first`. Once the
+    /// time `wait` has passed, they run those in `finals`.
+    pub fn finish_clients_later(
+        &mut self,
+        first: Vec<(Op<N>, Target)>,
+        wait: Duration,
+        finals: Vec<(Op<N>, Target)>,
+    ) {
+        let [first, finals] = [first, finals]
+            .map(|ops| ops.into_iter().map(|(op, target)| (Value::new(op), target)).collect());
+        self.kernel.finish_clients(first, wait, finals);
+    }
+}
+
+/// A built-in milestone. A run reaches it when a host boots again after a crash.
+pub const RESTARTED: &str = "restarted";
+/// A built-in milestone. A run reaches it when a crash loses unsynced writes.
+pub const UNSYNCED_DATA_LOST: &str = "unsynced-data-lost";
+/// A built-in milestone of the stream transport. A run reaches it when a stream breaks.
+pub const STREAM_BROKEN: &str = "stream-broken";
+
+fn kernel_milestones<N: Node>(has_streams: bool) -> Vec<Milestone<N>> {
+    let mut milestones = vec![
+        Milestone::reported(RESTARTED, "a host has booted again after a crash"),
+        Milestone::reported(UNSYNCED_DATA_LOST, "a crash has lost writes that were not synced"),
+    ];
+    if has_streams {
+        let about = "a crash or a long cut has broken a stream between two hosts";
+        milestones.push(Milestone::reported(STREAM_BROKEN, about));
+    }
+    milestones
+}

@@ -1,0 +1,240 @@
+//! The event trace of a run. Tracing costs nothing when it is off. Sweeps keep only digests and
+//! counters, and a failing seed is rerun with a tracer.
+
+use std::any::Any;
+use std::fmt::{self, Display, Write};
+
+use crate::util::id::{NodeId, OpId};
+use crate::util::time::SimTime;
+
+/// Receives everything that happens, in order.
+pub trait Tracer {
+    /// Records one entry.
+    fn record(&mut self, entry: &TraceEntry<'_>);
+
+    /// Called after each event with the run's current digest.
+    fn event_over(&mut self, event: u64, digest: u64);
+
+    /// Called after each event, with a function that returns the node of a running host.
+    fn inspect<'a>(&mut self, _node_of: &dyn Fn(NodeId) -> Option<&'a dyn Any>) {}
+
+    /// If false, the kernel skips notes and leaves the texts of messages and operations empty.
+    fn wants_text(&self) -> bool {
+        true
+    }
+}
+
+/// One entry of a trace.
+pub struct TraceEntry<'a> {
+    /// The event number, starting at 1. It is 0 before the first event.
+    pub event: u64,
+    /// The simulated time.
+    pub time: SimTime,
+    /// The host, or `None` for entries about the whole simulation.
+    pub host: Option<NodeId>,
+    /// The kind of entry and its data.
+    pub what: TraceEvent<'a>,
+    /// The details as text, formatted on demand.
+    pub text: &'a dyn Display,
+}
+
+impl std::fmt::Debug for TraceEntry<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {} {:?}: {}", self.event, self.time, self.what, self.text)
+    }
+}
+
+/// The kind of a trace entry. A `message_id` identifies a message while it is in flight, and is
+/// reused afterwards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TraceEvent<'a> {
+    /// A host booted or restarted.
+    Boot {
+        /// The number of boots so far, starting at 1.
+        incarnation: u32,
+    },
+    /// A host crashed.
+    Crash {
+        /// The number of unsynced disk operations lost.
+        operations_lost: u64,
+        /// The number of unsynced bytes lost.
+        bytes_lost: u64,
+    },
+    /// A host stopped gracefully, after sending its outputs and syncing its writes.
+    Stopped,
+    /// A host was paused.
+    Pause,
+    /// A host resumed.
+    Resume,
+    /// A message stays on its host, because it waits for a sync or is addressed to that host.
+    Queued {
+        /// The message's id.
+        message_id: u32,
+    },
+    /// A message left its host.
+    Sent {
+        /// The receiver.
+        to: NodeId,
+        /// The name of the message's kind.
+        kind: &'a str,
+        /// The message's id.
+        message_id: u32,
+        /// The routing outcome: `arrives`, `clogged`, `lost` or `cut`. A limited link also reports
+        /// `queued`, and a stream reports `streams`.
+        fate: &'a str,
+        /// The operation of a client request or reply.
+        operation: Option<OpId>,
+    },
+    /// The network made a copy of a message.
+    Copied {
+        /// The id of the original.
+        message_id: u32,
+        /// The id of the copy.
+        copy: u32,
+    },
+    /// Bits of a message flipped on its way.
+    Corrupted {
+        /// The message's id.
+        message_id: u32,
+    },
+    /// A message went to the wrong host.
+    Misdirected {
+        /// The message's id.
+        message_id: u32,
+        /// The intended receiver.
+        meant: NodeId,
+        /// The actual receiver.
+        to: NodeId,
+    },
+    /// A message was handled.
+    Handled {
+        /// The sender.
+        from: NodeId,
+        /// The name of the message's kind.
+        kind: &'a str,
+        /// The message's id.
+        message_id: u32,
+        /// The operation of a client request or reply.
+        operation: Option<OpId>,
+    },
+    /// A message was dropped in transit or on arrival.
+    Dropped {
+        /// The sender.
+        from: NodeId,
+        /// The name of the message's kind.
+        kind: &'a str,
+        /// The message's id.
+        message_id: u32,
+        /// The reason: `host_down`, `queue_dropped` or `undecodable`. A broken stream reports
+        /// `lost` or `cut`.
+        why: &'a str,
+    },
+    /// A host was notified of a broken stream.
+    Disconnected {
+        /// The other end of the stream.
+        peer: NodeId,
+    },
+    /// A timer was set.
+    TimerSet {
+        /// The timer's index on its host.
+        timer: u32,
+        /// When it is due.
+        at: SimTime,
+    },
+    /// A timer fired.
+    TimerFired {
+        /// The timer's index on its host.
+        timer: u32,
+    },
+    /// A sync started.
+    SyncStarted {
+        /// The sync's number on its disk.
+        sync: u64,
+    },
+    /// A sync completed, so earlier writes are durable.
+    Durable {
+        /// The sync's number on its disk.
+        sync: u64,
+    },
+    /// A sync failed. The entry's text has the error.
+    SyncFailed {
+        /// The sync's number on its disk.
+        sync: u64,
+    },
+    /// A node was notified of a failed sync.
+    DiskError,
+    /// A node called `ctx.note`.
+    Note,
+    /// A milestone was reached.
+    Milestone {
+        /// The milestone's name.
+        name: &'a str,
+    },
+    /// A fault began, changed or ended.
+    Fault {
+        /// The fault's kind.
+        kind: &'a str,
+    },
+    /// An operation began.
+    Invoke {
+        /// The operation's id.
+        operation: OpId,
+    },
+    /// An operation ended.
+    Ended {
+        /// The operation's id.
+        operation: OpId,
+        /// One of `ok`, `fail` and `info`.
+        outcome: &'a str,
+    },
+    /// An item was delivered upward.
+    Delivered,
+    /// A property does not hold.
+    Violation {
+        /// The property's name.
+        property: &'a str,
+    },
+}
+
+/// The maximum length of an entry's text. A reply may contain a whole log, and a trace may have
+/// thousands of replies.
+const TEXT_BYTES_MAX: usize = 4096;
+
+/// Formats the text of an entry, truncated to [`TEXT_BYTES_MAX`].
+pub(crate) fn format_truncated(details: fmt::Arguments<'_>) -> String {
+    let mut text = TruncatingWriter(String::new());
+    // An error only signals truncation.
+    let _ = text.write_fmt(details);
+    text.0
+}
+
+struct TruncatingWriter(String);
+
+impl Write for TruncatingWriter {
+    fn write_str(&mut self, more: &str) -> fmt::Result {
+        let room = TEXT_BYTES_MAX.saturating_sub(self.0.len());
+        if more.len() <= room {
+            self.0.push_str(more);
+            return Ok(());
+        }
+        let end = (0..=room).rev().find(|end| more.is_char_boundary(*end)).unwrap_or_default();
+        self.0.push_str(&more[..end]);
+        self.0.push_str(" ...");
+        Err(fmt::Error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_details_are_cut() {
+        assert_eq!(format_truncated(format_args!("{:?}", ["a", "b"])), r#"["a", "b"]"#);
+        let long = vec!["\u{20ac}"; 10_000];
+        let text = format_truncated(format_args!("{long:?}"));
+        assert!(text.starts_with("[\"\u{20ac}\", ") && text.ends_with(" ..."), "{text}");
+        assert!(text.len() <= TEXT_BYTES_MAX + 4);
+    }
+}

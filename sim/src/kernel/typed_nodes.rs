@@ -1,0 +1,371 @@
+//! The generic adapter that implements the kernel's [`Nodes`] interface for any protocol.
+
+use std::any::Any;
+use std::rc::Rc;
+
+use serde::Serialize;
+
+use crate::util::codec;
+use crate::node::context::Context;
+use crate::disk::DiskError;
+use crate::node::effects::{Effects, Inner, MessageInfo, RawEffect};
+use crate::util::id::{NodeId, OpId};
+use crate::check::invariant::{InnerRef, Observation, Watch};
+use crate::check::dispatch::InvariantDispatcher;
+use crate::kernel::{ClientMessage, Core};
+use crate::kernel::milestone_tracker::MilestoneTracker;
+use crate::node::{Answer, Item, Message, Node, Op, Ret};
+use crate::kernel::erased_nodes::{Event, Nodes};
+use crate::node::payloads::Payloads;
+use crate::kernel::trace::{TraceEvent, format_truncated};
+use crate::util::value::Value;
+use crate::check::view::NodeTable;
+
+pub(crate) struct TypedNodes<N: Node> {
+    pub(crate) hosts: Vec<TypedHost<N>>,
+    effects: Effects<N>,
+    pub(crate) invariants: InvariantDispatcher<N>,
+    pub(crate) milestones: MilestoneTracker<N>,
+    /// See [`crate::Sim::record_receivers`].
+    pub(crate) status_of: Option<fn(&N) -> &'static str>,
+}
+
+/// The part of a host that has the protocol's types.
+pub(crate) struct TypedHost<N: Node> {
+    /// `None` while the host is down.
+    node: Option<N>,
+    timers: Vec<TimerTag<N::Timer>>,
+    pub(crate) params: Rc<N::Params>,
+}
+
+/// The tag of a timer. The kernel refers to the timer by this entry's index.
+#[derive(Clone)]
+struct TimerTag<T> {
+    tag: T,
+    digest: u64,
+    armed: bool,
+}
+
+impl<N: Node> NodeTable<N> for Vec<TypedHost<N>> {
+    fn node(&self, host: NodeId) -> Option<&N> {
+        self.get(host.index())?.node.as_ref()
+    }
+}
+
+impl<N: Node> TypedNodes<N> {
+    pub(crate) fn new(params: Vec<Rc<N::Params>>, milestones: MilestoneTracker<N>) -> Self {
+        let host = |params| TypedHost { node: None, timers: Vec::new(), params };
+        TypedNodes {
+            hosts: params.into_iter().map(host).collect(),
+            effects: Effects::default(),
+            invariants: InvariantDispatcher::new(Vec::new()),
+            milestones,
+            status_of: None,
+        }
+    }
+
+    /// Runs a handler of `host`, checks invariants and milestones, and passes the effects to the
+    /// kernel.
+    #[inline]
+    fn step(
+        &mut self,
+        host: NodeId,
+        core: &mut Core,
+        handle: impl FnOnce(&mut N, &mut Context<'_, N>),
+    ) {
+        let node = self.hosts[host.index()].node.as_mut().expect("a host that is up");
+        handle(node, &mut context(host, core, &mut self.effects));
+        self.step_over(host, core);
+    }
+
+    fn step_over(&mut self, host: NodeId, core: &mut Core) {
+        if self.invariants.watched(Watch::HANDLED) {
+            let node = self.hosts[host.index()].node.as_ref();
+            if let Some(node) =
+                node.filter(|node| self.invariants.update_stamp(host, node.state_fingerprint()))
+            {
+                let seen = Observation::Handled { host, node };
+                show(&mut self.invariants, &seen, &self.hosts, core);
+            }
+        }
+        self.milestones.evaluate(host, &self.hosts, core);
+        if let [RawEffect::Send { message, .. }] = &mut self.effects.list[..] {
+            // Most steps send one message.
+            describe(&self.effects.payloads, message);
+        } else if !self.effects.list.is_empty() {
+            self.finish_effects(host, core);
+        }
+        std::mem::swap(&mut self.effects.list, &mut core.effects);
+    }
+
+    /// Converts the protocol-typed values of effects to the kernel's type-erased form.
+    #[inline(never)]
+    fn finish_effects(&mut self, host: NodeId, core: &mut Core) {
+        let Effects { list, payloads, timers: tags, answers } = &mut self.effects;
+        let timers = &mut self.hosts[host.index()].timers;
+        for effect in list {
+            match effect {
+                RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
+                    describe(payloads, message);
+                }
+                RawEffect::SetTimer { timer, digest, .. }
+                | RawEffect::Work { timer, digest, .. } => {
+                    (*timer, *digest) = arm(timers, tags[*timer as usize]);
+                }
+                RawEffect::CancelTimer { timer } => {
+                    let tag = tags[*timer as usize];
+                    match timers.iter().position(|known| known.armed && known.tag == tag) {
+                        Some(index) => {
+                            timers[index].armed = false;
+                            *timer = index as u32;
+                        }
+                        None => *effect = RawEffect::Nothing,
+                    }
+                }
+                RawEffect::Reply { answer: slot } => {
+                    let (id, answer) = answers.remove(0);
+                    let (digest, size) = codec::measure(&answer);
+                    let answer = answer.map(Value::new);
+                    *slot = core.keep_reply(ClientMessage::reply(id, answer, digest, size));
+                }
+                RawEffect::Accepted { .. }
+                | RawEffect::Deliver(_)
+                | RawEffect::Inner(_)
+                | RawEffect::Sync(_)
+                | RawEffect::Reached(_)
+                | RawEffect::Note(_)
+                | RawEffect::Crash
+                | RawEffect::DiskAt(_)
+                | RawEffect::Cut { .. }
+                | RawEffect::Nothing => {}
+            }
+        }
+        tags.clear();
+    }
+
+    fn show(&mut self, seen: &Observation<'_, N>, core: &mut Core) {
+        show(&mut self.invariants, seen, &self.hosts, core);
+    }
+}
+
+#[inline(always)]
+fn context<'a, N: Node>(
+    host: NodeId,
+    core: &'a mut Core,
+    effects: &'a mut Effects<N>,
+) -> Context<'a, N> {
+    Context {
+        me: host,
+        time: core.now,
+        shared: &core.shared,
+        machine: &mut core.hosts[host.index()].machine,
+        effects,
+        directory: "",
+        nest: 0,
+    }
+}
+
+/// Passes an observation to the invariants that watch its kind.
+fn show<N: Node>(
+    invariants: &mut InvariantDispatcher<N>,
+    seen: &Observation<'_, N>,
+    nodes: &Vec<TypedHost<N>>,
+    core: &mut Core,
+) {
+    let watch = seen.watch();
+    if !invariants.watched(watch) {
+        return;
+    }
+    let world = core.view(nodes);
+    if let Some(found) = invariants.show(watch, seen, &world) {
+        core.violated(found);
+    }
+}
+
+/// Fills in the kind, digest and size of a message.
+#[inline]
+fn describe<M: Message>(payloads: &Payloads<M>, info: &mut MessageInfo) {
+    let message = payloads.get(info.payload);
+    info.kind = message.kind() as u16;
+    (info.digest, info.size) = message.measure();
+}
+
+/// Arms a timer. Returns the timer's index and the digest of its tag. A timer that is already armed
+/// keeps its index. A new timer takes the first free index.
+fn arm<T: Copy + Eq + Serialize>(timers: &mut Vec<TimerTag<T>>, tag: T) -> (u32, u64) {
+    let same = timers.iter().position(|known| known.armed && known.tag == tag);
+    let index =
+        same.or_else(|| timers.iter().position(|known| !known.armed)).unwrap_or(timers.len());
+    match timers.get_mut(index) {
+        Some(known) if known.tag == tag => known.armed = true,
+        Some(known) => *known = TimerTag { tag, digest: codec::digest_of(&tag), armed: true },
+        None => timers.push(TimerTag { tag, digest: codec::digest_of(&tag), armed: true }),
+    }
+    (index as u32, timers[index].digest)
+}
+
+impl<N: Node> Nodes for TypedNodes<N> {
+    fn boot(&mut self, host: NodeId, core: &mut Core) {
+        let params = self.hosts[host.index()].params.clone();
+        let node = N::boot(&mut context(host, core, &mut self.effects), &params);
+        self.hosts[host.index()].node = Some(node);
+        core.booted(host);
+        self.invariants.forget_stamp(host);
+        if let Some(node) = &self.hosts[host.index()].node {
+            let seen = Observation::Booted { host, node };
+            show(&mut self.invariants, &seen, &self.hosts, core);
+        }
+        self.milestones.evaluate(host, &self.hosts, core);
+    }
+
+    fn booted(&mut self, host: NodeId, core: &mut Core) {
+        self.step_over(host, core);
+    }
+
+    fn message(&mut self, host: NodeId, from: NodeId, payload: u32, core: &mut Core) {
+        let message = self.effects.payloads.take(payload);
+        if let (Some(status_of), Some(node)) = (self.status_of, &self.hosts[host.index()].node) {
+            core.receipts.record(message.kind(), core.shared.roles[host.index()], status_of(node));
+        }
+        self.step(host, core, |node, ctx| node.on_message(ctx, from, message));
+    }
+
+    fn timer(&mut self, host: NodeId, timer: u32, core: &mut Core) {
+        let timer = &mut self.hosts[host.index()].timers[timer as usize];
+        timer.armed = false;
+        let tag = timer.tag;
+        self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
+    }
+
+    fn request(&mut self, host: NodeId, id: OpId, operation: &Value, core: &mut Core) {
+        let operation = operation.get::<Op<N>>().clone();
+        self.step(host, core, |node, ctx| node.on_request(ctx, id, operation));
+    }
+
+    fn disk_error(&mut self, host: NodeId, error: DiskError, core: &mut Core) {
+        self.step(host, core, |node, ctx| node.on_disk_error(ctx, error));
+    }
+
+    fn disconnect(&mut self, host: NodeId, peer: NodeId, core: &mut Core) {
+        self.step(host, core, |node, ctx| node.on_disconnect(ctx, peer));
+    }
+
+    fn node(&self, host: NodeId) -> Option<&dyn Any> {
+        Some(self.hosts.node(host)?)
+    }
+
+    fn remove(&mut self, host: NodeId) {
+        let host = &mut self.hosts[host.index()];
+        host.node = None;
+        host.timers.clear();
+    }
+
+    fn share(&mut self, payload: u32, more: u32) -> u32 {
+        self.effects.payloads.share(payload, more)
+    }
+
+    fn discard(&mut self, payload: u32) {
+        self.effects.payloads.discard(payload);
+    }
+
+    fn encode(&self, payload: u32) -> Vec<u8> {
+        codec::encode(self.effects.payloads.get(payload))
+    }
+
+    fn decode(&mut self, bytes: &[u8]) -> Option<MessageInfo> {
+        let message = codec::decode::<N::Message>(bytes).ok()?;
+        // A corrupted message may claim a kind that the protocol does not have.
+        if message.kind() >= N::Message::kinds().len() {
+            return None;
+        }
+        let payload = self.effects.payloads.insert(message);
+        let mut info = MessageInfo { payload, kind: 0, size: 0, digest: 0 };
+        describe(&self.effects.payloads, &mut info);
+        Some(info)
+    }
+
+    fn text(&self, payload: u32) -> String {
+        format_truncated(format_args!("{:?}", self.effects.payloads.get(payload)))
+    }
+
+    fn timer_text(&self, host: NodeId, timer: u32) -> String {
+        format!("{:?}", self.hosts[host.index()].timers[timer as usize].tag)
+    }
+
+    fn observe(&mut self, event: Event<'_>, core: &mut Core) {
+        match event {
+            Event::Sent { from, to, payload } => {
+                let message = self.effects.payloads.get(payload);
+                let seen = Observation::Sent { from, to, message };
+                show(&mut self.invariants, &seen, &self.hosts, core);
+            }
+            Event::Received { from, to, payload } => {
+                let message = self.effects.payloads.get(payload);
+                let seen = Observation::Received { from, to, message };
+                show(&mut self.invariants, &seen, &self.hosts, core);
+            }
+            Event::Replied { host, op, answer } => {
+                let answer: &Answer<Ret<N>> =
+                    &answer.clone().map(|ret| ret.get::<Ret<N>>().clone());
+                self.show(&Observation::Replied { host, op, answer }, core);
+            }
+            Event::Delivered { host, item } => {
+                let item = item.downcast_ref::<Item<N>>().expect("an item of the protocol");
+                if core.shared.tracing {
+                    let text = format_truncated(format_args!("{item:?}"));
+                    core.trace(Some(host), TraceEvent::Delivered, &text);
+                }
+                self.show(&Observation::Delivered { host, item }, core);
+            }
+            Event::Inner { host, inner } => {
+                let inner = match inner {
+                    Inner::Delivered(nest, item) => InnerRef::Delivered(*nest, &**item),
+                    Inner::Replied(nest, op, answer) => InnerRef::Replied(*nest, *op, &**answer),
+                };
+                self.show(&Observation::Inner { host, inner }, core);
+            }
+            Event::Durable { host } => self.show(&Observation::Durable { host }, core),
+            Event::Crashed { host } => {
+                self.invariants.forget_stamp(host);
+                self.show(&Observation::Crashed { host }, core);
+                self.milestones.evaluate(host, &self.hosts, core);
+            }
+        }
+    }
+
+    fn heal(&mut self, core: &mut Core) {
+        let complete: Vec<bool> = core.host_times.iter().map(|it| it.is_complete()).collect();
+        self.milestones.restart(&complete);
+        for host in core.shared.members.clone() {
+            self.milestones.evaluate(host, &self.hosts, core);
+        }
+    }
+
+    fn digest(&self, host: NodeId) -> u64 {
+        self.hosts.node(host).map_or(0, codec::digest_of)
+    }
+
+    fn copy_from(&mut self, other: &dyn Nodes) -> bool {
+        let other: &Self = other.as_any().downcast_ref().expect("a run of the same protocol");
+        for (host, original) in self.hosts.iter_mut().zip(&other.hosts) {
+            let Some(node) = &original.node else { continue };
+            let Some(copy) = node.try_clone() else { return false };
+            (host.node, host.timers) = (Some(copy), original.timers.clone());
+        }
+        self.effects.payloads = other.effects.payloads.clone();
+        true
+    }
+
+    fn encoded_bytes(&self) -> u64 {
+        let nodes = self.hosts.iter().filter_map(|host| host.node.as_ref()).map(codec::size_of);
+        nodes.sum::<u64>() + self.effects.payloads.iter().map(codec::size_of).sum::<u64>()
+    }
+
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+
+    fn as_any_mut(&mut self) -> &mut dyn Any {
+        self
+    }
+}

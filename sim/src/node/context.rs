@@ -1,0 +1,459 @@
+//! [`Context`], through which a handler acts on the world.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::time::Duration;
+
+use crate::clock::Clocks;
+use crate::disk::{Disk, DiskError, DiskView, SyncScope};
+use crate::node::effects::{Effects, RawEffect};
+use crate::util::id::{NodeId, OpId};
+use crate::node::machine::{Machine, Reads};
+use crate::node::{Answer, Item, Node, Ret};
+use crate::util::rng::{Probability, Rng};
+use crate::node::shared::Shared;
+use crate::util::time::{LocalTime, SimTime};
+
+/// A handler's only interface to the simulated world.
+///
+/// Every action except disk access is an *effect*, which the kernel applies when the handler
+/// returns. Outputs that follow [`Context::sync`] wait until the sync completes.
+///
+/// Examples: [messages and roles](Self::send), [timers](Self::set_timer), [disk](DiskHandle),
+/// [replies](Self::reply), [notes, milestones and buggify](Self::note), [random choices](Rng).
+#[derive(Debug)]
+pub struct Context<'a, N: Node> {
+    pub(crate) me: NodeId,
+    pub(crate) time: SimTime,
+    pub(crate) shared: &'a Shared,
+    pub(crate) machine: &'a mut Machine,
+    pub(crate) effects: &'a mut Effects<N>,
+    /// The directory of a hosted protocol (`raft/`); empty for the top-level node.
+    pub(crate) directory: &'a str,
+    /// Identifies the random stream of a hosted protocol; 0 for the top-level node.
+    pub(crate) nest: u64,
+}
+
+impl<N: Node> Context<'_, N> {
+    /// This host.
+    pub fn me(&self) -> NodeId {
+        self.me
+    }
+
+    /// The initial members except this host, in order.
+    ///
+    /// The list does not change when hosts leave or join. A spare that joins can contact the listed
+    /// hosts. They discover the spare only when it sends them a message. A protocol with fixed
+    /// membership must treat only [`Context::members`] as members.
+    pub fn peers(&self) -> impl DoubleEndedIterator<Item = NodeId> + '_ {
+        self.shared.members.iter().copied().filter(move |host| *host != self.me)
+    }
+
+    /// The initial members, in order. They include this host unless it is a spare.
+    pub fn members(&self) -> &[NodeId] {
+        &self.shared.members
+    }
+
+    /// This host's role in the scenario (`"nodes": {"coordinator": 1, "worker": 4}`). The default
+    /// is `node`.
+    pub fn role(&self) -> &str {
+        self.role_of(self.me)
+    }
+
+    /// The role of `host` in the scenario.
+    pub fn role_of(&self, host: NodeId) -> &str {
+        &self.shared.role_names[usize::from(self.shared.roles[host.index()])]
+    }
+
+    /// The zone (rack or site) of `host`, if it has one.
+    pub fn zone_of(&self, host: NodeId) -> Option<u16> {
+        self.shared.zones.get(host.index()).copied().flatten()
+    }
+
+    /// The number of times this host has booted, starting at 1.
+    pub fn incarnation(&self) -> u32 {
+        self.machine.incarnation
+    }
+
+    /// Reads the wall clock, which may be off, drift and jump. Measure leases with
+    /// [`Context::monotonic_clock`] instead.
+    pub fn wall_clock(&self) -> LocalTime {
+        self.clocks().wall(self.time)
+    }
+
+    /// Lower and upper bounds on the true time. They are valid while the wall clock stays within
+    /// its configured error.
+    pub fn wall_clock_interval(&self) -> (LocalTime, LocalTime) {
+        let error = self.shared.clock_errors.get(self.me.index()).copied().unwrap_or_default();
+        self.clocks().now_interval(self.time, error)
+    }
+
+    /// Reads the monotonic clock, which shows the machine's uptime and never jumps. Timers use it.
+    pub fn monotonic_clock(&self) -> Duration {
+        self.clocks().monotonic(self.time)
+    }
+
+    fn clocks(&self) -> &Clocks {
+        self.machine.has_read_clock.set(true);
+        &self.machine.clocks
+    }
+
+    /// This node's own random stream.
+    pub fn rng(&mut self) -> &mut Rng {
+        self.machine.rng(&self.shared.streams, self.me, self.nest)
+    }
+
+    /// The host's disk. A hosted protocol sees only its own directory.
+    pub fn disk(&mut self) -> DiskHandle<'_> {
+        self.machine.is_slow = true;
+        if self.shared.marks_disk {
+            self.effects.list.push(RawEffect::DiskAt(self.machine.disk.operation_next()));
+        }
+        DiskHandle {
+            disk: &mut self.machine.disk,
+            reads: &mut self.machine.reads,
+            directory: self.directory,
+        }
+    }
+
+    /// Makes all earlier writes durable, including those of earlier steps. This covers file data
+    /// and file names. The later sends, broadcasts and replies of this step wait until the sync
+    /// completes.
+    ///
+    /// The call is free if no writes are pending, so call it before every acknowledgement.
+    pub fn sync(&mut self) {
+        self.machine.is_slow = true;
+        let request = self.machine.disk.request_sync(SyncScope::All);
+        self.effects.list.push(RawEffect::Sync(request));
+    }
+
+    /// Like [`Context::sync`], but only for one file's data. A crash may still lose the file's
+    /// name.
+    pub fn sync_file(&mut self, path: &str) {
+        self.machine.is_slow = true;
+        let path = [self.directory, path].concat();
+        let request = self.machine.disk.request_sync(SyncScope::File(&path));
+        self.effects.list.push(RawEffect::Sync(request));
+    }
+
+    /// Like [`Context::sync`], but only for the names in one directory, not for file data.
+    pub fn sync_dir(&mut self, directory: &str) {
+        self.machine.is_slow = true;
+        let path = [self.directory, directory].concat();
+        let request = self.machine.disk.request_sync(SyncScope::Directory(&path));
+        self.effects.list.push(RawEffect::Sync(request));
+    }
+
+    /// Sends a message. The sender is not told if a datagram is lost. A message to this host
+    /// bypasses the network and has no latency.
+    ///
+    /// Panics if `to` is not a host of the run. If `to` could have come from a corrupted message,
+    /// the message is dropped instead.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn spread<N: Node>(ctx: &mut Context<'_, N>, news: N::Message) {
+    ///     if ctx.role() == "relay" {
+    ///         return ctx.broadcast(news);
+    ///     }
+    ///     let zone = ctx.zone_of(ctx.me());
+    ///     let relay = ctx.peers().find(|&p| ctx.role_of(p) == "relay" && ctx.zone_of(p) == zone);
+    ///     ctx.send(relay.unwrap_or(ctx.members()[0]), news);
+    /// }
+    /// ```
+    #[inline]
+    pub fn send(&mut self, to: NodeId, message: N::Message) {
+        // This also rejects clients, whose numbers exceed any host count.
+        if to.number() as usize >= self.shared.roles.len() {
+            return self.send_to_unknown_host(to);
+        }
+        self.effects.send(to, message);
+    }
+
+    #[cold]
+    fn send_to_unknown_host(&mut self, to: NodeId) {
+        let from = self.me;
+        assert!(
+            self.shared.may_have_invalid_ids,
+            "{from} sends to {to}, which is not a host of this run"
+        );
+        self.note(|| format!("sends to {to}, which does not exist"));
+    }
+
+    /// Sends to every peer, in order.
+    pub fn broadcast(&mut self, message: N::Message) {
+        self.effects.broadcast(message);
+    }
+
+    /// Sets a timer on the monotonic clock; replaces one with the same tag.
+    ///
+    /// A timer fires once. For a periodic timer, set it again in [`Node::on_timer`].
+    ///
+    /// ```
+    /// # use {seedbed_sim::*, std::time::Duration};
+    /// # #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+    /// enum Timer { Election, Heartbeat, Compacted }
+    ///
+    /// fn lead<N: Node<Timer = Timer>>(ctx: &mut Context<'_, N>, lease_end: &mut Duration) {
+    ///     *lease_end = ctx.monotonic_clock() + Duration::from_secs(1);
+    ///     ctx.cancel_timer(Timer::Election);
+    ///     ctx.set_timer(Timer::Heartbeat, Duration::from_millis(50));
+    ///     ctx.busy(Duration::from_millis(1)); // Blocks the host.
+    ///     ctx.work(Timer::Compacted, Duration::from_secs(2)); // Runs in the background.
+    /// }
+    /// ```
+    pub fn set_timer(&mut self, timer: N::Timer, after: Duration) {
+        let timer = self.effects.keep_timer(timer);
+        self.effects.list.push(RawEffect::SetTimer { timer, digest: 0, after });
+    }
+
+    /// Cancels a timer; does nothing if it is not set.
+    pub fn cancel_timer(&mut self, timer: N::Timer) {
+        let timer = self.effects.keep_timer(timer);
+        self.effects.list.push(RawEffect::CancelTimer { timer });
+    }
+
+    /// Tells the client that its operation took effect and returned `ret`.
+    ///
+    /// | the node calls | the client | [`Outcome`](crate::Outcome) |
+    /// |---|---|---|
+    /// | `reply` | records the result | `Ok` |
+    /// | `try_elsewhere` | tries again, unless its target is `Target::Host` | `Fail` if all do |
+    /// | `reject` | gives up | `Fail`, or `Info` if an earlier attempt is in doubt |
+    /// | nothing | times out, or follows its [`Retry`](crate::Retry) policy | `Info` on timeout |
+    ///
+    /// Checkers assume that `Fail` had no effect, and that `Info` may take effect at any time.
+    /// Never refuse or reject a request that may still take effect.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn sell<N>(ctx: &mut Context<'_, N>, id: OpId, leader: Option<NodeId>, stock: &mut Vec<u64>)
+    /// where N: Node<Service: Service<Ret = u64, Item = u64>> {
+    ///     if leader != Some(ctx.me()) {
+    ///         return ctx.try_elsewhere(id, leader);
+    ///     }
+    ///     let Some(ticket) = stock.pop() else { return ctx.reject(id) };
+    ///     ctx.deliver(ticket);
+    ///     ctx.reply(id, ticket);
+    /// }
+    /// fn step_down<N: Node>(ctx: &mut Context<'_, N>, uncommitted: OpId) {
+    ///     ctx.answer(uncommitted, Answer::Unknown);
+    /// }
+    /// ```
+    pub fn reply(&mut self, id: OpId, ret: Ret<N>) {
+        self.answer(id, Answer::Done(ret));
+    }
+
+    /// Tells the client that this attempt will never take effect. `hint` suggests a host to try
+    /// next.
+    pub fn try_elsewhere(&mut self, id: OpId, hint: Option<NodeId>) {
+        self.answer(id, Answer::TryElsewhere { hint });
+    }
+
+    /// Tells the client that no host will execute this operation.
+    pub fn reject(&mut self, id: OpId) {
+        self.answer(id, Answer::Rejected);
+    }
+
+    /// Answers a client's operation.
+    pub fn answer(&mut self, id: OpId, answer: Answer<Ret<N>>) {
+        self.effects.reply(id, answer);
+    }
+
+    /// Reports that the host accepted the operation at this log position. The operation may still
+    /// be lost. A script's `submit` receives this notice, but clients never do.
+    pub fn accepted(&mut self, id: OpId, position: u64) {
+        self.effects.list.push(RawEffect::Accepted { id, position });
+    }
+
+    /// Delivers an item to the enclosing protocol. If there is no enclosing protocol, invariants
+    /// and observers receive the item.
+    pub fn deliver(&mut self, item: Item<N>) {
+        self.effects.list.push(RawEffect::Deliver(Box::new(item)));
+    }
+
+    /// Adds `time` to the duration of this step. Until the step ends, its outputs wait and the host
+    /// handles no other event.
+    pub fn busy(&mut self, time: Duration) {
+        self.machine.is_slow = true;
+        self.machine.busy += time;
+    }
+
+    /// Starts background work and fires `timer` when it is done. The work takes `time` at full
+    /// speed, and longer on a slow host. The host keeps handling events meanwhile.
+    pub fn work(&mut self, timer: N::Timer, time: Duration) {
+        let timer = self.effects.keep_timer(timer);
+        self.effects.list.push(RawEffect::Work { timer, digest: 0, time });
+    }
+
+    /// Adds a note to the trace. `text` is called only if tracing is on.
+    ///
+    /// ```
+    /// # use seedbed_sim::*;
+    /// fn should_flush<N: Node>(ctx: &mut Context<'_, N>, batch: usize) -> bool {
+    ///     let (time, boot) = (ctx.wall_clock(), ctx.incarnation());
+    ///     ctx.note(|| format!("has {batch} entries at {time:?} in boot {boot}"));
+    ///     if batch >= 64 {
+    ///         ctx.reached("batch-full"); // Needs `Milestone::reported("batch-full", ..)`.
+    ///     }
+    ///     batch >= 64 || ctx.buggify("flush-early")
+    /// }
+    /// ```
+    #[inline]
+    pub fn note(&mut self, text: impl FnOnce() -> String) {
+        if self.shared.tracing {
+            self.write_note(text);
+        }
+    }
+
+    /// Not inlined, to keep formatting code off the hot path.
+    #[cold]
+    #[inline(never)]
+    fn write_note(&mut self, text: impl FnOnce() -> String) {
+        self.effects.list.push(RawEffect::Note(text()));
+    }
+
+    /// Marks this place in the code as reached. A sweep lists the places that no seed has reached.
+    /// Declare the name with [`Milestone::reported`](crate::Milestone::reported), or the run fails.
+    /// See [`Context::note`] for an example.
+    pub fn reached(&mut self, milestone: &'static str) {
+        self.effects.list.push(RawEffect::Reached(milestone));
+    }
+
+    /// Returns true if the protocol should take an unusual but legal path, such as sending late or
+    /// giving up early. Always false unless the scenario enables buggify.
+    ///
+    /// Each call site is enabled in a fraction of the runs. An enabled site fires on a fraction of
+    /// its calls (Zhou et al., FoundationDB, SIGMOD 2021, section 4).
+    pub fn buggify(&mut self, site: &'static str) -> bool {
+        let buggify = self.shared.buggify;
+        buggify.on != Probability::NEVER
+            && self.machine.buggify(self.shared, self.me, site, buggify)
+    }
+
+    /// Crashes this host when the step ends; a supervisor restarts it after `restart_after`.
+    pub fn crash(&mut self) {
+        self.effects.list.push(RawEffect::Crash);
+    }
+}
+
+/// A handler's access to the disk. Writes reach the host's cache immediately, so later reads see
+/// them. Only [`Context::sync`] makes them durable.
+///
+/// For a log of typed records, use `journal` instead.
+///
+/// ```
+/// # use seedbed_sim::*;
+/// fn store<N: Node>(ctx: &mut Context<'_, N>, page: &[u8], to: NodeId, ack: N::Message) {
+///     if ctx.disk().write_at("pages", 4096, page).is_err() {
+///         return ctx.crash();
+///     }
+///     ctx.sync();
+///     ctx.send(to, ack); // Leaves the host when the page is durable.
+/// }
+/// fn rotate<N: Node>(ctx: &mut Context<'_, N>) -> DiskResult {
+///     ctx.disk().rename("wal/current", "wal/old")?;
+///     ctx.disk().append("wal/current", b"WAL1")?;
+///     ctx.sync_file("wal/current"); // The data.
+///     ctx.sync_dir("wal"); // The names.
+///     Ok(())
+/// }
+/// fn recover(disk: &mut DiskHandle<'_>) -> DiskResult<Vec<u8>> {
+///     disk.list("tmp/").iter().try_for_each(|path| disk.remove(path))?;
+///     if disk.exists("wal/current") && *disk.read_at("wal/current", 0, 4)? != *b"WAL1" {
+///         disk.remove("wal/current")?;
+///     }
+///     let Some(len) = disk.len("pages") else { return Ok(Vec::new()) };
+///     disk.truncate("pages", len - len % 4096)?; // Drops an incomplete page.
+///     Ok(disk.read("pages")?.into_owned())
+/// }
+/// ```
+pub struct DiskHandle<'a> {
+    disk: &'a mut Disk,
+    reads: &'a mut Reads,
+    directory: &'a str,
+}
+
+impl fmt::Debug for DiskHandle<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DiskHandle").field("directory", &self.directory).finish_non_exhaustive()
+    }
+}
+
+impl DiskHandle<'_> {
+    /// Prefixes `path` with the protocol's directory.
+    fn full<'p>(&self, path: &'p str) -> Cow<'p, str> {
+        if self.directory.is_empty() {
+            return Cow::Borrowed(path);
+        }
+        Cow::Owned([self.directory, path].concat())
+    }
+
+    fn view(&self) -> DiskView<'_> {
+        self.disk.view().under(self.directory)
+    }
+
+    /// Appends to a file, creating it if needed.
+    pub fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
+        self.disk.append(&self.full(path), bytes)
+    }
+
+    /// Writes at a byte offset; creates the file, and fills a gap before `offset` with zeros.
+    pub fn write_at(&mut self, path: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
+        self.disk.write_at(&self.full(path), offset, bytes)
+    }
+
+    /// Truncates a file to `len` bytes.
+    pub fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError> {
+        self.disk.truncate(&self.full(path), len)
+    }
+
+    /// Renames a file, replacing any existing file `to`.
+    pub fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.disk.rename(&self.full(from), &self.full(to))
+    }
+
+    /// Removes a file.
+    pub fn remove(&mut self, path: &str) -> Result<(), DiskError> {
+        self.disk.remove(&self.full(path))
+    }
+
+    /// Reads a whole file. The read latency adds to the duration of the step.
+    pub fn read(&mut self, path: &str) -> Result<Cow<'_, [u8]>, DiskError> {
+        self.read_at(path, 0, u64::MAX)
+    }
+
+    /// Reads up to `len` bytes at `offset`. The read latency adds to the duration of the step.
+    pub fn read_at(
+        &mut self,
+        path: &str,
+        offset: u64,
+        len: u64,
+    ) -> Result<Cow<'_, [u8]>, DiskError> {
+        self.reads.count += 1;
+        let bytes = self.disk.read_at(&self.full(path), offset, len)?;
+        self.reads.bytes += bytes.len() as u64;
+        Ok(bytes)
+    }
+
+    /// Simulates `bytes` of I/O without storing data, for protocols that model data only by size.
+    /// The next [`Context::sync`] waits for this I/O.
+    pub fn charge_io(&mut self, bytes: u64) {
+        self.disk.charge_io(bytes);
+    }
+
+    /// The names that begin with `prefix`, in byte order.
+    pub fn list(&self, prefix: &str) -> Vec<String> {
+        self.view().list(prefix).map(str::to_owned).collect()
+    }
+
+    /// The length of a file in bytes, or `None` if it does not exist.
+    pub fn len(&self, path: &str) -> Option<u64> {
+        self.view().len(path)
+    }
+
+    /// Whether the file exists.
+    pub fn exists(&self, path: &str) -> bool {
+        self.len(path).is_some()
+    }
+}

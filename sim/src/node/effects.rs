@@ -1,0 +1,142 @@
+//! The effects of a step: a handler appends them, and the kernel applies them when it returns.
+
+use std::any::Any;
+use std::time::Duration;
+
+use crate::disk::SyncRequest;
+use crate::util::id::{HoldId, NodeId, OpId};
+
+use crate::node::{Answer, Node, Ret};
+use crate::node::payloads::Payloads;
+
+/// One effect of a step. Messages, timers and answers stay in [`Effects`] until the step ends, so
+/// this type does not depend on the protocol.
+#[derive(Debug)]
+pub(crate) enum RawEffect {
+    Send {
+        to: NodeId,
+        message: MessageInfo,
+    },
+    /// Send to every peer.
+    Broadcast {
+        message: MessageInfo,
+    },
+    /// During the step, `timer` indexes [`Effects::timers`]. Afterwards it indexes the host's
+    /// timers.
+    SetTimer {
+        timer: u32,
+        digest: u64,
+        after: Duration,
+    },
+    CancelTimer {
+        timer: u32,
+    },
+    /// Fire the timer after this much background work.
+    Work {
+        timer: u32,
+        digest: u64,
+        time: Duration,
+    },
+    /// During the step, `answer` indexes [`Effects::answers`]. Afterwards it indexes the kernel's
+    /// `client_messages`.
+    Reply {
+        answer: u32,
+    },
+    Accepted {
+        id: OpId,
+        position: u64,
+    },
+    /// An `Item` of the protocol's service.
+    Deliver(Box<dyn Any>),
+    /// A hosted protocol's reply or delivery to the enclosing node. Only lifted invariants see it.
+    Inner(Box<Inner>),
+    /// Later outputs wait until this sync completes.
+    Sync(SyncRequest),
+    Reached(&'static str),
+    Note(String),
+    Crash,
+    /// The number of the next disk operation. It shows how disk operations and outputs interleave.
+    /// Steps record it only while a fault needs that order.
+    DiskAt(u64),
+    /// The host crashes at this point of the step, before disk operation `operation`.
+    Cut {
+        hold: HoldId,
+        operation: u64,
+    },
+    /// Does nothing. Cancelling a timer that is not set produces this effect.
+    Nothing,
+}
+
+/// The properties of a message that the kernel needs.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MessageInfo {
+    /// The slot of the message's payload.
+    pub(crate) payload: u32,
+    /// An index into the protocol's kinds.
+    pub(crate) kind: u16,
+    /// Bytes on the wire.
+    pub(crate) size: u64,
+    pub(crate) digest: u64,
+}
+
+/// A type-erased output of a hosted protocol. The `u64` is the hash of the protocol's directory. It
+/// distinguishes hosted protocols that use the same types.
+#[derive(Debug)]
+pub(crate) enum Inner {
+    /// An `Item` of the hosted protocol.
+    Delivered(u64, Box<dyn Any>),
+    /// An `Answer` of the hosted protocol.
+    Replied(u64, OpId, Box<dyn Any>),
+}
+
+/// The effects of the running step, with their protocol-typed values.
+#[derive(Debug)]
+pub(crate) struct Effects<N: Node> {
+    pub(crate) list: Vec<RawEffect>,
+    pub(crate) payloads: Payloads<N::Message>,
+    pub(crate) timers: Vec<N::Timer>,
+    pub(crate) answers: Vec<(OpId, Answer<Ret<N>>)>,
+}
+
+impl<N: Node> Default for Effects<N> {
+    fn default() -> Self {
+        Effects {
+            list: Vec::new(),
+            payloads: Payloads::default(),
+            timers: Vec::new(),
+            answers: Vec::new(),
+        }
+    }
+}
+
+impl<N: Node> Effects<N> {
+    #[inline]
+    pub(crate) fn send(&mut self, to: NodeId, message: N::Message) {
+        let message = self.keep(message);
+        self.list.push(RawEffect::Send { to, message });
+    }
+
+    pub(crate) fn broadcast(&mut self, message: N::Message) {
+        let message = self.keep(message);
+        self.list.push(RawEffect::Broadcast { message });
+    }
+
+    /// Stores a message. Its size and digest are computed after the step, because an enclosing node
+    /// may still wrap the message.
+    #[inline]
+    fn keep(&mut self, message: N::Message) -> MessageInfo {
+        MessageInfo { payload: self.payloads.insert(message), kind: 0, size: 0, digest: 0 }
+    }
+
+    /// Stores a timer tag and returns its index.
+    #[inline]
+    pub(crate) fn keep_timer(&mut self, timer: N::Timer) -> u32 {
+        self.timers.push(timer);
+        (self.timers.len() - 1) as u32
+    }
+
+    pub(crate) fn reply(&mut self, id: OpId, answer: Answer<Ret<N>>) {
+        self.list.push(RawEffect::Reply { answer: self.answers.len() as u32 });
+        self.answers.push((id, answer));
+    }
+}

@@ -1,0 +1,243 @@
+//! The traits that a protocol implements: [`Node`], [`Message`] and [`Service`].
+//!
+//! The modules below have everything else that protocol code sees: its context, embedded protocols,
+//! client workloads, and a harness for unit tests.
+
+pub(crate) mod client;
+pub(crate) mod context;
+pub(crate) mod effects;
+pub(crate) mod embedded;
+pub(crate) mod machine;
+pub(crate) mod payloads;
+pub(crate) mod shared;
+pub mod testing;
+
+use std::borrow::Cow;
+use std::fmt::Debug;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::util::codec;
+use crate::node::context::Context;
+use crate::disk::DiskError;
+use crate::util::id::{NodeId, OpId};
+
+/// The state machine of one host: a value with a few handlers.
+///
+/// A node does all I/O and reads all clocks through its [`Context`]. Each handler call is an atomic
+/// *step*, whose effects apply when the handler returns. Disk writes reach the host's cache
+/// immediately. Reports show the node's serialized state.
+///
+/// The smallest node has no clients, timers or options. [`Context`] shows how to add behaviour.
+///
+/// ```
+/// # use seedbed_sim::*;
+/// # use serde::{Deserialize, Serialize};
+/// #[derive(Serialize)]
+/// struct Greeter {
+///     heard: VecSet<NodeId>,
+/// }
+/// #[derive(Clone, Debug, Serialize, Deserialize, Message)]
+/// enum Msg {
+///     Hello,
+/// }
+/// impl Node for Greeter {
+///     type Service = ();
+///     type Message = Msg;
+///     type Timer = Never;
+///     type Params = ();
+///
+///     fn boot(ctx: &mut Context<'_, Self>, _: &()) -> Self {
+///         ctx.broadcast(Msg::Hello);
+///         Greeter { heard: VecSet::new() }
+///     }
+///     fn on_message(&mut self, _: &mut Context<'_, Self>, from: NodeId, _: Msg) {
+///         self.heard.insert(from);
+///     }
+/// }
+/// ```
+pub trait Node: Sized + Serialize + 'static {
+    /// The client API, or `()` if the protocol has no clients.
+    type Service: Service;
+    /// The messages that nodes exchange.
+    type Message: Message;
+    /// A timer's tag. Setting a timer again replaces it.
+    type Timer: Copy + Eq + Debug + Serialize + 'static;
+    /// The scenario's `params` object, typed.
+    type Params: 'static;
+
+    /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
+    /// restart.
+    fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self;
+
+    /// Handles a message from `from`, which may be this node.
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Self::Message);
+
+    /// Handles an expired timer. Timers do not repeat. A node without timers can omit this method.
+    fn on_timer(&mut self, _ctx: &mut Context<'_, Self>, timer: Self::Timer) {
+        panic!("timer {timer:?} fired: implement `Node::on_timer`");
+    }
+
+    /// Handles a client request. Call [`Context::reply`] now, in a later step, or never.
+    /// The default suits a protocol without clients.
+    fn on_request(&mut self, _ctx: &mut Context<'_, Self>, id: OpId, op: Op<Self>) {
+        panic!("request {id} {op:?} arrived: implement `Node::on_request`");
+    }
+
+    /// A fingerprint of all state that invariants read. If a step does not change the fingerprint,
+    /// invariants skip that step, so idle hosts are cheap. The default, `None`, skips no step.
+    fn state_fingerprint(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns `Some(self.clone())` if the node can be cloned. This only makes the search with
+    /// `"order": "adversary"` faster: without a copy, it replays the run for every lookahead.
+    fn try_clone(&self) -> Option<Self> {
+        None
+    }
+
+    /// Handles a broken stream to `peer`. Messages in flight in both directions are lost, as are
+    /// messages sent since the break. The next message opens a new stream. Never called on a
+    /// datagram network.
+    fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
+        let _ = (ctx, peer);
+    }
+
+    /// Handles a failed sync, once per affected file. The data may be lost even if a later sync
+    /// succeeds, and the outputs that waited for the sync are dropped. Failed writes return their
+    /// error directly instead.
+    ///
+    /// By default the host crashes and its supervisor restarts it, because only a restart reveals
+    /// the real disk contents.
+    fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
+        let _ = error;
+        ctx.crash();
+    }
+}
+
+/// The client operations of the node `N`.
+pub type Op<N> = <<N as Node>::Service as Service>::Op;
+/// The return value of an operation.
+pub type Ret<N> = <<N as Node>::Service as Service>::Ret;
+/// An item that a node delivers to the layer above, such as a committed log entry.
+pub type Item<N> = <<N as Node>::Service as Service>::Item;
+
+/// A message between nodes. `#[derive(Message)]` creates one kind per enum variant.
+/// See [`Node`] for an example.
+pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
+    /// The names of all kinds, in the order of [`Message::kind`]: lower case with hyphens.
+    fn kinds() -> Vec<Cow<'static, str>>;
+
+    /// The length of [`Message::kinds`]. A message that contains this type needs it for every send.
+    #[doc(hidden)]
+    fn kind_count() -> usize {
+        Self::kinds().len()
+    }
+
+    /// The index of this message's kind in [`Message::kinds`].
+    fn kind(&self) -> usize;
+
+    /// The size on the wire in bytes. Defaults to the length of [`codec::encode`].
+    fn size(&self) -> u64 {
+        codec::size_of(self)
+    }
+
+    /// The digest and the size. The derive macro computes both in one pass, unless `size` is
+    /// overridden.
+    #[doc(hidden)]
+    fn measure(&self) -> (u64, u64) {
+        (codec::digest_of(self), self.size())
+    }
+}
+
+/// The client API of a protocol: its operations and their return values.
+///
+/// Workloads and history checkers belong to a service. All protocols with the same service
+/// therefore get the same tests.
+///
+/// The macro `service!` writes this implementation for you:
+///
+/// ```
+/// # use seedbed_sim::*;
+/// enum Tickets {}
+/// impl Service for Tickets {
+///     const NAME: &'static str = "tickets";
+///     const RETRY: Retry = Retry::SameOperation; // Nodes must deduplicate by `OpId`.
+///     type Op = ();
+///     type Ret = u64;
+///     type Item = Never;
+/// }
+/// ```
+pub trait Service: 'static {
+    /// The service's name in scenario files.
+    const NAME: &'static str;
+    /// An operation.
+    type Op: Clone + Debug + Serialize + DeserializeOwned + 'static;
+    /// The return value of an operation.
+    type Ret: Clone + Debug + Serialize + DeserializeOwned + 'static;
+    /// The type of item that nodes pass to [`Context::deliver`].
+    type Item: Clone + Debug + Serialize + 'static;
+    /// The clients' retry policy.
+    const RETRY: Retry = Retry::Never;
+
+    /// Describes an operation that a client still waits for. Defaults to its `Debug` output.
+    fn describe_op(op: &Self::Op) -> String {
+        format!("{op:?}")
+    }
+}
+
+/// A client's policy for attempts that time out. See [`Service`] for an example.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retry {
+    /// No retry: the operation times out and ends `info`. For services that cannot deduplicate
+    /// requests.
+    Never,
+    /// Retries at another host with the same [`OpId`].
+    SameOperation,
+}
+
+/// The service of a node that has no clients.
+impl Service for () {
+    const NAME: &'static str = "none";
+    type Op = Never;
+    type Ret = Never;
+    type Item = Never;
+}
+
+/// An uninhabited type, for services without operations or items. See [`Node`] for an example.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, serde::Deserialize)]
+pub enum Never {}
+
+/// A host's answer to one attempt of an operation. See [`Context::reply`] for an example.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, serde::Deserialize)]
+pub enum Answer<R> {
+    /// The operation took effect and returned this value. Negative results, such as a failed
+    /// compare or a missing key, are also `Done`.
+    Done(R),
+    /// This attempt will never take effect. The client may try `hint` instead.
+    TryElsewhere {
+        /// A host to try next, usually the presumed leader.
+        hint: Option<NodeId>,
+    },
+    /// The operation did not take effect, and every other host would reject it too.
+    Rejected,
+    /// The host cannot tell whether the operation will take effect.
+    Unknown,
+    /// This attempt returned the value, but the host does not deduplicate retries. If an earlier
+    /// attempt may have taken effect, the operation ends `info`.
+    DoneWithoutDedup(R),
+}
+
+impl<R> Answer<R> {
+    /// Applies `change` to the return value.
+    pub fn map<T>(self, change: impl FnOnce(R) -> T) -> Answer<T> {
+        match self {
+            Answer::Done(ret) => Answer::Done(change(ret)),
+            Answer::TryElsewhere { hint } => Answer::TryElsewhere { hint },
+            Answer::Rejected => Answer::Rejected,
+            Answer::Unknown => Answer::Unknown,
+            Answer::DoneWithoutDedup(ret) => Answer::DoneWithoutDedup(change(ret)),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! State that all hosts of a run share: read by handlers, changed only between steps.
+
+use std::time::Duration;
+
+use crate::util::id::NodeId;
+use crate::util::rng::{Probability, Streams};
+
+/// The probabilities for call sites of [`crate::Context::buggify`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Buggify {
+    /// The chance that a site is enabled, decided once per run.
+    pub on: Probability,
+    /// The chance that an enabled site returns true on each call.
+    pub fires: Probability,
+}
+
+impl Buggify {
+    /// Disables all sites.
+    pub const OFF: Buggify = Buggify { on: Probability::NEVER, fires: Probability::NEVER };
+}
+
+/// State that all hosts of a run share.
+#[derive(Debug, Default)]
+pub(crate) struct Shared {
+    pub(crate) streams: Streams,
+    /// The streams of the original seed. They keep cluster-wide random choices consistent after a
+    /// reseed.
+    pub(crate) first_streams: Streams,
+    /// The initial members, in order.
+    pub(crate) members: Vec<NodeId>,
+    /// The role names. `roles` holds an index into this list for each host.
+    pub(crate) role_names: Vec<String>,
+    pub(crate) roles: Vec<u16>,
+    /// The error bound that each host assumes for its wall clock.
+    pub(crate) clock_errors: Vec<Duration>,
+    pub(crate) buggify: Buggify,
+    /// True once a corrupted message may have carried invalid node ids.
+    pub(crate) may_have_invalid_ids: bool,
+    /// Whether a fault has affected each host, by index. Empty until the first fault.
+    pub(crate) disturbed: Vec<bool>,
+    /// The zone of each host by index. Hosts without an entry have no zone.
+    pub(crate) zones: Vec<Option<u16>>,
+    /// Whether a tracer reads notes. If not, handlers skip formatting them.
+    pub(crate) tracing: bool,
+    /// Whether steps record the order of their disk operations, which mid-step crashes need.
+    pub(crate) marks_disk: bool,
+    /// Whether any invariant watches the replies or deliveries of a hosted protocol.
+    pub(crate) watches_inner: bool,
+}
+
+impl Shared {
+    pub(crate) fn new(seed: u64, buggify: Buggify) -> Shared {
+        let streams = Streams::new(seed);
+        Shared { streams, first_streams: streams, buggify, ..Shared::default() }
+    }
+
+    /// Hosts must be added in index order.
+    pub(crate) fn add_host(
+        &mut self,
+        host: NodeId,
+        role: &str,
+        clock_error: Duration,
+        is_member: bool,
+    ) {
+        let index = self.role_names.iter().position(|name| name == role).unwrap_or_else(|| {
+            self.role_names.push(role.to_owned());
+            self.role_names.len() - 1
+        });
+        self.roles.push(index as u16);
+        self.clock_errors.push(clock_error);
+        if is_member {
+            self.members.push(host);
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Building blocks that know nothing about nodes, networks or disks.
+
+pub mod codec;
+pub mod digest;
+pub mod distribution;
+pub(crate) mod id;
+pub(crate) mod limit;
+pub(crate) mod queue;
+pub mod rng;
+pub(crate) mod slab;
+pub(crate) mod time;
+pub(crate) mod value;
+pub(crate) mod vec_map;
