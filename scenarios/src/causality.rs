@@ -14,8 +14,8 @@ use serde::Serialize;
 use crate::explain::Explanation;
 use crate::format::{Nanos, Reseed, Scenario};
 use crate::run::{RunOptions, RunOutput, Verdict};
-use crate::unit::{Runner, Unit};
 use crate::threads::parallel_for;
+use crate::unit::{Runner, Unit};
 
 /// The number of equal intervals into which the search first splits the events before the failure.
 /// Bisection then locates the jump.

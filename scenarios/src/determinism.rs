@@ -19,8 +19,8 @@ use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{RunOptions, TraceLevel};
 use crate::shrink::ScenarioLoader;
 use crate::sweep::{DigestMismatch, Job, SweepPlan};
-use crate::unit::{Runner};
 use crate::threads::STACK_BYTES;
+use crate::unit::Runner;
 
 /// The runs that a child process must repeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]

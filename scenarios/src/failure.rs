@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::canonical::{self, hex};
 use crate::format::{LoadedInputs, read_regular};
 use crate::run::{Recording, RunOutput};
-use crate::unit::{Unit};
+use crate::unit::Unit;
 
 /// The version of the file's layout that this build writes and reads.
 pub const FAILURE_VERSION: u32 = 1;

@@ -17,7 +17,7 @@ use crate::format::{
 use crate::run::build::build;
 use crate::run::topology::NO_ROLE;
 use crate::run::{INVARIANTS, PROMISED, PROPERTIES, RunOptions, RunOutput, execute, measure_names};
-use crate::unit::{Reachable};
+use crate::unit::Reachable;
 
 type Protocol = &'static dyn AnyProtocol;
 

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::canonical;
 use crate::failure::{Build, Failure};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
-use crate::unit::{Runner, Unit};
 use crate::threads::parallel_for;
+use crate::unit::{Runner, Unit};
 use seedbed_sim::VecMap;
 
 /// The point at which two runs diverge.

@@ -29,7 +29,7 @@ use serde_json::{Value, json};
 pub use self::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
 use crate::run::{FaultSource, RunOptions, RunOutput, TraceLevel, Verdict};
 use crate::shrink::ScenarioLoader;
-use crate::unit::{Unit};
+use crate::unit::Unit;
 
 /// States are recorded for this many events before the violation, and a tenth as many after it.
 const STATES_MAX: u64 = 10_000;

@@ -6,9 +6,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::plan::{Job, SweepPlan};
-use crate::unit::{Runner, Unit};
 use crate::failure::{Build, Failure, FailureReport};
 use crate::run::{RunOptions, RunOutput, TraceLevel};
+use crate::unit::{Runner, Unit};
 
 /// The maximum number of failure files per signature.
 pub const FAILURES_PER_SIGNATURE: usize = 10;

@@ -1,6 +1,6 @@
 //! The points of a sweep: all combinations of the values of `--set` and `--vary`.
 
-use seedbed_sim::{VecMap, VecSet};
+use seedbed_sim::VecSet;
 use serde::Deserialize;
 use serde_json::Value;
 

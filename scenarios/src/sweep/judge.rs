@@ -1,12 +1,8 @@
 //! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
-use seedbed_sim::{VecMap, VecSet};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
-
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally};
-use crate::format::{Check, Expect, Measure, Probability, Scenario, Statistic};
+use crate::format::{Expect, Statistic};
 use crate::run::RUN_PANICKED;
 use crate::run::judge::describe_miss;
 use crate::text::count_of;

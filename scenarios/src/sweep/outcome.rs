@@ -14,7 +14,6 @@ use serde_json::json;
 use super::failures::{WrittenFailure, remove_displaced};
 use super::judge::{Judgement, judge};
 use super::plan::{Job, SweepPlan, UnitInfo};
-use crate::unit::{Runner};
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
 use super::store::{
@@ -25,6 +24,7 @@ use super::unreached::{Unreached, unreached};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
 use crate::failure::Build;
+use crate::unit::Runner;
 
 /// The result of a sweep.
 #[derive(Debug)]

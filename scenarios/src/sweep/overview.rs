@@ -8,11 +8,11 @@ use seedbed_sim::VecMap;
 use super::failures::failure_path;
 use super::judge::Judgement;
 use super::outcome::judge_all;
-use super::plan::{UnitInfo};
-use crate::unit::{file_stem};
+use super::plan::UnitInfo;
 use super::seeds::Seeds;
 use super::store::{Locator, StoreError, peek_header, read_rows};
 use super::tally::{FailureGroup, Tally, UnitTally};
+use crate::unit::file_stem;
 
 /// The counts and verdicts of each unit. Invariant: both lists are in plan order.
 #[derive(Clone, Copy, Debug)]

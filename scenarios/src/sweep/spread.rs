@@ -3,10 +3,10 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::unit::{Point};
 use super::over_time::OverTime;
 use crate::histogram::Histogram;
 use crate::run::{RunRecord, Verdict};
+use crate::unit::Point;
 
 /// Histograms over the runs with the same scenario, protocol and settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -14,7 +14,6 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::grid::{Vary, grid_points};
-use crate::unit::{Point, Criteria};
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
 use super::strategy::Strategy;
@@ -22,6 +21,7 @@ use crate::canonical;
 use crate::failure::Build;
 use crate::format::{Study, open_regular};
 use crate::run::{RunRecord, SeriesOptions};
+use crate::unit::{Criteria, Point};
 
 /// The version of the layout of the header and of rows.
 const RESULTS_VERSION: u32 = 1;

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use seedbed_sim::rng::mix;
 use serde_json::{Value, json};
 
-use crate::unit::{Runner, Unit, Reachable};
 use crate::format::{Nanos, Reseed, Scenario};
 use crate::run::{RunOptions, RunOutput, Situation, Verdict};
+use crate::unit::{Reachable, Runner, Unit};
 
 /// The search strategy of a sweep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -163,7 +163,7 @@ impl Archive {
 mod tests {
     use super::*;
     use crate::sweep::fakes::{output_of, scenario};
-    use crate::unit::{plan_units};
+    use crate::unit::plan_units;
 
     /// A run fails if it passes four doors in a row. Each door opens with probability 1/8.
     struct Doors;

@@ -3,7 +3,6 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::unit::{Criteria};
 use super::outcome::SignatureSummary;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
@@ -11,6 +10,7 @@ use super::store::Row;
 use crate::format::Expect;
 use crate::histogram::Histogram;
 use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, add_received};
+use crate::unit::Criteria;
 
 /// Counts over the runs of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -8,7 +8,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::failures::{ShortestFailures, trace_failure};
-use crate::unit::{Criteria, Runner};
 use super::outcome::DigestMismatch;
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::stopwatch::Stopwatch;
@@ -18,6 +17,7 @@ use crate::failure::{Build, FailureReport};
 use crate::replay::{digests_of, first_difference, run_with_digests};
 use crate::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::threads::STACK_BYTES;
+use crate::unit::{Criteria, Runner};
 
 /// The interval at which the watchdog checks the workers.
 const INTERVAL: Duration = Duration::from_millis(100);

@@ -101,4 +101,3 @@ pub(crate) fn point_plants_bug(point: &VecMap<String, Value>) -> bool {
         (sets_bug && !value.is_null()) || (path.starts_with("params") && plants_bug(value))
     })
 }
-

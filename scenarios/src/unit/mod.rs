@@ -118,4 +118,3 @@ pub(crate) fn file_stem(scenario: &str, protocol: Option<&str>, point: Option<&P
     }
     stem.replace('/', "-")
 }
-

@@ -22,10 +22,12 @@ impl Reachable {
     pub(crate) fn new(words: Vocabulary) -> Reachable {
         let mut receives: VecMap<String, Vec<String>> = VecMap::new();
         for &(role, kinds) in words.receives {
-            receives.entry(role.to_owned()).or_default().extend(kinds.iter().map(|&kind| kind.into()));
+            receives
+                .entry(role.to_owned())
+                .or_default()
+                .extend(kinds.iter().map(|&kind| kind.into()));
         }
         let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
         Reachable { milestones, kinds: words.kinds, receives }
     }
 }
-
