@@ -93,7 +93,7 @@
 //!   holds.
 //! - An [`Invariant`] must always be true and checks each [`Observation`]. A [`Milestone`] is a
 //!   state that a run should reach. Both read the simulation through a [`View`].
-//! - A node may host another protocol: [`Embedded`], [`Embeds`], and [`lift`] for its invariants.
+//! - A node may embed another protocol: [`Embedded`], [`Embeds`], and [`lift`] for its invariants.
 //! - [`Config`] has the settings of a run. A [`Tracer`] receives every event.
 //!
 //! # Out of scope
@@ -132,12 +132,13 @@ pub use kernel::{
     NODE_PANICKED, Stop, Submission, Taken, Violation, panic_message,
 };
 pub use network::{
-    BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Capacity, LinkConfig, LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig,
-    Shaping, StreamConfig, Transport, ZonesConfig
+    BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Capacity,
+    LinkConfig, LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig,
+    Shaping, StreamConfig, Transport, ZonesConfig,
 };
 pub use node::client::{
-    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, OperationCounts, Outcome, Record, Target,
-    Workload,
+    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, OperationCounts, Outcome, Record,
+    Target, Workload,
 };
 pub use node::context::{Context, DiskHandle};
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};

@@ -16,7 +16,11 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn files_below(path: PathBuf) -> Vec<PathBuf> {
-    if path.is_dir() { entries(&path).into_iter().flat_map(files_below).collect() } else { vec![path] }
+    if path.is_dir() {
+        entries(&path).into_iter().flat_map(files_below).collect()
+    } else {
+        vec![path]
+    }
 }
 
 /// Whether a line of code reaches outside the `allowed` folders. Each path must name its folder,

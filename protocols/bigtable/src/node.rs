@@ -30,8 +30,8 @@ use crate::embeds;
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[message(size = BigtableMessage::wire_size)]
 pub enum BigtableMessage {
-    Gfs(#[message(hosted = "gfs")] GfsMessage),
-    Chubby(#[message(hosted = "chubby")] ChubbyMessage),
+    Gfs(#[message(embedded = "gfs")] GfsMessage),
+    Chubby(#[message(embedded = "chubby")] ChubbyMessage),
     /// A request to the tablet with a table key. The number is the router's.
     Request(u64, Text, #[message(flatten)] TabletRequest),
     Reply(u64, Text, TabletReply),

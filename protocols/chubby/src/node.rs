@@ -26,7 +26,7 @@ const WRITES: &str = "writes";
 #[expect(missing_docs)]
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 pub enum ChubbyMessage {
-    Raft(GroupId, #[message(hosted = "raft")] raft::Message),
+    Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request of a session. Another replica forwards it to the master once.
     ToMaster {
         session: SessionId,

@@ -150,7 +150,7 @@ fn retention() -> KafkaInvariant {
             kept.extend(new.iter().map(|batch| (batch.end, batch.timestamp)));
             for (end, timestamp) in kept.drain(..kept.partition_point(|it| it.0 <= log.start)) {
                 // The first host that passes a batch has decided by its own clock.
-                let now = world.now_interval(host).1.nanos();
+                let now = world.wall_clock_interval(host).1.nanos();
                 let age = Nanos(now.saturating_sub(timestamp).max(0).unsigned_abs());
                 let (partition, limit) = (log.partition, node.cluster.params.log_retention);
                 ensure(age >= limit, || {

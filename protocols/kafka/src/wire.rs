@@ -131,7 +131,7 @@ pub enum ErrorCode {
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[message(size = size_with_values)]
 pub enum KafkaMessage {
-    Raft(GroupId, #[message(hosted = "raft")] raft::Message),
+    Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// The first heartbeat of a broker epoch is its registration.
     BrokerHeartbeat {
         broker_epoch: Epoch,

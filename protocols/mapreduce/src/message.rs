@@ -16,7 +16,7 @@ pub(super) const FILES: &str = "files";
 #[message(size = JobMessage::wire_size)]
 pub enum JobMessage<M> {
     /// A message of the file system.
-    Files(#[message(hosted = FILES)] M),
+    Files(#[message(embedded = FILES)] M),
     /// A worker's heartbeat.
     Beat(Box<WorkerHeartbeat>),
     /// Reports a completed attempt.

@@ -30,7 +30,7 @@ enum Kind {
 struct Inner {
     field: Member,
     message: Type,
-    /// The directory of the hosted protocol, if the message belongs to one.
+    /// The directory of the embedded protocol, if the message belongs to one.
     directory: Option<Expr>,
 }
 
@@ -167,12 +167,12 @@ fn case(pattern: TokenStream, name: &Ident, kind: Option<String>, fields: &Field
     let mut inner = None;
     for (field, member) in fields.iter().zip(fields.members()) {
         read(&field.attrs, |meta| {
-            let directory = if meta.path.is_ident("hosted") {
+            let directory = if meta.path.is_ident("embedded") {
                 Some(meta.value()?.parse::<Expr>()?)
             } else if meta.path.is_ident("flatten") {
                 None
             } else {
-                return Err(meta.error("expected `flatten` or `hosted = \"directory\"`"));
+                return Err(meta.error("expected `flatten` or `embedded = \"directory\"`"));
             };
             if inner.is_some() {
                 return Err(meta.error("only one field of a message can give it its kind"));
@@ -286,7 +286,7 @@ mod tests {
                     A(#[message(inner)] B),
                 }
             )),
-            "expected `flatten` or `hosted = \"directory\"`"
+            "expected `flatten` or `embedded = \"directory\"`"
         );
         assert_eq!(error(parse_quote!(union M { a: u8 })), "a message must be an enum or a struct");
     }

@@ -1,22 +1,23 @@
 //! Dispatches observations to the invariants that watch them.
 
-use crate::util::id::NodeId;
 use crate::check::invariant::{Invariant, InvariantError, NamedViolation, Observation, Watch};
-use crate::node::Node;
 use crate::check::view::View;
+use crate::node::Node;
+use crate::util::id::NodeId;
 
 /// Invariants of one protocol, in the order in which they were declared.
 pub(crate) struct InvariantDispatcher<N: Node> {
-    /// Consecutive invariants lifted from the same hosted protocol share one entry.
+    /// Consecutive invariants lifted from the same embedded protocol share one entry.
     list: Vec<Box<dyn Invariant<N>>>,
     /// All names, including those of merged invariants. Only the top-level protocol uses them.
     names: Vec<&'static str>,
     /// For each observation kind, the indices of its watchers in `list`. Violated invariants are
     /// removed.
     watching: [Vec<u16>; Watch::COUNT],
-    /// Each node's [`Node::state_fingerprint`] at its last checked step. Only the top-level protocol has
-    /// stamps. An unchanged stamp also skips the invariants of hosted protocols.
-    stamps: Vec<Option<u64>>,
+    /// Each node's [`Node::state_fingerprint`] at its last checked step. Only the top-level
+    /// protocol has fingerprints. An unchanged fingerprint also skips the invariants of embedded
+    /// protocols.
+    fingerprints: Vec<Option<u64>>,
 }
 
 impl<N: Node> InvariantDispatcher<N> {
@@ -25,7 +26,7 @@ impl<N: Node> InvariantDispatcher<N> {
             list: Vec::with_capacity(list.len()),
             names: Vec::with_capacity(list.len()),
             watching: Default::default(),
-            stamps: Vec::new(),
+            fingerprints: Vec::new(),
         };
         for invariant in list {
             invariants.add(invariant);
@@ -64,22 +65,23 @@ impl<N: Node> InvariantDispatcher<N> {
         &*self.list[0]
     }
 
-    /// Records the stamp and returns whether it changed. Always true for nodes without a stamp.
+    /// Records the fingerprint and returns whether it changed. Always true for nodes without a
+    /// fingerprint.
     #[inline]
-    pub(crate) fn update_stamp(&mut self, host: NodeId, stamp: Option<u64>) -> bool {
-        if stamp.is_none() {
+    pub(crate) fn update_fingerprint(&mut self, host: NodeId, fingerprint: Option<u64>) -> bool {
+        if fingerprint.is_none() {
             return true;
         }
-        if self.stamps.len() <= host.index() {
-            self.stamps.resize(host.index() + 1, None);
+        if self.fingerprints.len() <= host.index() {
+            self.fingerprints.resize(host.index() + 1, None);
         }
-        std::mem::replace(&mut self.stamps[host.index()], stamp) != stamp
+        std::mem::replace(&mut self.fingerprints[host.index()], fingerprint) != fingerprint
     }
 
     /// Forces a check of the host's next step, after a crash or boot.
-    pub(crate) fn forget_stamp(&mut self, host: NodeId) {
-        if let Some(stamp) = self.stamps.get_mut(host.index()) {
-            *stamp = None;
+    pub(crate) fn forget_fingerprint(&mut self, host: NodeId) {
+        if let Some(fingerprint) = self.fingerprints.get_mut(host.index()) {
+            *fingerprint = None;
         }
     }
 
@@ -104,24 +106,27 @@ impl<N: Node> InvariantDispatcher<N> {
     ) -> Option<Vec<NamedViolation>> {
         let mut found = Vec::new();
         for &index in &self.watching[watch.index()] {
-            if let Err(broken) = self.list[usize::from(index)].observe(seen, world) {
-                found.push((index, broken));
+            if let Err(error) = self.list[usize::from(index)].observe(seen, world) {
+                found.push((index, error));
             }
         }
-        if found.is_empty() { None } else { Some(self.name_broken(found)) }
+        if found.is_empty() { None } else { Some(self.retire_violated(found)) }
     }
 
+    /// Names the violations, and stops checking the invariants that reported them.
     #[cold]
-    fn name_broken(&mut self, broken: Vec<(u16, Box<InvariantError>)>) -> Vec<NamedViolation> {
+    fn retire_violated(&mut self, errors: Vec<(u16, Box<InvariantError>)>) -> Vec<NamedViolation> {
         let mut found = Vec::new();
-        for (index, broken) in broken {
-            if broken.lifted.is_empty() {
-                self.watching.iter_mut().for_each(|indices| indices.retain(|it| *it != index));
-                found.push((self.list[usize::from(index)].name(), *broken));
+        for (index, error) in errors {
+            if error.lifted.is_empty() {
+                for watchers in &mut self.watching {
+                    watchers.retain(|watcher| *watcher != index);
+                }
+                found.push((self.list[usize::from(index)].name(), *error));
             } else {
                 // This entry is a group of merged invariants. The group removes the violated ones
                 // itself.
-                found.extend(broken.lifted);
+                found.extend(error.lifted);
             }
         }
         found

@@ -2,9 +2,9 @@
 
 use std::any::Any;
 
-use crate::util::id::{NodeId, OpId};
-use crate::node::{Answer, Item, Node, Ret};
 use crate::check::view::View;
+use crate::node::{Answer, Item, Node, Ret};
+use crate::util::id::{NodeId, OpId};
 
 /// A property that must hold at every moment, checked incrementally.
 ///
@@ -24,7 +24,7 @@ pub trait Invariant<N: Node> {
     /// Checks one observation and returns the violation, if any.
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) -> InvariantResult;
 
-    /// Merges the next invariant into this one if both belong to the same hosted protocol. Each
+    /// Merges the next invariant into this one if both belong to the same embedded protocol. Each
     /// observation then needs only one conversion to that protocol's types. See [`crate::lift`].
     #[doc(hidden)]
     fn join(&mut self, _next: &mut dyn Invariant<N>) -> bool {
@@ -95,7 +95,7 @@ impl<T: Into<String>> From<T> for InvariantError {
     }
 }
 
-/// Shorthand for a broken invariant: `return violation(format!(..))`.
+/// Reports a violation: `return violation(format!(..))`.
 /// See [`state_invariant`] for an example.
 #[cold]
 pub fn violation(message: impl Into<InvariantError>) -> InvariantResult {
@@ -104,8 +104,8 @@ pub fn violation(message: impl Into<InvariantError>) -> InvariantResult {
 
 /// Returns a violation with this message unless `holds` is true.
 ///
-/// Use `ensure(..)?;` to check several conditions. The closure returns a `String`, or a [`InvariantError`]
-/// with a [`Subject`]. See [`invariant()`] for an example.
+/// Use `ensure(..)?;` to check several conditions. The closure returns a `String`, or an
+/// [`InvariantError`] with a [`Subject`]. See [`invariant()`] for an example.
 #[inline]
 pub fn ensure<B: Into<InvariantError>>(
     holds: bool,
@@ -147,7 +147,8 @@ pub fn invariant<N: Node>(
 ///     state_invariant("one-owner", "at most one host has the lock", move |host, node, world| {
 ///         let rival = world.nodes().find(|&(id, other)| id != host && has_lock(other));
 ///         let Some((rival, _)) = rival.filter(|_| has_lock(node)) else { return Ok(()) };
-///         violation(InvariantError::new(format!("{host} and {rival} have the lock")).hosts(&[host, rival]))
+///         let error = InvariantError::new(format!("{host} and {rival} have the lock"));
+///         violation(error.hosts(&[host, rival]))
 ///     })
 /// }
 /// ```
@@ -212,7 +213,7 @@ impl Watch {
     pub const BOOTED: Watch = Watch(32);
     /// A host crashed.
     pub const CRASHED: Watch = Watch(64);
-    /// Outputs of a hosted protocol, used by [`crate::lift`].
+    /// Outputs of an embedded protocol, used by [`crate::lift`].
     pub(crate) const INNER: Watch = Watch(128);
     /// A message has arrived and is about to be handled.
     pub const RECEIVED: Watch = Watch(256);
@@ -312,7 +313,7 @@ pub enum Observation<'a, N: Node> {
     },
 }
 
-/// A type-erased output of a hosted protocol.
+/// A type-erased output of an embedded protocol.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum InnerRef<'a> {

@@ -2,17 +2,19 @@
 
 use std::any::Any;
 
-use crate::node::embedded::Embeds;
-use crate::util::id::NodeId;
-use crate::check::invariant::{InnerRef, Invariant, InvariantError, InvariantResult, Observation, Watch};
 use crate::check::dispatch::InvariantDispatcher;
-use crate::node::{Answer, Item, Node, Ret};
-use crate::util::rng::hash_name;
+use crate::check::invariant::{
+    InnerRef, Invariant, InvariantError, InvariantResult, Observation, Watch,
+};
 use crate::check::view::{NodeTable, View};
+use crate::node::embedded::Embeds;
+use crate::node::{Answer, Item, Node, Ret};
+use crate::util::id::NodeId;
+use crate::util::rng::hash_name;
 
-/// Converts an invariant of the hosted protocol `S` into an invariant of the enclosing node `N`.
-/// `project` returns the hosted node (`|kv: &Kv| &kv.raft`). `directory` must be the name that was
-/// passed to `Embedded::boot`, such as `raft`.
+/// Converts an invariant of the embedded protocol `S` into an invariant of the enclosing node `N`.
+/// `project` returns the embedded node (`|kv: &Kv| &kv.raft`). `directory` must be the name that
+/// was passed to `Embedded::boot`, such as `raft`.
 ///
 /// See the example of [`Embedded`](crate::Embedded).
 pub fn lift<N, S>(
@@ -26,10 +28,15 @@ where
 {
     let directory = format!("{directory}/");
     let nest = hash_name(&directory);
-    Box::new(Lifted { invariants: InvariantDispatcher::new(vec![invariant]), directory, nest, project })
+    Box::new(Lifted {
+        invariants: InvariantDispatcher::new(vec![invariant]),
+        directory,
+        nest,
+        project,
+    })
 }
 
-/// One or more consecutive invariants of a hosted protocol.
+/// One or more consecutive invariants of an embedded protocol.
 struct Lifted<N: Node, S: Node> {
     invariants: InvariantDispatcher<S>,
     directory: String,
@@ -70,7 +77,7 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
             return Ok(());
         }
         let projected = Projected { nodes: world.nodes, project: self.project };
-        let found = world.of_hosted(&projected, &self.directory, |view| {
+        let found = world.of_embedded(&projected, &self.directory, |view| {
             self.invariants.show(watch, &seen, view)
         });
         match found {
@@ -98,7 +105,7 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
     }
 }
 
-/// Converts an observation to the hosted protocol's types. Returns `None` if it does not concern
+/// Converts an observation to the embedded protocol's types. Returns `None` if it does not concern
 /// that protocol.
 fn project_observation<'a, N: Embeds<S>, S: Node>(
     seen: &Observation<'a, N>,
@@ -132,7 +139,7 @@ fn project_observation<'a, N: Embeds<S>, S: Node>(
     })
 }
 
-/// Maps each host to its hosted node.
+/// Maps each host to its embedded node.
 pub(crate) struct Projected<'a, N: Node, S: Node> {
     pub(crate) nodes: &'a dyn NodeTable<N>,
     pub(crate) project: fn(&N) -> &S,

@@ -3,11 +3,11 @@
 use std::fmt;
 use std::rc::Rc;
 
+use crate::check::lift::Projected;
+use crate::check::view::View;
+use crate::node::Node;
 use crate::node::embedded::Embeds;
 use crate::util::id::NodeId;
-use crate::check::lift::Projected;
-use crate::node::Node;
-use crate::check::view::View;
 
 /// A state that a run may reach. The kernel records when it first holds, and when it first holds
 /// after the heal.
@@ -129,7 +129,7 @@ impl<N: Node> Milestone<N> {
         !matches!(self.rule, Rule::EachHost(_))
     }
 
-    /// Converts a hosted protocol's milestone for the enclosing node. For the arguments, see
+    /// Converts an embedded protocol's milestone for the enclosing node. For the arguments, see
     /// [`crate::lift`].
     pub fn lift<H: Embeds<N>>(self, directory: &str, project: fn(&H) -> &N) -> Milestone<H> {
         let directory: Rc<str> = format!("{directory}/").into();
@@ -137,7 +137,7 @@ impl<N: Node> Milestone<N> {
             let directory = directory.clone();
             Box::new(move |world, host, node| {
                 let projected = Projected { nodes: world.nodes, project };
-                world.of_hosted(&projected, &directory, |view| holds(view, host, project(node)))
+                world.of_embedded(&projected, &directory, |view| holds(view, host, project(node)))
             })
         };
         let rule = match self.rule {
@@ -151,7 +151,7 @@ impl<N: Node> Milestone<N> {
                     value_of: Box::new(move |node| value_of(project(node))),
                     holds: Box::new(move |world, common| {
                         let projected = Projected { nodes: world.nodes, project };
-                        world.of_hosted(&projected, &directory, |view| holds(view, common))
+                        world.of_embedded(&projected, &directory, |view| holds(view, common))
                     }),
                 }
             }

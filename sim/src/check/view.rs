@@ -3,12 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::disk::{Disk, DiskView};
-use crate::util::id::NodeId;
-use crate::node::shared::Shared;
 use crate::check::lift::Projected;
-use crate::node::machine::Machine;
+use crate::disk::{Disk, DiskView};
 use crate::node::Node;
+use crate::node::machine::Machine;
+use crate::node::shared::Shared;
+use crate::util::id::NodeId;
 use crate::util::time::{LocalTime, SimTime};
 
 /// The state of the simulation at one instant.
@@ -37,11 +37,11 @@ pub struct View<'a, N: Node> {
     pub(crate) machines: &'a dyn MachineTable,
     pub(crate) shared: &'a Shared,
     pub(crate) now: SimTime,
-    /// The directory of a hosted protocol (`raft/`); empty for the top-level node.
+    /// The directory of an embedded protocol (`raft/`); empty for the top-level node.
     pub(crate) directory: &'a str,
 }
 
-/// Looks up top-level or hosted nodes by host.
+/// Looks up top-level or embedded nodes by host.
 pub(crate) trait NodeTable<N: Node> {
     /// The node on `host`, or `None` while it is down.
     fn node(&self, host: NodeId) -> Option<&N>;
@@ -133,12 +133,12 @@ impl<'a, N: Node> View<'a, N> {
     }
 
     /// The interval that [`crate::Context::wall_clock_interval`] returns on `host`.
-    pub fn now_interval(&self, host: NodeId) -> (LocalTime, LocalTime) {
+    pub fn wall_clock_interval(&self, host: NodeId) -> (LocalTime, LocalTime) {
         let error = self.shared.clock_errors.get(host.index()).copied().unwrap_or_default();
-        self.machine(host).clocks.now_interval(self.now(), error)
+        self.machine(host).clocks.wall_clock_interval(self.now(), error)
     }
 
-    /// Calls `look` with a view of the hosted protocol `S`. For the other arguments, see
+    /// Calls `look` with a view of the embedded protocol `S`. For the other arguments, see
     /// [`crate::lift`].
     pub fn project<S: Node, T>(
         &self,
@@ -147,7 +147,7 @@ impl<'a, N: Node> View<'a, N> {
         look: impl FnOnce(&View<'_, S>) -> T,
     ) -> T {
         let projected = Projected { nodes: self.nodes, project };
-        self.of_hosted(&projected, &format!("{directory}/"), look)
+        self.of_embedded(&projected, &format!("{directory}/"), look)
     }
 
     /// Like [`View::project`], for an instance of `S` that runs on only some hosts. The other hosts
@@ -159,11 +159,11 @@ impl<'a, N: Node> View<'a, N> {
         look: impl FnOnce(&View<'_, S>) -> T,
     ) -> T {
         let nodes = InstanceTable { nodes: self.nodes, project };
-        self.of_hosted(&nodes, &format!("{directory}/"), look)
+        self.of_embedded(&nodes, &format!("{directory}/"), look)
     }
 
-    /// Calls `look` with the view that a hosted protocol has; `directory` ends in a slash.
-    pub(crate) fn of_hosted<S: Node, T>(
+    /// Calls `look` with the view that an embedded protocol has; `directory` ends in a slash.
+    pub(crate) fn of_embedded<S: Node, T>(
         &self,
         nodes: &dyn NodeTable<S>,
         directory: &str,
@@ -176,7 +176,13 @@ impl<'a, N: Node> View<'a, N> {
             joined = [self.directory, directory].concat();
             &joined
         };
-        look(&View { nodes, machines: self.machines, shared: self.shared, now: self.now, directory })
+        look(&View {
+            nodes,
+            machines: self.machines,
+            shared: self.shared,
+            now: self.now,
+            directory,
+        })
     }
 
     /// The disk of `host` as its node reads it.

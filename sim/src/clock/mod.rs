@@ -113,7 +113,7 @@ impl Clocks {
     /// The host's lower and upper bound on the true time. The margin around the wall clock is
     /// `error` plus the current [`Uncertainty`].
     #[inline]
-    pub fn now_interval(&self, now: SimTime, error: Duration) -> (LocalTime, LocalTime) {
+    pub fn wall_clock_interval(&self, now: SimTime, error: Duration) -> (LocalTime, LocalTime) {
         let uncertainty = self.0.as_ref().map_or(0, |skew| skew.uncertainty(now.nanos()));
         let error = error.saturating_add(Duration::from_nanos(uncertainty));
         let wall = self.wall(now);

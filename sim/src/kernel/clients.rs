@@ -3,17 +3,17 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::node::client::{
-    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Record, Target,
-};
-use crate::util::id::{NodeId, OpId};
 use crate::kernel::Kernel;
 use crate::kernel::core::InternalEvent;
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
+use crate::kernel::trace::{TraceEvent, format_truncated};
+use crate::node::client::{
+    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Record, Target,
+};
 use crate::node::{Answer, Retry};
+use crate::util::id::{NodeId, OpId};
 use crate::util::rng::{Purpose, Rng};
 use crate::util::time::SimTime;
-use crate::kernel::trace::{TraceEvent, format_truncated};
 use crate::util::value::Value;
 
 /// After every `EQUAL_TRIES` failures, a final operation's timeout grows by `attempt_timeout`.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::clock::{Clocks, Drift, Strobe};
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::faults::Fault;
+use crate::util::id::{HoldId, NodeId};
 use crate::util::time::{SimTime, duration_nanos};
 
 /// A fault of a host's clocks.

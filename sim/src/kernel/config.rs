@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use crate::clock::Uncertainty;
 use crate::disk::CrashModel;
-use crate::util::distribution::Distribution;
 use crate::network::NetworkConfig;
 use crate::node::shared::Buggify;
+use crate::util::distribution::Distribution;
 use crate::util::time::duration_nanos;
 
 /// The initial settings of a simulation. Workloads, invariants and observers are added separately.

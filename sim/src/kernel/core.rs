@@ -5,28 +5,28 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use crate::network::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Links, Network, Shaping};
+use crate::check::invariant::{InvariantError, NamedViolation, Watch};
+use crate::check::observer::{Observer, ObserverEvent};
+use crate::check::view::{NodeTable, View};
+use crate::disk::{CrashModel, SyncId};
 use crate::kernel::config::{Config, Limits};
 use crate::kernel::counters::MessageCounts;
-use crate::util::digest::Digest;
-use crate::disk::{CrashModel, SyncId};
-use crate::node::effects::RawEffect;
-use crate::util::id::{HoldId, NodeId};
-use crate::check::invariant::{InvariantError, NamedViolation, Watch};
 use crate::kernel::host::Host;
 use crate::kernel::messages::{ClientMessage, InFlight};
-use crate::kernel::{Stop, Violation, limits};
-use crate::util::limit::Limit;
-use crate::check::observer::{Observer, ObserverEvent};
-use crate::util::queue::{Key, Queue};
 use crate::kernel::receipts::Receipts;
-use crate::util::rng::{Probability, Purpose};
-use crate::node::shared::Shared;
+use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer};
+use crate::kernel::{Stop, Violation, limits};
+use crate::network::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Links, Network, Shaping};
 use crate::node::Node;
-use crate::check::view::{NodeTable, View};
+use crate::node::effects::RawEffect;
+use crate::node::shared::Shared;
+use crate::util::digest::Digest;
+use crate::util::id::{HoldId, NodeId};
+use crate::util::limit::Limit;
+use crate::util::queue::{Key, Queue};
+use crate::util::rng::{Probability, Purpose};
 use crate::util::slab::Slab;
 use crate::util::time::SimTime;
-use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer};
 
 /// A queued event other than a message.
 #[derive(Clone, Copy, Debug)]

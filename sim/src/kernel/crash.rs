@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use crate::disk::{CrashLoss, CrashModel};
-use crate::node::effects::RawEffect;
-use crate::util::id::NodeId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{InternalEvent, Slot};
+use crate::kernel::erased_nodes::Event;
 use crate::kernel::faults::{Fault, tag};
 use crate::kernel::host::ColdState;
-use crate::node::machine::Reads;
-use crate::kernel::erased_nodes::Event;
 use crate::kernel::sim::UNSYNCED_DATA_LOST;
 use crate::kernel::trace::TraceEvent;
+use crate::node::effects::RawEffect;
+use crate::node::machine::Reads;
+use crate::util::id::NodeId;
 
 impl Kernel {
     /// Handles `ctx.crash()`, which is also the default reaction to a disk error. A supervisor

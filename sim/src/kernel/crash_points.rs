@@ -3,11 +3,11 @@
 use serde::Serialize;
 
 use crate::disk::CrashModel;
-use crate::node::effects::RawEffect;
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::core::InternalEvent;
 use crate::kernel::faults::Fault;
 use crate::kernel::{Kernel, Stop};
+use crate::node::effects::RawEffect;
+use crate::util::id::{HoldId, NodeId};
 use crate::util::rng::{mix, scale};
 use crate::util::time::{SimTime, duration_nanos};
 

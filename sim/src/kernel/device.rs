@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use crate::disk::{Disk, DiskError, DiskFault, SyncId, SyncRequest};
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::core::{InternalEvent, Slot};
+use crate::kernel::erased_nodes::Event;
 use crate::kernel::host::{Host, PlannedStep, PlannedSync};
 use crate::kernel::step::tag;
-use crate::kernel::erased_nodes::Event;
 use crate::kernel::trace::TraceEvent;
+use crate::util::id::{HoldId, NodeId};
 
 impl Kernel {
     /// Defers the effects of a step until its busy time and its reads are over.

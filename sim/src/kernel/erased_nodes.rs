@@ -6,10 +6,10 @@
 use std::any::Any;
 
 use crate::disk::DiskError;
-use crate::node::effects::{Inner, MessageInfo};
-use crate::util::id::{NodeId, OpId};
 use crate::kernel::Core;
 use crate::node::Answer;
+use crate::node::effects::{Inner, MessageInfo};
+use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
 
 /// All nodes of a run, with their message payloads, invariants and milestones.

@@ -5,16 +5,16 @@
 
 use serde::Serialize;
 
-use crate::util::codec;
-use crate::kernel::config::Cpu;
 use crate::disk::{CrashModel, DiskFault};
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::ClockFault;
+use crate::kernel::config::Cpu;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::crash_points::CrashPoint;
-use crate::network::{Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, Shaping};
 use crate::kernel::trace::TraceEvent;
+use crate::network::{Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, Shaping};
+use crate::util::codec;
+use crate::util::id::{HoldId, NodeId};
 
 /// A fault with the hosts or links that it affects. Selectors and random choices are resolved.
 #[derive(Clone, Debug, PartialEq, Serialize)]

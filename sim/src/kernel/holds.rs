@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::crash_points::CrashTiming;
 use crate::kernel::faults::{Fault, FaultTarget};
+use crate::util::id::{HoldId, NodeId};
 
 /// The active faults, indexed by hold.
 #[derive(Default)]

@@ -3,16 +3,16 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use crate::check::view::MachineTable;
 use crate::clock::Drift;
-use crate::kernel::config::{Cpu, DiskConfig, HostConfig};
 use crate::disk::{DiskError, SyncId};
-use crate::node::effects::RawEffect;
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Stop;
+use crate::kernel::config::{Cpu, DiskConfig, HostConfig};
 use crate::kernel::core::InternalEvent;
 use crate::kernel::crash_points::PendingCrash;
+use crate::node::effects::RawEffect;
 use crate::node::machine::Machine;
-use crate::check::view::MachineTable;
+use crate::util::id::{HoldId, NodeId};
 use crate::util::rng::{Purpose, Streams};
 use crate::util::time::SimTime;
 

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::kernel::config::Cpu;
 use crate::disk::{SyncRequest, SyncScope};
-use crate::util::id::{HoldId, NodeId};
 use crate::kernel::Kernel;
+use crate::kernel::config::Cpu;
 use crate::kernel::core::InternalEvent;
-use crate::kernel::faults::{Fault, tag};
 use crate::kernel::erased_nodes::Event;
+use crate::kernel::faults::{Fault, tag};
 use crate::kernel::trace::TraceEvent;
+use crate::util::id::{HoldId, NodeId};
 
 impl Kernel {
     /// Whether `host` is in the cluster now, even if it is down. Initial members and joined spares

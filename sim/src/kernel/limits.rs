@@ -5,9 +5,9 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::node::client::HistoryEvent;
 use crate::kernel::config::Limits;
 use crate::kernel::{Kernel, Stop};
+use crate::node::client::HistoryEvent;
 use crate::util::limit::Limit;
 
 // Bytes for each item, rounded from the peak memory of runs on x86-64.

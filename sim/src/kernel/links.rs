@@ -1,10 +1,10 @@
 //! Queueing and transmission on links with limited bandwidth.
 
-use crate::util::id::NodeId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::{InFlight, delivery_name};
 use crate::network::{BusyPeriod, Capacity, Delivery, Frame, Packet};
+use crate::util::id::NodeId;
 
 impl Kernel {
     /// The longest busy period of each link with limited capacity, by sender and receiver.

@@ -6,18 +6,20 @@
 
 use std::borrow::Cow;
 
-use crate::network::{CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, Route};
-use crate::disk::SyncId;
-use crate::util::id::{NodeId, OpId};
 use crate::check::invariant::Watch;
+use crate::check::observer::ObserverEvent;
+use crate::disk::SyncId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Clogged, Core, Slot};
-use crate::node::Answer;
 use crate::kernel::erased_nodes::Event;
-use crate::node::effects::MessageInfo;
-use crate::check::observer::ObserverEvent;
-use crate::util::time::SimTime;
 use crate::kernel::trace::{TraceEvent, format_truncated};
+use crate::network::{
+    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, Route,
+};
+use crate::node::Answer;
+use crate::node::effects::MessageInfo;
+use crate::util::id::{NodeId, OpId};
+use crate::util::time::SimTime;
 use crate::util::value::Value;
 
 /// The metadata of a message in flight.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::util::id::NodeId;
-use crate::kernel::Core;
 use crate::check::milestone::{HostValue, Milestone, Rule};
-use crate::node::Node;
 use crate::check::view::{NodeTable, View};
+use crate::kernel::Core;
+use crate::node::Node;
+use crate::util::id::NodeId;
 
 /// The milestones of a run. [`Core::milestones`] uses the same indices to store when the run
 /// reached each one.

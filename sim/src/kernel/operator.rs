@@ -6,12 +6,12 @@
 //! Each `submit` uses a new operator id, because submissions may complete in any order. With `ask`,
 //! an operator has one pending operation at a time and can be reused afterwards.
 
-use crate::node::client::{HistoryEvent, Outcome};
-use crate::util::id::{NodeId, OpId};
 use crate::kernel::Kernel;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{Body, InFlight};
 use crate::node::Answer;
+use crate::node::client::{HistoryEvent, Outcome};
+use crate::util::id::{NodeId, OpId};
 use crate::util::value::Value;
 
 /// The status of an operator's operation.

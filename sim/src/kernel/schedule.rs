@@ -5,16 +5,16 @@
 //! changes the state of one host only. Disks and handlers take no time, so only the caller
 //! advances the clock. The search over schedules relies on both.
 
-use crate::util::codec;
-use crate::util::digest::Digest;
 use crate::disk::CrashModel;
-use crate::util::id::NodeId;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{Body, InFlight};
 use crate::kernel::{Kernel, Stop};
-use crate::node::machine::Machine;
 use crate::network::Delivery;
 use crate::node::Answer;
+use crate::node::machine::Machine;
+use crate::util::codec;
+use crate::util::digest::Digest;
+use crate::util::id::NodeId;
 use crate::util::rng::{Draws, Rng};
 use crate::util::time::SimTime;
 
@@ -256,7 +256,8 @@ impl Kernel {
 
     /// Copies the hosts and the messages in flight from another scheduled run of the same
     /// configuration. Invariants, clients and random streams are not copied. Returns false if the
-    /// protocol does not implement [`Node::try_clone`](crate::Node::try_clone), or if this run has stopped.
+    /// protocol does not implement [`Node::try_clone`](crate::Node::try_clone), or if this run has
+    /// stopped.
     pub fn copy_from(&mut self, other: &Kernel) -> bool {
         if self.scheduled().has_stopped || !self.nodes.copy_from(&*other.nodes) {
             return false;

@@ -6,19 +6,19 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::node::client::{ClientConfig, Record, Target, Workload};
-use crate::kernel::config::Config;
-use crate::util::id::NodeId;
-use crate::check::invariant::{Invariant, Watch};
 use crate::check::dispatch::InvariantDispatcher;
-use crate::kernel::{Kernel, Stop, Submission};
+use crate::check::invariant::{Invariant, Watch};
 use crate::check::milestone::Milestone;
-use crate::kernel::milestone_tracker::MilestoneTracker;
-use crate::node::{Message, Node, Op, Ret, Service};
-use crate::util::time::SimTime;
-use crate::kernel::typed_nodes::TypedNodes;
-use crate::util::value::Value;
 use crate::check::view::View;
+use crate::kernel::config::Config;
+use crate::kernel::milestone_tracker::MilestoneTracker;
+use crate::kernel::typed_nodes::TypedNodes;
+use crate::kernel::{Kernel, Stop, Submission};
+use crate::node::client::{ClientConfig, Record, Target, Workload};
+use crate::node::{Message, Node, Op, Ret, Service};
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
+use crate::util::value::Value;
 
 /// A running simulation of one protocol: a [`Kernel`] with typed access to its nodes and
 /// operations.

@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use crate::disk::SyncId;
-use crate::node::effects::RawEffect;
-use crate::util::id::NodeId;
 use crate::check::invariant::Watch;
+use crate::check::observer::ObserverEvent;
+use crate::disk::SyncId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::crash_points::StepEnd;
+use crate::kernel::erased_nodes::{Event, Nodes};
 use crate::kernel::host::Timer;
 use crate::kernel::messages::InFlight;
-use crate::kernel::erased_nodes::{Event, Nodes};
-use crate::check::observer::ObserverEvent;
 use crate::kernel::sim::RESTARTED;
-use crate::util::time::SimTime;
 use crate::kernel::trace::TraceEvent;
+use crate::node::effects::RawEffect;
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
 
 /// Digest tags for events. The low bits hold the host number.
 pub(super) mod tag {

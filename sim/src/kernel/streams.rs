@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::util::id::NodeId;
 use crate::kernel::Kernel;
 use crate::kernel::core::{Core, InternalEvent, Slot};
 use crate::kernel::messages::InFlight;
-use crate::network::{Delivery, Dropped, Frame, Outgoing, Packet, Segment, StreamConfig};
 use crate::kernel::sim::STREAM_BROKEN;
-use crate::util::time::SimTime;
 use crate::kernel::trace::TraceEvent;
+use crate::network::{Delivery, Dropped, Frame, Outgoing, Packet, Segment, StreamConfig};
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
 
 /// The digest tag for disconnect events.
 const TAG: u64 = 9 << 56;

@@ -1,11 +1,11 @@
 //! Corrupted and misdirected messages. Kept out of the fast path of other messages.
 
-use crate::util::id::NodeId;
 use crate::kernel::Kernel;
 use crate::kernel::core::Slot;
 use crate::kernel::messages::{InFlight, copy_delivery};
-use crate::network::{Delivery, Route, Tampering, copy_word, flip_bits, other_host};
 use crate::kernel::trace::TraceEvent;
+use crate::network::{Delivery, Route, Tampering, copy_word, flip_bits, other_host};
+use crate::util::id::NodeId;
 
 impl Kernel {
     /// Sends a message whose original or duplicate is corrupted or misdirected.

@@ -5,21 +5,21 @@ use std::rc::Rc;
 
 use serde::Serialize;
 
-use crate::util::codec;
-use crate::node::context::Context;
-use crate::disk::DiskError;
-use crate::node::effects::{Effects, Inner, MessageInfo, RawEffect};
-use crate::util::id::{NodeId, OpId};
-use crate::check::invariant::{InnerRef, Observation, Watch};
 use crate::check::dispatch::InvariantDispatcher;
-use crate::kernel::{ClientMessage, Core};
-use crate::kernel::milestone_tracker::MilestoneTracker;
-use crate::node::{Answer, Item, Message, Node, Op, Ret};
-use crate::kernel::erased_nodes::{Event, Nodes};
-use crate::node::payloads::Payloads;
-use crate::kernel::trace::{TraceEvent, format_truncated};
-use crate::util::value::Value;
+use crate::check::invariant::{InnerRef, Observation, Watch};
 use crate::check::view::NodeTable;
+use crate::disk::DiskError;
+use crate::kernel::erased_nodes::{Event, Nodes};
+use crate::kernel::milestone_tracker::MilestoneTracker;
+use crate::kernel::trace::{TraceEvent, format_truncated};
+use crate::kernel::{ClientMessage, Core};
+use crate::node::context::Context;
+use crate::node::effects::{Effects, Inner, MessageInfo, RawEffect};
+use crate::node::payloads::Payloads;
+use crate::node::{Answer, Item, Message, Node, Op, Ret};
+use crate::util::codec;
+use crate::util::id::{NodeId, OpId};
+use crate::util::value::Value;
 
 pub(crate) struct TypedNodes<N: Node> {
     pub(crate) hosts: Vec<TypedHost<N>>,
@@ -81,8 +81,8 @@ impl<N: Node> TypedNodes<N> {
     fn step_over(&mut self, host: NodeId, core: &mut Core) {
         if self.invariants.watched(Watch::HANDLED) {
             let node = self.hosts[host.index()].node.as_ref();
-            if let Some(node) =
-                node.filter(|node| self.invariants.update_stamp(host, node.state_fingerprint()))
+            if let Some(node) = node
+                .filter(|node| self.invariants.update_fingerprint(host, node.state_fingerprint()))
             {
                 let seen = Observation::Handled { host, node };
                 show(&mut self.invariants, &seen, &self.hosts, core);
@@ -210,7 +210,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
         let node = N::boot(&mut context(host, core, &mut self.effects), &params);
         self.hosts[host.index()].node = Some(node);
         core.booted(host);
-        self.invariants.forget_stamp(host);
+        self.invariants.forget_fingerprint(host);
         if let Some(node) = &self.hosts[host.index()].node {
             let seen = Observation::Booted { host, node };
             show(&mut self.invariants, &seen, &self.hosts, core);
@@ -326,7 +326,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
             }
             Event::Durable { host } => self.show(&Observation::Durable { host }, core),
             Event::Crashed { host } => {
-                self.invariants.forget_stamp(host);
+                self.invariants.forget_fingerprint(host);
                 self.show(&Observation::Crashed { host }, core);
                 self.milestones.evaluate(host, &self.hosts, core);
             }

@@ -9,4 +9,3 @@ pub const CLIENT_REPLY: &str = "client-reply";
 pub const CLIENT_REQUEST_KIND: u16 = u16::MAX - 1;
 /// The kind of replies to clients, for rules and conditions about messages.
 pub const CLIENT_REPLY_KIND: u16 = u16::MAX - 2;
-

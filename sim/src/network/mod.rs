@@ -23,7 +23,9 @@ use serde::Serialize;
 pub(crate) use self::capacity::Packet;
 use self::capacity::Transmitter;
 pub use self::capacity::{BusyPeriod, Capacity};
-pub use self::client_kinds::{CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND};
+pub use self::client_kinds::{
+    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,
+};
 pub use self::config::{LinkConfig, NetworkConfig, ZonesConfig};
 use self::stream::Connections;
 pub(crate) use self::stream::{Dropped, Frame, Outgoing, Segment};

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use crate::node::Service;
 use crate::util::distribution::Distribution;
 use crate::util::id::{NodeId, OpId};
-use crate::node::Service;
 use crate::util::rng::Rng;
 use crate::util::time::SimTime;
 use crate::util::value::Value;

@@ -7,11 +7,11 @@ use std::time::Duration;
 use crate::clock::Clocks;
 use crate::disk::{Disk, DiskError, DiskView, SyncScope};
 use crate::node::effects::{Effects, RawEffect};
-use crate::util::id::{NodeId, OpId};
 use crate::node::machine::{Machine, Reads};
-use crate::node::{Answer, Item, Node, Ret};
-use crate::util::rng::{Probability, Rng};
 use crate::node::shared::Shared;
+use crate::node::{Answer, Item, Node, Ret};
+use crate::util::id::{NodeId, OpId};
+use crate::util::rng::{Probability, Rng};
 use crate::util::time::{LocalTime, SimTime};
 
 /// A handler's only interface to the simulated world.
@@ -28,9 +28,9 @@ pub struct Context<'a, N: Node> {
     pub(crate) shared: &'a Shared,
     pub(crate) machine: &'a mut Machine,
     pub(crate) effects: &'a mut Effects<N>,
-    /// The directory of a hosted protocol (`raft/`); empty for the top-level node.
+    /// The directory of an embedded protocol (`raft/`); empty for the top-level node.
     pub(crate) directory: &'a str,
-    /// Identifies the random stream of a hosted protocol; 0 for the top-level node.
+    /// Identifies the random stream of an embedded protocol; 0 for the top-level node.
     pub(crate) nest: u64,
 }
 
@@ -85,7 +85,7 @@ impl<N: Node> Context<'_, N> {
     /// its configured error.
     pub fn wall_clock_interval(&self) -> (LocalTime, LocalTime) {
         let error = self.shared.clock_errors.get(self.me.index()).copied().unwrap_or_default();
-        self.clocks().now_interval(self.time, error)
+        self.clocks().wall_clock_interval(self.time, error)
     }
 
     /// Reads the monotonic clock, which shows the machine's uptime and never jumps. Timers use it.
@@ -103,7 +103,7 @@ impl<N: Node> Context<'_, N> {
         self.machine.rng(&self.shared.streams, self.me, self.nest)
     }
 
-    /// The host's disk. A hosted protocol sees only its own directory.
+    /// The host's disk. An embedded protocol sees only its own directory.
     pub fn disk(&mut self) -> DiskHandle<'_> {
         self.machine.is_slow = true;
         if self.shared.marks_disk {

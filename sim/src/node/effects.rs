@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::disk::SyncRequest;
 use crate::util::id::{HoldId, NodeId, OpId};
 
-use crate::node::{Answer, Node, Ret};
 use crate::node::payloads::Payloads;
+use crate::node::{Answer, Node, Ret};
 
 /// One effect of a step. Messages, timers and answers stay in [`Effects`] until the step ends, so
 /// this type does not depend on the protocol.
@@ -48,7 +48,8 @@ pub(crate) enum RawEffect {
     },
     /// An `Item` of the protocol's service.
     Deliver(Box<dyn Any>),
-    /// A hosted protocol's reply or delivery to the enclosing node. Only lifted invariants see it.
+    /// An embedded protocol's reply or delivery to the enclosing node. Only lifted invariants see
+    /// it.
     Inner(Box<Inner>),
     /// Later outputs wait until this sync completes.
     Sync(SyncRequest),
@@ -79,13 +80,13 @@ pub(crate) struct MessageInfo {
     pub(crate) digest: u64,
 }
 
-/// A type-erased output of a hosted protocol. The `u64` is the hash of the protocol's directory. It
-/// distinguishes hosted protocols that use the same types.
+/// A type-erased output of an embedded protocol. The `u64` is the hash of the protocol's directory.
+/// It distinguishes embedded protocols that use the same types.
 #[derive(Debug)]
 pub(crate) enum Inner {
-    /// An `Item` of the hosted protocol.
+    /// An `Item` of the embedded protocol.
     Delivered(u64, Box<dyn Any>),
-    /// An `Answer` of the hosted protocol.
+    /// An `Answer` of the embedded protocol.
     Replied(u64, OpId, Box<dyn Any>),
 }
 

@@ -1,6 +1,6 @@
-//! Nesting: a node that hosts another protocol.
+//! Nesting: a node that embeds another protocol.
 //!
-//! The hosted protocol gets its own directory, random stream, timers and message kinds. The outer
+//! The embedded protocol gets its own directory, random stream, timers and message kinds. The outer
 //! handler receives its replies and deliveries in order. Both protocols append to one effect list.
 //! If either protocol syncs, the later outputs of both wait.
 
@@ -9,22 +9,22 @@ use std::ops::Deref;
 
 use serde::{Serialize, Serializer};
 
-use crate::node::context::Context;
 use crate::disk::DiskError;
+use crate::node::context::Context;
 use crate::node::effects::{Effects, Inner, RawEffect};
-use crate::util::id::OpId;
 use crate::node::{Answer, Item, Message, Node, Ret};
+use crate::util::id::OpId;
 use crate::util::rng::hash_name;
 
-/// A node that can carry the messages and timers of a hosted protocol `S` inside its own.
+/// A node that can carry the messages and timers of an embedded protocol `S` inside its own.
 ///
 /// See the example of [`Embedded`].
 pub trait Embeds<S: Node>: Node {
-    /// Wraps a message of the hosted protocol.
+    /// Wraps a message of the embedded protocol.
     fn message(message: S::Message) -> Self::Message;
-    /// Wraps a timer of the hosted protocol.
+    /// Wraps a timer of the embedded protocol.
     fn timer(timer: S::Timer) -> Self::Timer;
-    /// Unwraps a message of the hosted protocol. Returns `None` for other messages.
+    /// Unwraps a message of the embedded protocol. Returns `None` for other messages.
     fn inner(message: &Self::Message) -> Option<&S::Message>;
 
     /// Wraps a message of one of [several instances](Embedded::boot_instance).
@@ -43,20 +43,21 @@ pub fn embedded_kinds<M: Message>(directory: &str) -> Vec<Cow<'static, str>> {
     M::kinds().iter().map(|kind| Cow::Owned(format!("{directory}/{kind}"))).collect()
 }
 
-/// An output of a hosted protocol to the enclosing node.
+/// An output of an embedded protocol to the enclosing node.
 ///
 /// See the example of [`Embedded`].
 #[derive(Debug)]
 pub enum EmbeddedOutput<S: Node> {
-    /// The hosted protocol delivered an item.
+    /// The embedded protocol delivered an item.
     Delivered(Item<S>),
-    /// The hosted protocol answered an operation from the enclosing node.
+    /// The embedded protocol answered an operation from the enclosing node.
     Replied(OpId, Answer<Ret<S>>),
-    /// The hosted protocol accepted an operation at this position. The operation may still be lost.
+    /// The embedded protocol accepted an operation at this position. The operation may still be
+    /// lost.
     Accepted(OpId, u64),
 }
 
-/// A hosted protocol, stored as a field of the enclosing node.
+/// An embedded protocol, stored as a field of the enclosing node.
 ///
 /// ```
 /// # use seedbed_sim::*;
@@ -131,8 +132,8 @@ impl<S: Node> Serialize for Embedded<S> {
 }
 
 impl<S: Node> Embedded<S> {
-    /// Boots the hosted protocol under `directory` (a plain name such as `raft`). Also returns the
-    /// outputs of the boot.
+    /// Boots the embedded protocol under `directory` (a plain name such as `raft`). Also returns
+    /// the outputs of the boot.
     pub fn boot<N: Embeds<S>>(
         ctx: &mut Context<'_, N>,
         directory: &str,
@@ -156,7 +157,7 @@ impl<S: Node> Embedded<S> {
         (Embedded { node, scratch, namespace }, upward)
     }
 
-    /// Runs a handler of the hosted protocol. Returns the handler's result and its outputs, in
+    /// Runs a handler of the embedded protocol. Returns the handler's result and its outputs, in
     /// order.
     pub fn run<N: Embeds<S>, T>(
         &mut self,
@@ -167,7 +168,7 @@ impl<S: Node> Embedded<S> {
         within(namespace, scratch, ctx, |ctx| handle(node, ctx))
     }
 
-    /// Forwards a sync error to the hosted protocol and returns that protocol's outputs. The
+    /// Forwards a sync error to the embedded protocol and returns that protocol's outputs. The
     /// forwarded path is relative to the protocol's directory. Returns `None` for a file outside
     /// it.
     pub fn disk_error<N: Embeds<S>>(
@@ -175,16 +176,16 @@ impl<S: Node> Embedded<S> {
         ctx: &mut Context<'_, N>,
         error: &DiskError,
     ) -> Option<Vec<EmbeddedOutput<S>>> {
-        // If the caller is hosted too, the path is already relative to its directory.
+        // If the caller is embedded too, the path is already relative to its directory.
         let path = error.path.strip_prefix(&self.namespace.directory[ctx.directory.len()..])?;
-        // A hosted protocol sees paths relative to its directory.
+        // An embedded protocol sees paths relative to its directory.
         let error = DiskError { path: path.into(), ..error.clone() };
         let ((), upward) = self.run(ctx, |node, ctx| node.on_disk_error(ctx, error));
         Some(upward)
     }
 }
 
-/// Calls `handle` with the hosted protocol's context, and collects its outputs.
+/// Calls `handle` with the embedded protocol's context, and collects its outputs.
 fn within<N: Embeds<S>, S: Node, T>(
     namespace: &Namespace,
     scratch: &mut Effects<S>,
@@ -203,7 +204,7 @@ fn within<N: Embeds<S>, S: Node, T>(
     (result, translate(namespace, scratch, ctx))
 }
 
-/// Wraps the hosted protocol's effects and appends them to those of the enclosing node.
+/// Wraps the embedded protocol's effects and appends them to those of the enclosing node.
 fn translate<S: Node, N: Embeds<S>>(
     &Namespace { nest, instance, .. }: &Namespace,
     scratch: &mut Effects<S>,
@@ -243,7 +244,7 @@ fn translate<S: Node, N: Embeds<S>>(
             }
             RawEffect::Deliver(_) => {
                 let RawEffect::Deliver(item) = effect else { unreachable!("matched above") };
-                let item = item.downcast::<Item<S>>().expect("an item of the hosted protocol");
+                let item = item.downcast::<Item<S>>().expect("an item of the embedded protocol");
                 if watched {
                     let seen = Inner::Delivered(nest, item.clone());
                     outer.list.push(RawEffect::Inner(Box::new(seen)));

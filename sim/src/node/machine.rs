@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use crate::clock::Clocks;
 use crate::disk::{CrashLoss, CrashModel, Disk};
+use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
 use crate::util::rng::{Purpose, Rng, Streams};
-use crate::node::shared::{Buggify, Shared};
 
 /// A host's disk, clocks and random streams. They live outside the node, so that a handler can
 /// borrow the machine and the node mutably at once.
@@ -47,7 +47,7 @@ pub(crate) struct Reads {
 }
 
 impl Machine {
-    /// The random stream of the hosted protocol `nest`, or of the top-level node if `nest` is 0.
+    /// The random stream of the embedded protocol `nest`, or of the top-level node if `nest` is 0.
     pub(crate) fn rng(&mut self, streams: &Streams, me: NodeId, nest: u64) -> &mut Rng {
         if let Some(scheduled) = &mut self.scheduled {
             return scheduled;

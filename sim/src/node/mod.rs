@@ -18,9 +18,9 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::util::codec;
-use crate::node::context::Context;
 use crate::disk::DiskError;
+use crate::node::context::Context;
+use crate::util::codec;
 use crate::util::id::{NodeId, OpId};
 
 /// The state machine of one host: a value with a few handlers.

@@ -44,7 +44,7 @@ pub(crate) struct Shared {
     pub(crate) tracing: bool,
     /// Whether steps record the order of their disk operations, which mid-step crashes need.
     pub(crate) marks_disk: bool,
-    /// Whether any invariant watches the replies or deliveries of a hosted protocol.
+    /// Whether any invariant watches the replies or deliveries of an embedded protocol.
     pub(crate) watches_inner: bool,
 }
 

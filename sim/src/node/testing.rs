@@ -47,13 +47,13 @@ use std::fmt::{self, Debug};
 use std::time::Duration;
 
 use crate::clock::Clocks;
-use crate::node::context::Context;
 use crate::disk::{CrashLoss, CrashModel, Disk, SyncId, SyncRequest};
+use crate::node::context::Context;
 use crate::node::effects::{Effects, RawEffect};
-use crate::util::id::{NodeId, OpId};
 use crate::node::machine::{Machine, Reads};
-use crate::node::{Answer, Item, Node, Op, Ret};
 use crate::node::shared::{Buggify, Shared};
+use crate::node::{Answer, Item, Node, Op, Ret};
+use crate::util::id::{NodeId, OpId};
 use crate::util::time::SimTime;
 
 /// An effect of a handler of the node `N`.

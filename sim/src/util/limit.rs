@@ -26,4 +26,3 @@ impl Limit {
         resume_unwind(Box::new(self))
     }
 }
-

@@ -32,7 +32,7 @@ pub enum Purpose {
     Network = 1,
     /// A node's own random choices; the index is the host.
     Host = 2,
-    /// A hosted protocol's random choices; the index is derived from its directory and host.
+    /// An embedded protocol's random choices; the index is derived from its directory and host.
     Nested = 3,
     /// Disk latencies, crash models and disk faults; the index is the host.
     Disk = 4,

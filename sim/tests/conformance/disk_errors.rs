@@ -331,9 +331,9 @@ impl seedbed_sim::Invariant<Retrier> for Counter {
     }
 }
 
-/// The path in the error is relative to the directory of the hosted protocol.
+/// The path in the error is relative to the directory of the embedded protocol.
 #[test]
-fn a_hosted_protocol_receives_the_errors_of_its_files() {
+fn an_embedded_protocol_receives_the_errors_of_its_files() {
     let mut sim = simulation::<Outer>();
     assert!(sim.submit(N1, 5).is_some());
     sim.run(at(100));

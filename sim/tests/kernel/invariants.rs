@@ -7,7 +7,7 @@ use seedbed_sim::{
     Answer, CrashModel, Cursor, Fault, NODE_PANICKED, Observation, Stop, View, Watch, violation,
 };
 
-use crate::puppet::{Event, N1, N2, Puppet, STAMPED, World, at, ms, obey, word};
+use crate::puppet::{Event, FINGERPRINTED, N1, N2, Puppet, World, at, ms, obey, word};
 use crate::spy::spy;
 
 fn all() -> Watch {
@@ -93,20 +93,20 @@ fn each_observation_is_reported_at_its_time() {
     );
 }
 
-/// Stamps are compared per host, and the first step after a boot is always observed. A node without
-/// a stamp is observed after every step.
+/// Fingerprints are compared per host, and the first step after a boot is always observed. A node
+/// without a fingerprint is observed after every step.
 #[test]
-fn invariants_skip_steps_with_an_unchanged_stamp() {
+fn invariants_skip_steps_with_an_unchanged_fingerprint() {
     let mut world = World::new(2, |state, _, event| match event {
         Event::Asked { op, .. } => *state = op,
-        _ => *state = STAMPED,
+        _ => *state = FINGERPRINTED,
     });
     let observed = Rc::new(RefCell::new(Vec::new()));
     let out = observed.clone();
     world.sim.set_invariants(vec![spy::<Puppet>("watcher", Watch::HANDLED, move |seen, world| {
         if let Observation::Handled { host, node } = seen {
             let millis = world.now().nanos() / 1_000_000;
-            out.borrow_mut().push(format!("{millis}ms {host} {}", node.state & !STAMPED));
+            out.borrow_mut().push(format!("{millis}ms {host} {}", node.state & !FINGERPRINTED));
         }
         Ok(())
     })]);
@@ -115,19 +115,23 @@ fn invariants_skip_steps_with_an_unchanged_stamp() {
     for (millis, host, state) in
         [(5, N1, 1), (6, N1, 1), (7, N2, 1), (8, N1, 0), (9, N1, 0), (10, N2, 1)]
     {
-        world.order_at(millis, host, STAMPED | state);
+        world.order_at(millis, host, FINGERPRINTED | state);
     }
     world.until(11);
     assert_eq!(observed.take(), ["5ms n1 1", "7ms n2 1", "8ms n1 0"]);
     world.stop_at(12).inject(Fault::Crash(N1, None)).unwrap();
     world.sim.restart(N1);
     world.until(13);
-    assert_eq!(observed.take(), ["12ms n1 0"], "a boot must be observed despite an equal stamp");
+    assert_eq!(
+        observed.take(),
+        ["12ms n1 0"],
+        "a boot must be observed despite an equal fingerprint"
+    );
     world.order_at(14, N1, 3).order_at(15, N1, 3).until(16);
     assert_eq!(
         observed.take(),
         ["14ms n1 3", "15ms n1 3"],
-        "steps without a stamp must be observed"
+        "steps without a fingerprint must be observed"
     );
 }
 
@@ -169,7 +173,7 @@ fn violations_of_one_event_are_reported_in_declaration_order() {
     let on = |name, watch, number: u64| {
         spy::<Puppet>(name, watch, move |seen, world| match seen {
             Observation::Handled { host: N1, .. } if world.now() >= at(5) => violation("handled"),
-            Observation::Sent { message, .. } if message.value == number => violation("left"),
+            Observation::Sent { message, .. } if message.value == number => violation("sent"),
             _ => Ok(()),
         })
     };
@@ -185,7 +189,7 @@ fn violations_of_one_event_are_reported_in_declaration_order() {
     let names: Vec<_> = found.iter().map(|found| &*found.property).collect();
     assert_eq!(names, ["late", "early", "early-too"]);
     assert!(found.iter().all(|found| found.time == at(5) && found.event == world.sim.events()));
-    assert_eq!(found[0].message, "left");
+    assert_eq!(found[0].message, "sent");
     assert_eq!(world.log.take(), Vec::<String>::new(), "the run must stop at the violation");
 }
 

@@ -12,7 +12,7 @@ enum Inner {
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[message(size = Outer::wire_size)]
 enum Outer<M> {
-    Embedded(#[message(hosted = "raft")] M),
+    Embedded(#[message(embedded = "raft")] M),
     Ping,
     #[message(kind = "answer")]
     Yes,

@@ -91,7 +91,7 @@ impl Node for Journal {
     }
 }
 
-/// Hosts another protocol, and has its own messages, timer and file.
+/// Embeds another protocol, and has its own messages, timer and file.
 #[derive(Serialize)]
 struct Store<S: Node> {
     inner: Embedded<S>,
@@ -101,7 +101,7 @@ struct Store<S: Node> {
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 enum StoreMessage<M> {
-    Inner(#[message(hosted = "in")] M),
+    Inner(#[message(embedded = "in")] M),
     Own(u64),
 }
 
@@ -238,9 +238,9 @@ fn submit<N: Node>(sim: &mut Sim<N>, millis: u64, op: Op<N>) -> u64 {
 }
 
 /// The outer node receives the inner replies and deliveries in order. Inner messages and timers
-/// return to the hosted protocol. Both protocols share the step's sync gate.
+/// return to the embedded protocol. Both protocols share the step's sync gate.
 #[test]
-fn hosted_outputs_pass_through_the_outer_node() {
+fn embedded_outputs_pass_through_the_outer_node() {
     let (mut sim, log) = world::<Store<Journal>>(2);
     declare(&mut sim, |store| &store.inner);
     let one = submit(&mut sim, 5, 7);
@@ -262,7 +262,7 @@ fn hosted_outputs_pass_through_the_outer_node() {
 }
 
 #[test]
-fn hosted_protocol_has_its_own_directory_and_milestones() {
+fn embedded_protocol_has_its_own_directory_and_milestones() {
     let (mut sim, _) = world::<Store<Journal>>(2);
     declare(&mut sim, |store| &store.inner);
     submit(&mut sim, 5, 7);
@@ -285,7 +285,7 @@ fn hosted_protocol_has_its_own_directory_and_milestones() {
 
 /// The stream depends on the nesting path and the host.
 #[test]
-fn hosted_protocol_has_its_own_random_stream() {
+fn embedded_protocol_has_its_own_random_stream() {
     let (mut sim, log) = world::<Store<Store<Journal>>>(2);
     sim.run(at(1));
     let drawn = |path: &str, host: u64| {
@@ -303,7 +303,7 @@ fn hosted_protocol_has_its_own_random_stream() {
 }
 
 #[test]
-fn hosted_busy_time_and_crash_apply_to_the_host() {
+fn embedded_busy_time_and_crash_apply_to_the_host() {
     let (mut sim, _) = world::<Store<Journal>>(2);
     declare(&mut sim, |store| &store.inner);
     let slow = submit(&mut sim, 5, 8);
@@ -316,9 +316,9 @@ fn hosted_busy_time_and_crash_apply_to_the_host() {
     assert!(!sim.is_up(N1) && sim.is_up(N2));
 }
 
-/// The outer node forwards `on_disconnect`, and the hosted protocol can send from that handler.
+/// The outer node forwards `on_disconnect`, and the embedded protocol can send from that handler.
 #[test]
-fn hosted_protocol_receives_disconnects() {
+fn embedded_protocol_receives_disconnects() {
     let streams = Transport::Stream(StreamConfig::default());
     let (mut sim, log) = world_of::<Store<Journal>>(2, streams);
     declare(&mut sim, |store| &store.inner);
@@ -434,17 +434,17 @@ fn lifted_violations_are_reported_in_declaration_order() {
     sim.keep_going();
     submit(&mut sim, 5, 7);
     while sim.run(at(30)) == Stop::Violation {}
-    let broken: Vec<&str> = sim.violations().iter().map(|it| &*it.property).collect();
+    let violated: Vec<&str> = sim.violations().iter().map(|it| &*it.property).collect();
     // n2 also delivers 7, but each property is reported only once.
-    assert_eq!(broken, ["no-eight", "no-seven"]);
+    assert_eq!(violated, ["no-eight", "no-seven"]);
 }
 
-/// The effects of the outer and the hosted protocol form one sequence. The crash can happen
+/// The effects of the outer and the embedded protocol form one sequence. The crash can happen
 /// anywhere in that sequence.
 #[test]
-fn mid_step_crash_can_interrupt_a_hosted_protocol() {
+fn mid_step_crash_can_interrupt_an_embedded_protocol() {
     use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault};
-    let (mut in_host, mut in_hosted) = (0, 0);
+    let (mut in_outer, mut in_embedded) = (0, 0);
     for salt in 0..60 {
         let (mut sim, _) = world::<Store<Journal>>(2);
         declare(&mut sim, |store| &store.inner);
@@ -463,10 +463,10 @@ fn mid_step_crash_can_interrupt_a_hosted_protocol() {
         let disk = view.disk(N1);
         if disk.len("in/log").is_some() {
             assert_eq!(delivered, 1);
-            in_hosted += 1;
+            in_embedded += 1;
         } else if delivered == 0 {
-            in_host += 1;
+            in_outer += 1;
         }
     }
-    assert!(in_host > 5 && in_hosted > 5, "{in_host} {in_hosted}");
+    assert!(in_outer > 5 && in_embedded > 5, "{in_outer} {in_embedded}");
 }

@@ -76,9 +76,9 @@ pub struct PuppetParams<S: Numbers> {
     log: Log,
 }
 
-/// If this bit is set in a puppet's state, `Node::state_fingerprint` returns that state. Invariants then skip
-/// steps that leave the state unchanged.
-pub const STAMPED: u64 = 1 << 63;
+/// If this bit is set in a puppet's state, `Node::state_fingerprint` returns that state. Invariants
+/// then skip steps that leave the state unchanged.
+pub const FINGERPRINTED: u64 = 1 << 63;
 
 /// The node. Its state is a number that the closure may change.
 pub struct Puppet<S: Numbers = Once> {
@@ -126,7 +126,7 @@ impl<S: Numbers> Node for Puppet<S> {
     }
 
     fn state_fingerprint(&self) -> Option<u64> {
-        (self.state & STAMPED != 0).then_some(self.state)
+        (self.state & FINGERPRINTED != 0).then_some(self.state)
     }
 }
 

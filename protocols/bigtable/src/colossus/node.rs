@@ -36,7 +36,7 @@ pub struct Fragment {
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[message(size = ColossusMessage::wire_size)]
 pub enum ColossusMessage {
-    Bigtable(#[message(hosted = "bigtable")] BigtableMessage),
+    Bigtable(#[message(embedded = "bigtable")] BigtableMessage),
     Store(NodeId, Fragment),
     Stored(NodeId, FragmentId),
     Fetch(NodeId, FragmentId),

@@ -33,7 +33,7 @@ pub struct Kv {
 
 /// A wrapped Raft message. The store has no messages of its own.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-pub struct KvMessage(#[message(hosted = RAFT)] raft::Message);
+pub struct KvMessage(#[message(embedded = RAFT)] raft::Message);
 
 impl Embeds<Raft> for Kv {
     fn message(message: raft::Message) -> KvMessage {

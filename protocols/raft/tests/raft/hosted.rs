@@ -18,7 +18,7 @@ struct Shell {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-struct Wrapped(#[message(hosted = "raft")] Message);
+struct Wrapped(#[message(embedded = "raft")] Message);
 
 impl Embeds<Raft> for Shell {
     fn message(message: Message) -> Wrapped {

@@ -21,7 +21,7 @@ type OutboxCtx<'a> = Context<'a, Outbox>;
 #[expect(missing_docs)]
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 pub enum OutboxMessage {
-    Raft(GroupId, #[message(hosted = "raft")] raft::Message),
+    Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request to a group. A follower forwards it to its leader once.
     ToGroup {
         group: GroupId,

@@ -18,7 +18,7 @@ const BACKOFF_MAX: u32 = 8;
 #[expect(missing_docs)]
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 pub enum ShardedMessage {
-    Raft(GroupId, #[message(hosted = "raft")] raft::Message),
+    Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request to a group. A follower forwards it to its leader once.
     ToGroup {
         group: GroupId,

@@ -143,7 +143,8 @@ struct ExternalOrder {
 
 impl ExternalOrder {
     fn watch_clock(&mut self, host: NodeId, world: &View<'_, Spanner>) {
-        let ((earliest, latest), now) = (world.now_interval(host), world.now().nanos() as i64);
+        let ((earliest, latest), now) =
+            (world.wall_clock_interval(host), world.now().nanos() as i64);
         let excess = earliest.nanos().saturating_sub(now).max(now.saturating_sub(latest.nanos()));
         if excess > 0 {
             self.excess = self.excess.max(Some((excess.unsigned_abs(), host)));

@@ -19,7 +19,7 @@ pub enum Decision {
 #[expect(missing_docs)]
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 pub enum SpannerMessage {
-    Raft(GroupId, #[message(hosted = "raft")] raft::Message),
+    Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request to a group. A follower forwards it to its leader once.
     ToGroup {
         group: GroupId,
