@@ -1,11 +1,10 @@
-//! Draws operations as bars, with one lane per process, as text or HTML.
+//! Lays out operations as bars, with one lane per process, and draws them as text.
+//! `seedbed-reports` draws the same layout as an HTML page.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use crate::process::Process;
-use crate::sorting::{sort_by_key, sort_by_words};
-
-mod html;
 
 /// The status of an operation in the linearization shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +35,14 @@ pub struct Bar {
 }
 
 impl Bar {
+    fn start(&self) -> BarEdge {
+        BarEdge { time_ns: self.invoked_ns, is_end: false }
+    }
+
+    fn end(&self) -> Option<BarEdge> {
+        self.until_ns.map(|time_ns| BarEdge { time_ns, is_end: true })
+    }
+
     fn text(&self) -> String {
         match self.mark {
             Mark::Placed(number) => format!("({number}) {}", self.label),
@@ -66,7 +73,7 @@ impl Timeline {
     /// c3  |-- write 2 ...
     /// ```
     pub fn to_text(&self) -> String {
-        let layout = Layout::of(&self.bars, &|bar| bar.text().chars().count() + 8);
+        let layout = self.layout(|bar| bar.text().chars().count() + 8);
         let names: Vec<String> = layout.lanes.iter().map(|lane| lane.process.to_string()).collect();
         let margin = names.iter().map(String::len).max().unwrap_or(0) + 2;
         let mut text = format!("{}\n", self.title);
@@ -75,8 +82,8 @@ impl Timeline {
             let shown = if last == Some(lane.process) { String::new() } else { name };
             last = Some(lane.process);
             let mut line = format!("{shown:margin$}");
-            for &(bar, from, to) in &lane.bars {
-                let label = self.bars[bar].text();
+            for &PlacedBar { bar, from, to } in &lane.bars {
+                let label = bar.text();
                 let gap = (margin + from).saturating_sub(line.chars().count());
                 line.extend(std::iter::repeat_n(' ', gap));
                 match to {
@@ -104,69 +111,82 @@ impl Timeline {
         text
     }
 
-    /// Renders the timeline as a self-contained HTML page without scripts.
-    pub fn to_html(&self) -> String {
-        html::page(self)
+    /// Places the bars in lanes and columns. Each bar gets at least `width_of(bar)` columns.
+    pub fn layout(&self, width_of: impl Fn(&Bar) -> usize) -> TimelineLayout<'_> {
+        let mut edges: BTreeSet<BarEdge> = BTreeSet::new();
+        for bar in &self.bars {
+            edges.insert(bar.start());
+            edges.extend(bar.end());
+        }
+        let mut columns: BTreeMap<BarEdge, usize> = BTreeMap::new();
+        let mut column = 0;
+        for edge in edges {
+            for bar in self.bars.iter().filter(|bar| bar.end() == Some(edge)) {
+                column = column.max(columns[&bar.start()] + width_of(bar));
+            }
+            columns.insert(edge, column);
+            column += 3;
+        }
+        let mut width = column;
+        for bar in self.bars.iter().filter(|bar| bar.until_ns.is_none()) {
+            width = width.max(columns[&bar.start()] + width_of(bar));
+        }
+
+        let mut bars: Vec<&Bar> = self.bars.iter().collect();
+        bars.sort_by_key(|bar| (bar.process, bar.invoked_ns));
+        let mut lanes: Vec<Lane<'_>> = Vec::new();
+        for bar in bars {
+            let from = columns[&bar.start()];
+            let placed = PlacedBar { bar, from, to: bar.end().map(|end| columns[&end]) };
+            match lanes.last_mut() {
+                Some(lane) if lane.process == bar.process && lane.ends_before(from) => {
+                    lane.bars.push(placed);
+                }
+                _ => lanes.push(Lane { process: bar.process, bars: vec![placed] }),
+            }
+        }
+        TimelineLayout { lanes, width }
     }
+}
+
+/// The start or end of a bar. At equal times starts sort first, so concurrent operations overlap.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct BarEdge {
+    time_ns: u64,
+    is_end: bool,
+}
+
+/// The bars of a timeline, in lanes and columns.
+#[derive(Clone, Debug)]
+pub struct TimelineLayout<'a> {
+    /// The lanes, ordered by process. A process has several lanes if its operations overlap.
+    pub lanes: Vec<Lane<'a>>,
+    /// The total width in columns.
+    pub width: usize,
 }
 
 /// A row of bars that do not overlap.
-struct Lane {
-    process: Process,
-    /// The index, start column and end column of each bar.
-    bars: Vec<(usize, usize, Option<usize>)>,
+#[derive(Clone, Debug)]
+pub struct Lane<'a> {
+    /// The process of all bars in the row.
+    pub process: Process,
+    /// The bars, from left to right.
+    pub bars: Vec<PlacedBar<'a>>,
 }
 
-struct Layout {
-    lanes: Vec<Lane>,
-    /// The total width in columns.
-    width: usize,
-}
-
-impl Layout {
-    /// Places bars so that each has the width that it needs.
-    fn of(bars: &[Bar], width_of: &dyn Fn(&Bar) -> usize) -> Layout {
-        // At equal times, invocations sort first, so that concurrent operations overlap.
-        let mut events: Vec<(u64, bool)> = Vec::new();
-        for bar in bars {
-            events.push((bar.invoked_ns, false));
-            events.extend(bar.until_ns.map(|until_ns| (until_ns, true)));
-        }
-        sort_by_words(&mut events, |&(time_ns, is_end)| (time_ns, is_end.into()));
-        events.dedup();
-        let place_of = |event: (u64, bool)| {
-            events.binary_search(&event).expect("the events of all bars are there")
-        };
-        let (mut column, mut columns) = (0, Vec::new());
-        for event in &events {
-            let ended = bars.iter().filter(|bar| event.1 && bar.until_ns == Some(event.0));
-            for bar in ended {
-                let from: usize = columns[place_of((bar.invoked_ns, false))];
-                column = column.max(from + width_of(bar));
-            }
-            columns.push(column);
-            column += 3;
-        }
-        let column_of = |event: (u64, bool)| columns[place_of(event)];
-        let open = bars.iter().filter(|bar| bar.until_ns.is_none());
-        let width = open.map(|bar| column_of((bar.invoked_ns, false)) + width_of(bar));
-        let width = width.max().unwrap_or(0).max(column);
-        let mut order: Vec<usize> = (0..bars.len()).collect();
-        sort_by_key(&mut order, |&bar| (bars[bar].process, bars[bar].invoked_ns));
-        let mut lanes: Vec<Lane> = Vec::new();
-        for bar in order {
-            let Bar { process, invoked_ns, until_ns, .. } = bars[bar];
-            let from = column_of((invoked_ns, false));
-            let to = until_ns.map(|until_ns| column_of((until_ns, true)));
-            let fits = |lane: &Lane| {
-                lane.process == process
-                    && lane.bars.last().is_some_and(|last| last.2.is_some_and(|end| end < from))
-            };
-            match lanes.last_mut().filter(|lane| fits(lane)) {
-                Some(lane) => lane.bars.push((bar, from, to)),
-                None => lanes.push(Lane { process, bars: vec![(bar, from, to)] }),
-            }
-        }
-        Layout { lanes, width }
+impl Lane<'_> {
+    fn ends_before(&self, column: usize) -> bool {
+        self.bars.last().and_then(|last| last.to).is_some_and(|end| end < column)
     }
+}
+
+/// A bar and its columns.
+#[derive(Clone, Copy, Debug)]
+pub struct PlacedBar<'a> {
+    /// The operation.
+    pub bar: &'a Bar,
+    /// The column of the invocation.
+    pub from: usize,
+    /// The column of the completion, or `None` if the operation never completed.
+    pub to: Option<usize>,
 }

@@ -9,6 +9,7 @@
 //! canvas/    SVG and PNG output
 //! failure/   the page and the picture of one failure
 //! sweep/     the page of a sweep
+//! timeline/  the page of a history that is not linearizable
 //! export/    one run in the formats of other tools
 //! html/      the frame and the look of all pages
 //! compare/   tests whether two results differ significantly
@@ -26,6 +27,8 @@ mod html;
 pub mod plots;
 pub mod results;
 pub mod sweep;
+mod timeline;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot, plot_panels};
+pub use timeline::timeline_page;

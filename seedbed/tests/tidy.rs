@@ -65,7 +65,7 @@ fn dependencies_point_one_way() {
         ("protocols/gfs", PROTOCOLS),
         ("format", &["seedbed-sim", "seedbed-interface"]),
         ("scenarios", &["seedbed-format", "seedbed-sim", "seedbed-interface"]),
-        ("reports", &["seedbed-scenarios"]),
+        ("reports", &["seedbed-checkers", "seedbed-scenarios"]),
         (
             "cli",
             &[

@@ -1,7 +1,7 @@
-//! Rendering of violations as text and HTML.
+//! Rendering of violations as text.
 
 use seedbed_checkers::linearizable::check_linearizable;
-use seedbed_checkers::models::{Kv, KvOp, KvRet, Register, RegisterOp, RegisterRet};
+use seedbed_checkers::models::{Register, RegisterOp, RegisterRet};
 use seedbed_checkers::timeline::Timeline;
 use seedbed_checkers::{Budget, History, Process};
 
@@ -54,34 +54,4 @@ fail: linearizable: cannot linearize 3 operations: the longest valid order ends 
   c1 write 2 from 30 ns to 40 ns: ok, done
   c2 read from 50 ns to 60 ns: ok, 1";
     assert_eq!(text, expected);
-}
-
-#[test]
-fn html_is_self_contained() {
-    let page = timeline_of(&stale_read()).to_html();
-    assert!(page.starts_with("<!DOCTYPE html>") && page.ends_with("</html>\n"));
-    for forbidden in ["<script", "<link", "src=", "href=", "@import", "url("] {
-        assert!(!page.contains(forbidden), "{forbidden} in the page");
-    }
-    // The only URL is the SVG namespace, which browsers do not fetch.
-    assert_eq!(page.matches("http").count(), page.matches("http://www.w3.org/2000/svg").count());
-    // The blocked operation is marked by a label as well as by colour.
-    assert!(page.contains(">blocked: read: 1</text>") && page.contains("stroke-dasharray"));
-    assert_eq!(page.matches("<rect ").count(), 3);
-    assert_eq!(page.matches("<circle ").count(), 2);
-}
-
-#[test]
-fn html_escapes_values() {
-    let mut history: History<KvOp<String, String>, KvRet<String>> = History::new();
-    let evil = "</title><script>alert('1')</script>&\"";
-    let put = history.invoke(Process::client(1), 1, KvOp::Put("k".to_owned(), evil.to_owned()));
-    history.ok(put, 2, KvRet::Done);
-    let get = history.invoke(Process::client(1), 3, KvOp::Get("k".to_owned()));
-    history.ok(get, 4, KvRet::Value(format!("{evil}?")));
-    let report = check_linearizable(&Kv::new(String::new()), &history, Budget::default());
-    let page = report.violation.expect("a violation").timeline(&history).to_html();
-    assert!(!page.contains("<script") && !page.contains("alert('"));
-    assert!(page.contains("&lt;script&gt;alert(&#39;1&#39;)"));
-    assert_eq!(page.matches("</title>").count(), 1 + page.matches("<g><title>").count());
 }

@@ -28,7 +28,7 @@ pub fn page(runs: &[PageRun]) -> String {
     let mut body: String = runs.iter().map(|run| article(run, runs)).collect();
     body += &format!("{EXPLORER}<script type=\"module\">\n{SCRIPT}</script>\n");
     let title = runs.first().map_or("", |run| &run.explanation.story.title);
-    document(title, &format!("{DIAGRAM_CSS}{PAGE_CSS}"), &body)
+    document(title, &format!("{DIAGRAM_CSS}{PAGE_CSS}"), &maud::PreEscaped(body))
 }
 
 /// The URL fragment of the run, such as `original-run`.
@@ -95,7 +95,7 @@ fn facts(run: &PageRun) -> String {
     }
     format!(
         "<div class=\"facts\"><dl><dt>Violated</dt><dd><b>{}</b> at {}</dd>\
-         <dt>Embeds</dt><dd>{}</dd></dl>\n\
+         <dt>Hosts</dt><dd>{}</dd></dl>\n\
          <dl><dt>Faults<br>needed</dt><dd class=\"faults\">{}</dd></dl>\n<dl>{commands}</dl></div>",
         escape_xml(output.record.property.as_deref().unwrap_or_default()),
         seconds(story.time_ns),

@@ -1,6 +1,6 @@
 //! The skeleton and the styles of all HTML pages.
 
-use crate::canvas::escape_xml;
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 /// The typography, and the colours of the light and dark themes.
 pub(crate) const BASE_CSS: &str = include_str!("base.css");
@@ -9,14 +9,25 @@ pub(crate) const BASE_CSS: &str = include_str!("base.css");
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
                       img-src data:; base-uri 'none'; form-action 'none'";
 
-/// A self-contained page. `title` is plain text; `body` is HTML.
-pub(crate) fn document(title: &str, extra_css: &str, body: &str) -> String {
-    format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-         <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <title>{}</title>\n<style>\n{BASE_CSS}{extra_css}</style>\n</head>\n\
-         <body>\n{body}</body>\n</html>\n",
-        escape_xml(title)
-    )
+/// A self-contained page.
+pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
+    printable(&html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta http-equiv="Content-Security-Policy" content=(POLICY);
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) }
+                style { (PreEscaped(BASE_CSS)) (PreEscaped(extra_css)) }
+            }
+            body { (body) }
+        }
+    })
+}
+
+/// Replaces control characters with question marks. XML 1.0 forbids them, and maud keeps them.
+pub(crate) fn printable(markup: &Markup) -> String {
+    let is_forbidden = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t');
+    markup.0.replace(is_forbidden, "?")
 }

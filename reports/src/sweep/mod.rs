@@ -56,7 +56,7 @@ pub fn page(
     body += &plot_section(results, wanted);
     let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
     let title = format!("Sweep: {}", labels.join(", "));
-    document(&title, include_str!("page.css"), &(body + "</main>\n"))
+    document(&title, include_str!("page.css"), &maud::PreEscaped(body + "</main>\n"))
 }
 
 fn plot_section(results: &Results, wanted: &[String]) -> String {

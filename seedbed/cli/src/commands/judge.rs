@@ -9,6 +9,7 @@ use miniz_oxide::inflate::decompress_to_vec_with_limit;
 use seedbed_checkers::formats::{self, Format as HistoryFormat, Source};
 use seedbed_checkers::judge::{Initial, Level, MODELS, ModelKind, Question, judge};
 use seedbed_checkers::{Budget, Value};
+use seedbed_reports::timeline_page;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{FileKind, read_regular};
 
@@ -76,7 +77,7 @@ impl JudgeArgs {
         let html = self.html.as_deref();
         let drawing = judged.iter().find_map(|one| one.judgement.timeline.as_ref());
         if let (Some(path), Some(drawing)) = (html, drawing) {
-            fs::write(path, drawing.to_html()).map_err(CommandError::disk(path))?;
+            fs::write(path, timeline_page(drawing)).map_err(CommandError::disk(path))?;
         }
         let describe = |one: &JudgedHistory| one.describe(console, &question, html);
         console
