@@ -123,13 +123,13 @@ options! {
         names: u32 = 2,
         /// The share of turns in which a client tries a lock, stores once and releases the lock.
         #[range("0%..100%", usual = "0%..100%")]
-        locking: Probability = Probability { parts: 1 << 31 },
+        locking: Probability = Probability::from_ratio(1, 2),
         /// The share of the lock attempts that use shared mode.
         #[range("0%..100%", usual = "0%..100%")]
         shared: Probability = Probability::NEVER,
         /// The share of the other turns that write, swap or delete a file. The rest read one.
         #[range("0%..100%", usual = "0%..100%")]
-        writes: Probability = Probability { parts: 1 << 30 },
+        writes: Probability = Probability::from_ratio(1, 4),
         /// The mean pause before each operation.
         #[range("1ns..1000h", usual = "10ms..1h")]
         pause: Nanos = Nanos::from_millis(100),
@@ -163,7 +163,7 @@ impl Workload<Locks> for LockClient {
         let LockLoad { names, locking, shared, writes, pause, ramp_up, .. } = self.options;
         let number = 1 + rng.below(names.into());
         let (lock, file) = (format!("lock{number}"), format!("file{number}"));
-        let mut draw = |share| rng.chance(options::chance(share));
+        let mut draw = |share| rng.chance(share);
         self.count += 1;
         let content = format!("c{}-{}", client.number + 1, self.count).into_bytes().into();
         self.planned = Some(match last {

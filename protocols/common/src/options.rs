@@ -122,8 +122,3 @@ pub fn schema_of(fields: &[OptionField], defaults: &Schema) -> Schema {
     }
     whole
 }
-
-/// Converts a probability from a scenario to the simulator's representation.
-pub fn chance(chance: crate::units::Probability) -> seedbed_sim::Probability {
-    seedbed_sim::Probability::from_ratio(chance.parts, 1 << 32)
-}

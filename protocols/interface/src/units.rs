@@ -15,6 +15,8 @@ use seedbed_sim::Distribution;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+pub use seedbed_sim::Probability;
+
 pub use self::bandwidth::Bandwidth;
 pub use self::throughput::Throughput;
 
@@ -32,13 +34,6 @@ pub struct Nanos(pub u64);
 /// A duration that may be negative, in nanoseconds: a clock's offset. Written `"-5ms"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SignedNanos(pub i64);
-
-/// A probability in units of 2^-32. The kernel uses it without rounding. Written `0.01` or `"1%"`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Probability {
-    /// The probability multiplied by 2^32. The maximum, 2^32, means always.
-    pub parts: u64,
-}
 
 /// A clock's drift in parts per million. Written `"20ppm"` or `"-20ppm"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -155,8 +150,6 @@ impl Notation {
     }
 }
 
-const CHANCE_ONE: u64 = 1 << 32;
-
 impl Nanos {
     /// Converts it to a `Duration`.
     #[must_use]
@@ -204,57 +197,6 @@ impl SignedNanos {
         let size = i64::try_from(Nanos::parse(rest)?.0)
             .map_err(|_| format!("`{text}` is too large for a clock offset"))?;
         Ok(SignedNanos(if negative { -size } else { size }))
-    }
-}
-
-impl Probability {
-    /// Never.
-    pub const NEVER: Probability = Probability { parts: 0 };
-    /// Always.
-    pub const ALWAYS: Probability = Probability { parts: CHANCE_ONE };
-
-    /// Rounds a number from 0 to 1 to a multiple of 2^-32.
-    ///
-    /// # Errors
-    /// Returns a message if the number is out of range.
-    pub fn from_ratio(ratio: f64) -> Result<Probability, String> {
-        if !ratio.is_finite() || ratio < 0.0 {
-            return Err(format!("invalid probability {ratio}: must be from 0 to 1"));
-        }
-        if ratio > 1.0 {
-            let hint = if ratio <= 100.0 {
-                format!("; did you mean \"{ratio}%\"?")
-            } else {
-                String::new()
-            };
-            return Err(format!("invalid probability {ratio}: must be from 0 to 1{hint}"));
-        }
-        Ok(Probability { parts: (ratio * CHANCE_ONE as f64).round() as u64 })
-    }
-
-    /// Reads `"1%"`, or the text of a number.
-    ///
-    /// # Errors
-    /// Returns a message if the text is invalid.
-    pub fn parse(text: &str) -> Result<Probability, String> {
-        let Some(percent) = text.strip_suffix('%') else {
-            let ratio = parse_plain_number(text);
-            let ratio = ratio
-                .ok_or_else(|| format!("invalid probability `{text}`: write 0.05 or \"5%\""))?;
-            return Probability::from_ratio(ratio);
-        };
-        let percent = parse_plain_number(percent)
-            .ok_or_else(|| format!("invalid probability `{text}`: write 0.05 or \"5%\""))?;
-        if percent > 100.0 {
-            return Err(format!("invalid probability `{text}`: must be at most 100%"));
-        }
-        Probability::from_ratio(percent / 100.0)
-    }
-
-    /// The probability as a number from 0 to 1.
-    #[must_use]
-    pub fn ratio(self) -> f64 {
-        self.parts as f64 / CHANCE_ONE as f64
     }
 }
 
@@ -336,12 +278,6 @@ fn split_sign(text: &str) -> (bool, &str) {
     }
 }
 
-/// Parses digits with at most one decimal point. Rejects exponents, signs, `inf` and `NaN`.
-fn parse_plain_number(text: &str) -> Option<f64> {
-    let plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    if !plain { None } else { text.parse::<f64>().ok().filter(|number| number.is_finite()) }
-}
-
 /// Computes `number * scale` exactly. Fails unless the result is an integer.
 fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, String> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
@@ -393,19 +329,6 @@ impl fmt::Display for SignedNanos {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
         write!(formatter, "{sign}{}", Nanos(self.0.unsigned_abs()))
-    }
-}
-
-impl fmt::Display for Probability {
-    /// Writes the shortest decimal that parses back to the same probability.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for digits in 0..=12 {
-            let text = format!("{:.digits$}", self.ratio());
-            if Probability::parse(&text) == Ok(*self) {
-                return formatter.write_str(&text);
-            }
-        }
-        write!(formatter, "{}", self.ratio())
     }
 }
 
@@ -512,20 +435,6 @@ string_unit!(Size, "a size such as \"64KiB\"", "B");
 string_unit!(Rate, "a rate such as \"50/s\"", "/s");
 string_unit!(Bandwidth, "a bandwidth such as \"1mbit\"", "kbit");
 string_unit!(Throughput, "a throughput such as \"100MB/s\"", "MB/s");
-
-impl<'de> Deserialize<'de> for Probability {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let scalar = Scalar::read(deserializer, "a probability such as 0.05 or \"5%\"")?;
-        scalar.number_or(Probability::from_ratio, Probability::parse).map_err(de::Error::custom)
-    }
-}
-
-impl Serialize for Probability {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let shortest = self.to_string().parse::<f64>();
-        serializer.serialize_f64(shortest.unwrap_or_else(|_| self.ratio()))
-    }
-}
 
 impl<'de> Deserialize<'de> for Amount {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -134,7 +134,7 @@ impl Latency {
             Latency::Quantiles(table) => {
                 let whole = u128::from(seedbed_sim::distribution::WHOLE);
                 let place = |position: Probability| {
-                    ((u128::from(position.parts) * whole + (1 << 31)) >> 32) as u32
+                    ((u128::from(position.cases()) * whole + (1 << 31)) >> 32) as u32
                 };
                 let table = table.iter().map(|(position, time)| (place(*position), time.0));
                 Distribution::Quantiles(table.collect())

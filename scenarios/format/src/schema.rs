@@ -37,7 +37,7 @@ pub(crate) fn unit_ranges(name: &str) -> Option<Ranges> {
         "Size" => ("0B..1048576GiB", "0B..1024GiB"),
         "Bandwidth" => ("1bit..1000000gbit", "1kbit..1000gbit"),
         "Throughput" => ("1B/s..1000000GB/s", "1kB/s..100GB/s"),
-        "Chance" => ("0%..100%", "0%..100%"),
+        "Probability" => ("0%..100%", "0%..100%"),
         "Speed" => ("0.000001..1000", "0.001..10"),
         _ => return None,
     };

@@ -282,7 +282,7 @@ record! {
 serde_by_json!(Reseed, Scenario);
 
 /// FoundationDB uses 25% for both probabilities.
-const QUARTER: Probability = Probability { parts: 1 << 30 };
+const QUARTER: Probability = Probability::from_ratio(1, 4);
 
 /// How often a protocol's `buggify` points fire. Written `true`, `false` (the default), or as an
 /// object with both probabilities.

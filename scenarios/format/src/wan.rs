@@ -103,15 +103,15 @@ fn table(measured: &VecMap<String, Number>) -> Vec<(Probability, Nanos)> {
     // Trapezoid rule: twice the area of a segment is its width times the sum of its ends.
     let doubled: i128 = table.windows(2).map(|pair| area_doubled(pair[0], pair[1])).sum();
     let mean = one_way(&measured["avg"]);
-    let missing = 2 * i128::from(mean.0) * i128::from(Probability::ALWAYS.parts) - doubled;
-    let lowest = missing / i128::from(first.parts) - i128::from(low.0);
+    let missing = 2 * i128::from(mean.0) * i128::from(Probability::ALWAYS.cases()) - doubled;
+    let lowest = missing / i128::from(first.cases()) - i128::from(low.0);
     let lowest = lowest.clamp(0, i128::from(low.0)) as u64;
     table.insert(0, (Probability::NEVER, Nanos(lowest)));
     table
 }
 
 fn area_doubled(from: (Probability, Nanos), to: (Probability, Nanos)) -> i128 {
-    i128::from(to.0.parts - from.0.parts) * (i128::from(from.1.0) + i128::from(to.1.0))
+    i128::from(to.0.cases() - from.0.cases()) * (i128::from(from.1.0) + i128::from(to.1.0))
 }
 
 #[cfg(test)]

@@ -8,8 +8,7 @@ use seedbed_interface::{
 };
 use seedbed_sim::clock::Uncertainty;
 use seedbed_sim::{
-    Buggify, Config, Cpu, CrashModel, DiskConfig, HostConfig, NetworkConfig, NodeId, Probability,
-    SimTime,
+    Buggify, Config, Cpu, CrashModel, DiskConfig, HostConfig, NetworkConfig, NodeId, SimTime,
 };
 use serde_json::Value;
 
@@ -75,7 +74,7 @@ pub(crate) fn build(
             events_per_instant: scenario.limits.events_per_instant,
             memory: scenario.limits.memory.0,
         },
-        buggify: Buggify { on: chance(scenario.buggify.on), fires: chance(scenario.buggify.fires) },
+        buggify: Buggify { on: scenario.buggify.on, fires: scenario.buggify.fires },
     };
     Ok(RunSetup { config, params, host_params, workloads, topology })
 }
@@ -231,10 +230,6 @@ fn apply_settings(host: &mut HostConfig, settings: &format::HostSettings) {
 
 pub(crate) fn cpu(speed: Option<Speed>, step: Option<Nanos>) -> Cpu {
     Cpu { speed_ppm: speed.unwrap_or(Speed::FULL).ppm, step: step.map_or(Duration::ZERO, duration) }
-}
-
-pub(crate) fn chance(chance: format::Probability) -> Probability {
-    Probability::from_ratio(chance.parts, 1 << 32)
 }
 
 pub(crate) fn duration(time: Nanos) -> Duration {

@@ -8,7 +8,7 @@ use seedbed_sim::{
     Transport, VecMap, ZonesConfig,
 };
 
-use super::build::{chance, duration};
+use super::build::duration;
 use super::topology::Topology;
 use crate::format::{
     Bandwidth, Latency, LinkFields, LinkSettings, Nanos, NetworkSettings, QUEUE_DEFAULT, Scenario,
@@ -194,16 +194,16 @@ fn link_config(base: &LinkConfig, own: LinkFields<'_>) -> LinkConfig {
     LinkConfig {
         latency: own.latency.map_or_else(|| base.latency.clone(), Latency::distribution),
         jitter: own.jitter.map_or(base.jitter, duration),
-        loss: own.loss.map_or(base.loss, chance),
-        loss_correlation: own.correlation.map_or(base.loss_correlation, chance),
-        duplicate: own.duplicate.map_or(base.duplicate, chance),
-        reorder: own.reorder.map_or(base.reorder, chance),
+        loss: own.loss.unwrap_or(base.loss),
+        loss_correlation: own.correlation.unwrap_or(base.loss_correlation),
+        duplicate: own.duplicate.unwrap_or(base.duplicate),
+        reorder: own.reorder.unwrap_or(base.reorder),
         reorder_delay: own
             .reorder_by
             .map(Latency::distribution)
             .or_else(|| base.reorder_delay.clone()),
-        corrupt: own.corrupt.map_or(base.corrupt, chance),
-        misdirect: own.misdirect.map_or(base.misdirect, chance),
+        corrupt: own.corrupt.unwrap_or(base.corrupt),
+        misdirect: own.misdirect.unwrap_or(base.misdirect),
         capacity: capacity(base.capacity, own.bandwidth, own.queue, own.cost),
     }
 }

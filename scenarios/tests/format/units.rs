@@ -26,12 +26,12 @@ fn durations_are_exact() {
 fn chances_lie_between_zero_and_one() {
     assert_eq!(Probability::parse("100%"), Ok(Probability::ALWAYS));
     assert_eq!(Probability::parse("0%"), Ok(Probability::NEVER));
-    assert_eq!(Probability::parse("50%").map(|chance| chance.parts), Ok(1 << 31));
+    assert_eq!(Probability::parse("50%").map(|chance| chance.cases()), Ok(1 << 31));
     assert_eq!(Probability::parse("1%"), Probability::parse("0.01"));
     for wrong in ["101%", "1.5", "-1%", "%", "", "NaN", "inf", "1e-3", "5 %%"] {
         assert!(Probability::parse(wrong).is_err(), "{wrong} was accepted");
     }
-    let above = Probability::from_ratio(5.0).expect_err("5 is above 1");
+    let above = Probability::parse("5").expect_err("5 is above 1");
     assert!(above.contains("did you mean \"5%\"?"), "{above}");
 }
 
@@ -98,7 +98,7 @@ proptest! {
     fn values_round_trip(number: u64, parts in 0..=(1_u64 << 32), signed: i64) {
         let time = Nanos(number);
         prop_assert_eq!(Nanos::parse(&time.to_string()), Ok(time));
-        let chance = Probability { parts };
+        let chance = Probability::from_ratio(parts, 1 << 32);
         prop_assert_eq!(Probability::parse(&chance.to_string()), Ok(chance));
         let size = Size(number);
         prop_assert_eq!(Size::parse(&size.to_string()), Ok(size));

@@ -5,6 +5,7 @@ pub mod digest;
 pub mod distribution;
 pub(crate) mod id;
 pub(crate) mod limit;
+mod probability;
 pub(crate) mod queue;
 pub mod rng;
 pub(crate) mod slab;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng};
-use serde::Serialize;
 
+pub use crate::util::probability::Probability;
 use crate::util::time::duration_nanos;
 
 /// The version of the mapping from a seed to streams and random values.
@@ -219,76 +219,6 @@ impl Rng {
     }
 }
 
-/// A probability as an integer out of 2^32.
-///
-/// Integer arithmetic gives the same results on every machine.
-///
-/// See the example of [`Rng`].
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
-pub struct Probability(u64);
-
-impl Probability {
-    /// The number of equally likely cases.
-    const CASES: u64 = 1 << 32;
-
-    /// Never happens.
-    pub const NEVER: Probability = Probability(0);
-    /// Always happens.
-    pub const ALWAYS: Probability = Probability(Probability::CASES);
-
-    /// The probability in percent, rounded up.
-    pub fn percent(self) -> u64 {
-        (self.0 * 100).div_ceil(Probability::CASES)
-    }
-
-    /// The chance nearest to a ratio. Panics unless the ratio is between 0 and 1.
-    ///
-    /// Only 0 becomes [`Probability::NEVER`] and only 1 becomes [`Probability::ALWAYS`], so a very rare event
-    /// stays possible.
-    pub fn from_ratio(numerator: u64, denominator: u64) -> Probability {
-        assert!(
-            denominator > 0 && numerator <= denominator,
-            "invalid chance {numerator}/{denominator}: it must be between 0 and 1"
-        );
-        if numerator == 0 {
-            return Probability::NEVER;
-        }
-        if numerator == denominator {
-            return Probability::ALWAYS;
-        }
-        let scaled = u128::from(numerator) * u128::from(Probability::CASES);
-        let nearest = (scaled + u128::from(denominator) / 2) / u128::from(denominator);
-        Probability((nearest as u64).clamp(1, Probability::CASES - 1))
-    }
-
-    /// The probability multiplied by 2^32.
-    #[inline]
-    pub const fn cases(self) -> u64 {
-        self.0
-    }
-
-    /// The chance that the event does not happen.
-    pub const fn complement(self) -> Probability {
-        Probability(Probability::CASES - self.0)
-    }
-
-    /// The chance that both of two independent events happen, rounded down.
-    pub fn and(self, other: Probability) -> Probability {
-        Probability(((u128::from(self.0) * u128::from(other.0)) >> 32) as u64)
-    }
-
-    /// The chance that at least one of two independent events happens, rounded up.
-    pub fn or(self, other: Probability) -> Probability {
-        self.complement().and(other.complement()).complement()
-    }
-
-    /// Whether the event happens for this random word.
-    #[inline]
-    pub const fn hits(self, word: u32) -> bool {
-        (word as u64) < self.0
-    }
-}
-
 /// Derives an independent random word from `word` for each `lane`, using the splitmix64 finaliser.
 ///
 /// Each decision about a message uses a different `lane` with the same word. Enabling one setting
@@ -441,7 +371,7 @@ mod tests {
         assert_eq!(Probability::from_ratio(0, 5), Probability::NEVER);
         assert_eq!(Probability::from_ratio(5, 5), Probability::ALWAYS);
         assert_eq!(Probability::from_ratio(1, u64::MAX).cases(), 1);
-        assert_eq!(Probability::from_ratio(u64::MAX - 1, u64::MAX).cases(), Probability::CASES - 1);
+        assert_eq!(Probability::from_ratio(u64::MAX - 1, u64::MAX).cases(), (1 << 32) - 1);
         let tenth = Probability::from_ratio(1, 10);
         assert!(tenth.hits(tenth.cases() as u32 - 1) && !tenth.hits(tenth.cases() as u32));
         let mut rng = Streams::new(3).open(Purpose::Host, 0);

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Service, Target, Workload};
 
 use crate::WorkloadPlan;
-use crate::options::chance;
 use crate::units::{Nanos, Probability, Rate};
 
 /// The operations that clients choose from. A client goes through them in order, and picks each
@@ -73,7 +72,6 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         target: Target,
         make: impl Fn(&mut ClientState<'_, S, K>) -> S::Op + 'static,
     ) -> Self {
-        let share = chance(share);
         self.or(target, move |client| client.rng.chance(share).then(|| make(client)))
     }
 
@@ -85,7 +83,6 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         target: Target,
         make: impl Fn(K) -> S::Op + 'static,
     ) -> Self {
-        let share = chance(share);
         self.or(target, move |client| {
             let applies = !client.kept.is_empty() && client.rng.chance(share);
             applies.then(|| {

@@ -16,7 +16,6 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::options::chance;
 use crate::units::Probability;
 use crate::{
     Call, CheckKind, ClientState, OperationMix, TestableService, WorkloadKind, service,
@@ -159,7 +158,7 @@ impl CommitLoadOptions {
             return CommitOp::Outcome(OpId { client: NodeId::client(client.number), number });
         }
         let rng = &mut *client.rng;
-        let mut vote = |_| match (rng.chance(chance(self.no)), rng.chance(chance(self.read_only))) {
+        let mut vote = |_| match (rng.chance(self.no), rng.chance(self.read_only)) {
             (true, _) => Vote::No,
             (false, true) => Vote::ReadOnly,
             (false, false) => Vote::Yes,

@@ -9,7 +9,6 @@ use seedbed_interface::AnyService;
 use seedbed_sim::{NodeId, OpId, Target, VecSet};
 use serde_json::Value;
 
-use crate::options::chance;
 use crate::units::Probability;
 use crate::{
     CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
@@ -87,7 +86,7 @@ workload_options! {
 }
 
 fn plan(options: CounterOptions) -> Result<WorkloadPlan<Counter>, OptionsError> {
-    let decrements = chance(options.decrements);
+    let decrements = options.decrements;
     let mix = OperationMix::<Counter>::new()
         .share(options.reads, Target::Any, |_| CounterOp::Read)
         .rest(Target::Any, move |client| {

@@ -1,6 +1,5 @@
 //! The workloads of `messages`.
 
-use seedbed_common::options::chance;
 use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
     OperationMix, WorkloadKind, WorkloadPlan, client_config, options, workload_options,
@@ -71,7 +70,7 @@ pub(super) fn workloads() -> Vec<WorkloadKind<Messages>> {
             }
             let partition = client.rng.below(partitions) as u32;
             let offset = client.kept[0].get(&partition).copied().unwrap_or(0);
-            match client.rng.chance(chance(options.commits)).then(|| client.rng.below(2)) {
+            match client.rng.chance(options.commits).then(|| client.rng.below(2)) {
                 None => MessagesOp::Poll(partition, offset),
                 Some(0) => MessagesOp::CommitOffset(partition, offset),
                 Some(_) => MessagesOp::CommittedOffset(partition),
@@ -116,9 +115,9 @@ impl Workload<Messages> for ProduceClient {
             }
         };
         let records = (0..options.length).map(record).collect();
-        let op = match rng.chance(chance(options.transactions)) {
+        let op = match rng.chance(options.transactions) {
             false => MessagesOp::Send(records),
-            true if rng.chance(chance(options.aborts)) => MessagesOp::Abort(records),
+            true if rng.chance(options.aborts) => MessagesOp::Abort(records),
             true => MessagesOp::Transact(records),
         };
         Next::Invoke(op, Target::Leader)

@@ -285,7 +285,7 @@ impl Coordinator {
             return Some(task(TaskKind::Map, next));
         }
         let mapped = u64::from(job.maps.done) << 32;
-        let enough = job.maps.list.len() as u64 * params.reduce_after.parts;
+        let enough = job.maps.list.len() as u64 * params.reduce_after.cases();
         let may_reduce = may_reduce && (mapped >= enough || job.maps.are_done());
         if may_reduce && let Some(next) = job.reduces.first_idle() {
             return Some(task(TaskKind::Reduce, next));

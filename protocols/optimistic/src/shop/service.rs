@@ -1,6 +1,5 @@
 //! The `orders` service. Its check judges the promises to customers, not the states of hosts.
 
-use seedbed_common::options::chance;
 use seedbed_common::units::Probability;
 use seedbed_common::{
     Call, CheckKind, HistoryMeasure, OperationMix, TestableService, WorkloadKind, calls, service,
@@ -74,7 +73,7 @@ impl TestableService for Orders {
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new("orders", "customers order seats", |options: OrderOptions| {
-            let (large, seats) = (chance(options.large), options.seats);
+            let (large, seats) = (options.large, options.seats);
             let mix = OperationMix::<Orders>::new().rest(Target::Any, move |client| {
                 ShopOp::Order(if client.rng.chance(large) { seats } else { 1 })
             });

@@ -78,7 +78,7 @@ impl Plan {
     /// Adds reads, membership changes and leadership transfers.
     pub fn operated(mut self) -> Self {
         self.operator = true;
-        self.reads = Probability::from_ratio(0.3).expect("a chance");
+        self.reads = Probability::from_ratio(3, 10);
         self
     }
 
@@ -132,9 +132,9 @@ impl Run {
         config.clients = plan.clients + u32::from(plan.operator);
         if plan.rough {
             let link = &mut config.network.everywhere;
-            link.loss = seedbed_sim::Probability::from_ratio(1, 50);
-            link.duplicate = seedbed_sim::Probability::from_ratio(1, 20);
-            link.reorder = seedbed_sim::Probability::from_ratio(1, 20);
+            link.loss = Probability::from_ratio(1, 50);
+            link.duplicate = Probability::from_ratio(1, 20);
+            link.reorder = Probability::from_ratio(1, 20);
         }
         let mut sim = Sim::new(config, plan.params.clone());
         let mut invariants = Raft::invariants(&plan.params);

@@ -19,7 +19,7 @@ pub(super) fn check(root: &Cursor<'_>) {
     for (name, share) in &scenario.sometimes {
         let at = root.key("sometimes").key(name);
         at.require_key(NameKind::Milestone, name);
-        at.error_if(share.parts == 0, "the share of seeds must be greater than 0");
+        at.error_if(share.cases() == 0, "the share of seeds must be greater than 0");
     }
     for (name, at) in root.key("unreachable").each(&scenario.unreachable) {
         at.require(NameKind::Reachable, name);

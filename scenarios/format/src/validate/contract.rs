@@ -58,7 +58,7 @@ pub(super) fn check_synchrony(root: &Cursor<'_>) {
         return;
     };
     let fault = scenario.fault_kinds().into_iter().find(|kind| !HARMLESS.contains(kind));
-    let is_lossy = scenario.network.loss.is_some_and(|loss| loss.parts > 0);
+    let is_lossy = scenario.network.loss.is_some_and(|loss| loss.cases() > 0);
     let search = (!scenario.search.is_empty()).then_some("search");
     if let Some(cause) = fault.or(is_lossy.then_some("network.loss")).or(search) {
         let message =

@@ -14,7 +14,7 @@ use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, SpaceLimit};
 use super::holds::{FaultTarget, Hold, list};
 use super::select::Resolver;
 use crate::format::{self, Nanos, Probability, RandomKind, Size};
-use crate::run::build::{chance, duration};
+use crate::run::build::duration;
 use crate::text::count_of;
 
 /// The maximum number of pieces into which a byte range is split for bit rot.
@@ -70,7 +70,7 @@ pub(super) fn operation_rate(trouble: &FailureMode) -> Option<(&'static str, &Ra
 fn describe(fault: &DiskFault) -> String {
     if let Some((what, rate)) = operation_rate(&fault.trouble) {
         let times = rate.times_max.map(|times| format!(", at most {times},")).unwrap_or_default();
-        let chance = Probability { parts: rate.chance.cases() }.ratio();
+        let chance = rate.chance.ratio();
         let chance = (chance * 1e7).round() / 1e7;
         return format!("{what} of {chance}{times}{}", in_files(fault));
     }
@@ -103,7 +103,7 @@ impl Resolver<'_> {
             BitRot, DiskFull, DiskSlow, DiskStuck, FailedSync, LostWrites, MisdirectedWrites,
             ReadErrors, TornWrites, WriteErrors,
         };
-        let rate = |of, times_max| Rate { chance: chance(of), times_max };
+        let rate = |chance, times_max| Rate { chance, times_max };
         let mut bytes = None;
         let (select, trouble, files) = match fault {
             LostWrites(f) => {
@@ -227,8 +227,8 @@ impl Resolver<'_> {
         let rng = &mut *self.rng;
         let host = *rng.pick(pool)?;
         let mut rate = |percents| {
-            let parts = (1 << 32) / 100 * rng.range(percents);
-            Rate { chance: chance(Probability { parts }), times_max: None }
+            let cases = (1 << 32) / 100 * rng.range(percents);
+            Rate { chance: Probability::from_ratio(cases, 1 << 32), times_max: None }
         };
         let (often, rarely) = (rate(5..51), rate(1..11));
         let (places, sticky, free) = (rng.range(1..4) as u32, rng.below(2) == 0, rng.below(4096));

@@ -11,7 +11,6 @@ use super::holds::{FaultTarget, links_of, list};
 use super::random::draw_hosts;
 use super::select::Resolver;
 use crate::format::{self, Bandwidth, Latency, MessageFault, Nanos, Size, Targets, Throttle};
-use crate::run::build::chance;
 use crate::run::network::capacity;
 use crate::run::world::World;
 
@@ -71,24 +70,24 @@ impl Resolver<'_> {
                 if let Some(correlation) = f.correlation {
                     more = format!(" with correlation {correlation}");
                 }
-                let loss_correlation = chance(f.correlation.unwrap_or_default());
-                (Shaping { loss: chance(f.chance), loss_correlation, ..plain }, f.traffic())
+                let loss_correlation = f.correlation.unwrap_or_default();
+                (Shaping { loss: f.chance, loss_correlation, ..plain }, f.traffic())
             }
-            Duplicate(f) => (Shaping { duplicate: chance(f.chance), ..plain }, f.traffic()),
+            Duplicate(f) => (Shaping { duplicate: f.chance, ..plain }, f.traffic()),
             Reorder(f) => {
                 let reorder_delay = f.by.as_ref().map(Latency::distribution);
                 if let Some(by) = &reorder_delay {
                     more = format!(" by {}", describe_delay(by));
                 }
-                (Shaping { reorder: chance(f.chance), reorder_delay, ..plain }, f.traffic())
+                (Shaping { reorder: f.chance, reorder_delay, ..plain }, f.traffic())
             }
             Delay(f) => {
                 let delay = f.by.distribution();
                 more = format!(" by {}", describe_delay(&delay));
                 (Shaping { delay, ..plain }, f.traffic())
             }
-            Corrupt(f) => (Shaping { corrupt: chance(f.chance), ..plain }, f.traffic()),
-            Misdirect(f) => (Shaping { misdirect: chance(f.chance), ..plain }, f.traffic()),
+            Corrupt(f) => (Shaping { corrupt: f.chance, ..plain }, f.traffic()),
+            Misdirect(f) => (Shaping { misdirect: f.chance, ..plain }, f.traffic()),
             _ => return None,
         };
         let ends = (traffic.from, traffic.to);
@@ -99,7 +98,7 @@ impl Resolver<'_> {
         }
         let what = match effect_of(&shaping) {
             ("delay", _) => "delay".to_owned(),
-            (what, of) => format!("{what} of {}", format::Probability { parts: of.cases() }),
+            (what, of) => format!("{what} of {of}"),
         };
         // The salt comes from the fault's own stream, so other faults do not change it.
         let shaping = Shaping { salt: self.rng.next(), kinds, ..shaping };

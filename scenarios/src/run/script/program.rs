@@ -16,7 +16,7 @@ use crate::format::{
     Beside, Bind, Fault, If, InOneTerm, RandomValue, Repeat, Selector, SequenceStep, Step,
     StepCondition, Targets, Times, with_random,
 };
-use crate::run::build::{chance, duration};
+use crate::run::build::duration;
 use crate::run::director::{POLL, SELECTOR_TIMEOUT};
 use crate::run::driver::RunEnd;
 
@@ -158,7 +158,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             }
             Step::Repeat(step) => self.repeat(step, path).await,
             Step::Probability(step) => {
-                let happens = self.rng.chance(chance(step.p));
+                let happens = self.rng.chance(step.p);
                 self.either(happens, (&step.steps, &step.otherwise), path).await
             }
             Step::If(step) => {

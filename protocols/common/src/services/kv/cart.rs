@@ -9,7 +9,6 @@ use seedbed_sim::{HistoryEvent, NodeId, OpId, Outcome, Record, Target};
 use serde::{Deserialize, Serialize};
 
 use super::{Kv, KvOp, KvRet, Text};
-use crate::options::chance;
 use crate::protocol::mix::eight_attempts;
 use crate::services::final_reads::Finals;
 use crate::services::set::Set;
@@ -76,7 +75,7 @@ pub(super) fn workload() -> WorkloadKind<Kv> {
 
 impl CartOptions {
     fn next(&self, client: &mut ClientState<'_, Kv>) -> KvOp {
-        let removes = client.rng.chance(chance(self.removals));
+        let removes = client.rng.chance(self.removals);
         // The millions tell the clients apart, and the numbers stay readable.
         let new = |client: &mut ClientState<'_, Kv>| {
             u64::from(client.number + 1) * 1_000_000 + client.count()

@@ -5,7 +5,6 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Log, LogOp, LogRet};
-use crate::options::chance;
 use crate::protocol::mix::eight_attempts;
 use crate::units::{Nanos, Probability, Rate};
 use crate::{OptionsError, WorkloadKind, WorkloadPlan, client_config, options, parse_options};
@@ -27,7 +26,7 @@ options! {
         /// The share of requests that transfer leadership. The others change the membership to a
         /// random set of voters and learners.
         #[range("0%..100%", usual = "0%..100%")]
-        lead: Probability = Probability { parts: 1 << 30 },
+        lead: Probability = Probability::from_ratio(1, 4),
         /// The minimum number of voters.
         #[range("1..1000000", usual = "1..7")]
         least: u32 = 3,
@@ -40,7 +39,7 @@ options! {
 impl OperatorOptions {
     fn plan(&self) -> Result<WorkloadPlan<Log>, OptionsError> {
         let config = eight_attempts(client_config(1, Some(self.rate), self.timeout));
-        let (lead, least) = (chance(self.lead), self.least as usize);
+        let (lead, least) = (self.lead, self.least as usize);
         let program = move |_| -> Box<dyn Workload<Log>> { Box::new(Operator { lead, least }) };
         let cleanup = |hosts: &[NodeId]| {
             vec![(LogOp::Members { voters: hosts.to_vec(), learners: Vec::new() }, Target::Leader)]
@@ -50,7 +49,7 @@ impl OperatorOptions {
 }
 
 struct Operator {
-    lead: seedbed_sim::Probability,
+    lead: Probability,
     least: usize,
 }
 

@@ -4,7 +4,6 @@ use seedbed_sim::{ClientConfig, ClientView, Next, NodeId, Outcome, Rng, Target, 
 use serde::{Deserialize, Serialize};
 
 use super::{Access, ReadValues, TransactionRequest, Transactions};
-use crate::options::chance;
 use crate::services::kv::Text;
 use crate::units::{Nanos, Probability, Rate};
 use crate::{OptionsError, WorkloadKind, WorkloadPlan, client_config, options};
@@ -116,7 +115,7 @@ impl Workload<Transactions> for TransactionClient {
             }
             Some((op @ (Begin | Do(_)), Outcome::Ok(values))) => {
                 self.decide(client.number, op.accesses(), values);
-                let aborts = rng.chance(chance(self.options.aborts));
+                let aborts = rng.chance(self.options.aborts);
                 let end = if aborts { Abort } else { Commit };
                 self.steps.pop().map_or(end, |step| Do(vec![step]))
             }
