@@ -108,7 +108,10 @@ fn the_kernel_has_almost_no_dependencies() {
         .filter(|line| !line.is_empty())
         .filter_map(|line| line.split(['.', ' ', '=']).next())
         .collect();
-    assert_eq!(names, ["libm", "rand_chacha", "seedbed-derive", "serde"]);
+    assert_eq!(
+        names,
+        ["bitflags", "libm", "rand_chacha", "seedbed-derive", "seedbed-outcome", "serde", "slab"]
+    );
 }
 
 /// `sim` and `protocols` must not use threads, files, the environment, real time or hash order.

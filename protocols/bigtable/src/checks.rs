@@ -189,5 +189,5 @@ pub(super) fn measures() -> Vec<Box<dyn Measure<Bigtable>>> {
             Some((steady.len() - 1) as f64 / span.as_secs_f64() / it.servers.len() as f64)
         }),
     ];
-    tallied(Watch::HANDLED.and(Watch::CRASHED), ServiceTally::observe, &readings)
+    tallied(Watch::HANDLED | Watch::CRASHED, ServiceTally::observe, &readings)
 }

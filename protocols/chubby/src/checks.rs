@@ -98,5 +98,5 @@ pub(super) fn measures() -> Vec<Box<dyn Measure<Chubby>>> {
             Some(it.sessions_lost as f64)
         }),
     ];
-    tallied(Watch::RECEIVED.and(Watch::HANDLED).and(Watch::DELIVERED), observe, &readings)
+    tallied(Watch::RECEIVED | Watch::HANDLED | Watch::DELIVERED, observe, &readings)
 }

@@ -50,7 +50,7 @@ impl Synced {
 fn write_ahead<P: CommitProtocol>() -> Boxed<P> {
     let mut disks: VecMap<NodeId, Synced> = VecMap::new();
     let about = "yes votes, commit decisions and acceptors' votes are on disk before they are sent";
-    invariant("write-ahead", about, Watch::SENT.and(Watch::CRASHED), move |seen, world| {
+    invariant("write-ahead", about, Watch::SENT | Watch::CRASHED, move |seen, world| {
         if let Crashed { host } = seen {
             disks.remove(host);
         }
@@ -73,7 +73,7 @@ fn write_ahead<P: CommitProtocol>() -> Boxed<P> {
 fn locks_held<P: CommitProtocol>() -> Boxed<P> {
     let (mut promised, mut decided) = (VecMap::new(), VecSet::new());
     let about = "after a yes vote, a participant keeps its lock until it knows the outcome";
-    invariant::<Site<P>>("locks-held", about, Watch::SENT.and(Watch::DELIVERED), move |seen, _| {
+    invariant::<Site<P>>("locks-held", about, Watch::SENT | Watch::DELIVERED, move |seen, _| {
         if let Sent { from, message, .. } = *seen
             && meaning::<P>(message) == Meaning::Yes
         {
@@ -122,30 +122,23 @@ fn commit_needs_votes<P: CommitProtocol>() -> Boxed<P> {
 fn agreement<P: CommitProtocol>() -> Boxed<P> {
     let mut first = VecMap::new();
     let about = "all participants and the client get the same outcome, and it never changes";
-    invariant::<Site<P>>(
-        "agreement",
-        about,
-        Watch::DELIVERED.and(Watch::REPLIED),
-        move |seen, _| {
-            let (host, id, verb, decision) = match *seen {
-                Delivered {
-                    host,
-                    item: &CommitEvent { id, progress: Progress::Decided(it), .. },
-                } => (host, id, "decided", it),
-                Replied { host, op, answer: Answer::Done(CommitRet::Committed(_)) } => {
-                    (host, op, "told the client", Decision::Commit)
-                }
-                Replied { host, op, answer: Answer::Done(CommitRet::Aborted) } => {
-                    (host, op, "told the client", Decision::Abort)
-                }
-                _ => return Ok(()),
-            };
-            let (other, other_verb, earlier) = *first.entry(id).or_insert((host, verb, decision));
-            ensure(earlier == decision, || {
-                let text =
-                    format!("{host} {verb} `{decision}`, but {other} {other_verb} `{earlier}`");
-                about_transaction(id, &[host, other], format!("in {id}, {text}"))
-            })
-        },
-    )
+    invariant::<Site<P>>("agreement", about, Watch::DELIVERED | Watch::REPLIED, move |seen, _| {
+        let (host, id, verb, decision) = match *seen {
+            Delivered { host, item: &CommitEvent { id, progress: Progress::Decided(it), .. } } => {
+                (host, id, "decided", it)
+            }
+            Replied { host, op, answer: Answer::Done(CommitRet::Committed(_)) } => {
+                (host, op, "told the client", Decision::Commit)
+            }
+            Replied { host, op, answer: Answer::Done(CommitRet::Aborted) } => {
+                (host, op, "told the client", Decision::Abort)
+            }
+            _ => return Ok(()),
+        };
+        let (other, other_verb, earlier) = *first.entry(id).or_insert((host, verb, decision));
+        ensure(earlier == decision, || {
+            let text = format!("{host} {verb} `{decision}`, but {other} {other_verb} `{earlier}`");
+            about_transaction(id, &[host, other], format!("in {id}, {text}"))
+        })
+    })
 }

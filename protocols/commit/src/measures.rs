@@ -130,11 +130,7 @@ impl<P: CommitProtocol> Measure<Site<P>> for Cost {
     }
 
     fn watches(&self) -> Watch {
-        Watch::SENT
-            .and(Watch::RECEIVED)
-            .and(Watch::DELIVERED)
-            .and(Watch::DURABLE)
-            .and(Watch::CRASHED)
+        Watch::SENT | Watch::RECEIVED | Watch::DELIVERED | Watch::DURABLE | Watch::CRASHED
     }
 
     fn observe(&mut self, seen: &Observation<'_, Site<P>>, world: &View<'_, Site<P>>) {

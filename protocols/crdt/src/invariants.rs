@@ -17,7 +17,7 @@ pub(super) fn merge_is_join<C: Crdt>() -> Box<dyn Invariant<Replicated<C>>> {
     invariant::<Replicated<C>>(
         "merge-is-join",
         about,
-        Watch::RECEIVED.and(Watch::HANDLED),
+        Watch::RECEIVED | Watch::HANDLED,
         move |seen, world| match *seen {
             Observation::Received {
                 to,

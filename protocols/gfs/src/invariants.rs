@@ -197,45 +197,38 @@ fn names_durable() -> Box<dyn Invariant<Gfs>> {
     let mut asked: VecMap<CallId, FileOp> = VecMap::new();
     let mut disk = MasterDisk::default();
     let about = "an acknowledged namespace change is durable on the master";
-    invariant::<Gfs>(
-        "names-durable",
-        about,
-        Watch::SENT.and(Watch::RECEIVED),
-        move |seen, world| {
-            let (from, call) = match *seen {
-                Observation::Received {
-                    message: GfsMessage::Ask(call, Request::Names(op)),
-                    ..
-                } => {
-                    asked.insert(*call, op.clone());
-                    return Ok(());
-                }
-                Observation::Sent {
-                    from,
-                    message: GfsMessage::Told(call, Reply::Done(FileRet::Done)),
-                    ..
-                } => (from, call),
-                _ => return Ok(()),
-            };
-            let Some(op) = asked.remove(call) else { return Ok(()) };
-            let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
-            let (now, durable) = (&master.names, disk.names(&world.durable(from)));
-            let (gone, there) = match &op {
-                FileOp::Create(name) | FileOp::Snapshot(_, name) => (None, Some(name)),
-                FileOp::Rename(from, to) => (Some(from), Some(to)),
-                FileOp::Remove(name) => (Some(name), None),
-                _ => return Ok(()),
-            };
-            // A later operation may have changed the same name.
-            let is_missing =
-                |name: &String| durable.file(name).is_none() && now.file(name).is_some();
-            let is_left = |name: &String| durable.file(name).is_some() && now.file(name).is_none();
-            ensure(!there.is_some_and(is_missing) && !gone.is_some_and(is_left), || {
-                let message = format!("`{op}` was acknowledged, but is not durable on {from}");
-                InvariantError::new(message).hosts(&[from]).item(op.to_string())
-            })
-        },
-    )
+    invariant::<Gfs>("names-durable", about, Watch::SENT | Watch::RECEIVED, move |seen, world| {
+        let (from, call) = match *seen {
+            Observation::Received {
+                message: GfsMessage::Ask(call, Request::Names(op)), ..
+            } => {
+                asked.insert(*call, op.clone());
+                return Ok(());
+            }
+            Observation::Sent {
+                from,
+                message: GfsMessage::Told(call, Reply::Done(FileRet::Done)),
+                ..
+            } => (from, call),
+            _ => return Ok(()),
+        };
+        let Some(op) = asked.remove(call) else { return Ok(()) };
+        let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
+        let (now, durable) = (&master.names, disk.names(&world.durable(from)));
+        let (gone, there) = match &op {
+            FileOp::Create(name) | FileOp::Snapshot(_, name) => (None, Some(name)),
+            FileOp::Rename(from, to) => (Some(from), Some(to)),
+            FileOp::Remove(name) => (Some(name), None),
+            _ => return Ok(()),
+        };
+        // A later operation may have changed the same name.
+        let is_missing = |name: &String| durable.file(name).is_none() && now.file(name).is_some();
+        let is_left = |name: &String| durable.file(name).is_some() && now.file(name).is_none();
+        ensure(!there.is_some_and(is_missing) && !gone.is_some_and(is_left), || {
+            let message = format!("`{op}` was acknowledged, but is not durable on {from}");
+            InvariantError::new(message).hosts(&[from]).item(op.to_string())
+        })
+    })
 }
 
 /// The namespace that the master would recover if it crashed now. Reads the log incrementally.
@@ -281,7 +274,7 @@ fn last_replica_kept() -> Box<dyn Invariant<Gfs>> {
     invariant::<Gfs>(
         "last-replica-kept",
         about,
-        Watch::RECEIVED.and(Watch::HANDLED),
+        Watch::RECEIVED | Watch::HANDLED,
         move |seen, world| {
             match *seen {
                 Observation::Received { to, message: GfsMessage::Discard(list), .. } => {

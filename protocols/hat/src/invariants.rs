@@ -24,7 +24,7 @@ pub(crate) fn writes_kept<N: StampedStore>() -> Box<dyn Invariant<N>> {
     let mut acknowledged = VecMap::<NodeId, VecMap<Text, Stamp>>::new();
     let mut restarted = VecSet::new();
     let about = "a host keeps each acknowledged write until a newer one replaces it";
-    let watches = Watch::SENT.and(Watch::REPLIED).and(Watch::BOOTED).and(Watch::RECEIVED);
+    let watches = Watch::SENT | Watch::REPLIED | Watch::BOOTED | Watch::RECEIVED;
     invariant("writes-kept", about, watches, move |seen, world: &View<'_, N>| {
         let check = |host, key: &Text, stamp| {
             let node = world.node(host).filter(|_| !world.disk_has_lost_writes(host));

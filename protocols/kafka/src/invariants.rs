@@ -36,7 +36,7 @@ pub fn all(params: &KafkaParams) -> Vec<KafkaInvariant> {
 
 /// Checks each replica that a step has changed.
 fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck) -> KafkaInvariant {
-    invariant::<Kafka>(name, about, Watch::HANDLED.and(Watch::DURABLE), move |seen, world| {
+    invariant::<Kafka>(name, about, Watch::HANDLED | Watch::DURABLE, move |seen, world| {
         let (host, node, is_step) = match *seen {
             Observation::Handled { host, node } => (host, Some(node), true),
             Observation::Durable { host } => (host, world.node(host), false),
@@ -205,7 +205,7 @@ fn candidate_completeness() -> KafkaInvariant {
 fn fencing() -> KafkaInvariant {
     let mut stale = None;
     let about = "a fetch with another leader epoch does not count as progress";
-    invariant::<Kafka>("fencing", about, Watch::RECEIVED.and(Watch::HANDLED), move |seen, world| {
+    invariant::<Kafka>("fencing", about, Watch::RECEIVED | Watch::HANDLED, move |seen, world| {
         let progress = |host, partition, follower| {
             let replica = world.node(host)?.replicas.get(&partition)?;
             Some((

@@ -66,7 +66,7 @@ fn outputs<F: FileSystem, J: JobSet>(whole: OutputCheck) -> Boxed<F, J> {
     invariant::<MapReduce<F, J>>(
         name,
         about,
-        Watch::REPLIED.and(Watch::CRASHED),
+        Watch::REPLIED | Watch::CRASHED,
         move |seen, world| {
             match seen {
                 Observation::Replied { op, answer: Answer::Done(JobRet::Over(_)), .. } => {

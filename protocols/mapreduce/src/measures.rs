@@ -80,7 +80,7 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::DELIVERED.and(Watch::CRASHED)
+        Watch::DELIVERED | Watch::CRASHED
     }
 
     fn observe(

@@ -20,7 +20,7 @@ fn no_stale_set() -> Box<dyn Invariant<Memcache>> {
     let mut deleted = VecMap::<(NodeId, Text), Version>::new();
     let mut marked = VecSet::<(NodeId, Text, OpId)>::new();
     let about = "after a delete, a cache server has no hit on an older value";
-    let watches = Watch::RECEIVED.and(Watch::SENT).and(Watch::CRASHED);
+    let watches = Watch::RECEIVED | Watch::SENT | Watch::CRASHED;
     invariant::<Memcache>("no-stale-set", about, watches, move |seen, world| {
         let mut note = |host, change: &Invalidation| {
             let version = deleted.entry((host, change.key.clone())).or_default();
@@ -67,7 +67,7 @@ fn one_lease_per_interval(interval: Duration) -> Box<dyn Invariant<Memcache>> {
     let about = "a cache server grants at most one lease for a key in `lease_interval`";
     // A slow host replies later than it decides.
     let mut asked = VecMap::<NodeId, Duration>::new();
-    let watches = Watch::RECEIVED.and(Watch::SENT).and(Watch::CRASHED);
+    let watches = Watch::RECEIVED | Watch::SENT | Watch::CRASHED;
     invariant::<Memcache>("one-lease-per-interval", about, watches, move |seen, world| {
         if let Crashed { host } = *seen {
             granted.retain(|(server, _), _| *server != host);

@@ -70,7 +70,7 @@ impl Synced {
 fn acceptor_durable<M: StateMachine>() -> Boxed<M> {
     let mut disks: VecMap<NodeId, Synced> = VecMap::new();
     let about = "ballots, promises and votes are on disk before they are sent";
-    invariant("acceptor-durable", about, Watch::SENT.and(Watch::CRASHED), move |seen, world| {
+    invariant("acceptor-durable", about, Watch::SENT | Watch::CRASHED, move |seen, world| {
         if let Crashed { host } = seen {
             disks.remove(host);
         }
@@ -100,7 +100,7 @@ fn state_from_log<M: StateMachine>(window: u64) -> Boxed<M> {
     // For each slot from 0 on: the digest of the state, and the host that applied the slot first.
     let mut states = vec![(M::default().digest(), None)];
     let about = "every host's state equals the result of the chosen commands, without duplicates";
-    let watches = Watch::HANDLED.and(Watch::CRASHED);
+    let watches = Watch::HANDLED | Watch::CRASHED;
     invariant::<MultiPaxos<M>>("state-from-log", about, watches, move |seen, world| {
         if let Crashed { host } = seen {
             checked.remove(host);

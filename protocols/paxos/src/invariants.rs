@@ -42,7 +42,7 @@ impl Synod for Paxos {
 fn acceptor_durable() -> Boxed {
     let mut disks: VecMap<NodeId, (Tail, VecMap<u64, DurableState>)> = VecMap::new();
     let about = "ballots, promises and votes are on disk before they are sent";
-    let watches = Watch::SENT.and(Watch::CRASHED);
+    let watches = Watch::SENT | Watch::CRASHED;
     invariant::<Paxos>("acceptor-durable", about, watches, move |seen, world| {
         if let Crashed { host } = seen {
             disks.remove(host);

@@ -66,7 +66,7 @@ pub trait Synod: Node {
 
 /// Returns the invariants, early warnings first.
 pub fn invariants<N: Synod>() -> Vec<Box<dyn Invariant<N>>> {
-    let watches = Watch::SENT.and(Watch::DELIVERED);
+    let watches = Watch::SENT | Watch::DELIVERED;
     let wrap = |(name, about, mut check): Rule| {
         invariant(name, about, watches, move |seen, world| {
             let Some(fact) = N::fact(seen, world) else { return Ok(()) };

@@ -42,8 +42,9 @@ impl<N: Node> InvariantDispatcher<N> {
         }
         let index = self.list.len() - 1;
         let watches = self.list[index].watches();
-        for (bit, watchers) in self.watching.iter_mut().enumerate() {
-            if watches.contains(Watch::bit(bit)) && watchers.last() != Some(&(index as u16)) {
+        for kind in watches.intersection(Watch::all()) {
+            let watchers = &mut self.watching[kind.index()];
+            if watchers.last() != Some(&(index as u16)) {
                 watchers.push(index as u16);
             }
         }
@@ -92,8 +93,7 @@ impl<N: Node> InvariantDispatcher<N> {
 
     /// The observation kinds that at least one invariant watches.
     pub(crate) fn watches(&self) -> Watch {
-        let watched = (0..Watch::COUNT).map(Watch::bit).filter(|watch| self.watched(*watch));
-        watched.fold(Watch::NOTHING, Watch::and)
+        Watch::all().iter().filter(|kind| self.watched(*kind)).collect()
     }
 
     /// Passes an observation to its watchers. Returns the violations in declared order.

@@ -2,6 +2,8 @@
 
 use std::any::Any;
 
+use bitflags::bitflags;
+
 use crate::check::view::View;
 use crate::node::{Answer, Item, Node, Ret};
 use crate::util::id::{NodeId, OpId};
@@ -193,51 +195,40 @@ where
     }
 }
 
-/// A set of observation kinds. See [`invariant()`] for an example.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Watch(u16);
+bitflags! {
+    /// A set of observation kinds: `Watch::SENT | Watch::CRASHED`. See [`invariant()`] for an
+    /// example.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub struct Watch: u16 {
+        /// A handler has returned.
+        const HANDLED = 1 << 0;
+        /// A message leaves its host.
+        const SENT = 1 << 1;
+        /// A client's operation is answered.
+        const REPLIED = 1 << 2;
+        /// An item is delivered upward.
+        const DELIVERED = 1 << 3;
+        /// A sync completed.
+        const DURABLE = 1 << 4;
+        /// A host booted.
+        const BOOTED = 1 << 5;
+        /// A host crashed.
+        const CRASHED = 1 << 6;
+        /// Outputs of an embedded protocol, used by [`crate::lift`].
+        #[doc(hidden)]
+        const INNER = 1 << 7;
+        /// A message has arrived and is about to be handled.
+        const RECEIVED = 1 << 8;
+    }
+}
 
 impl Watch {
-    pub(crate) const NOTHING: Watch = Watch(0);
-    /// A handler has returned.
-    pub const HANDLED: Watch = Watch(1);
-    /// A message leaves its host.
-    pub const SENT: Watch = Watch(2);
-    /// A client's operation is answered.
-    pub const REPLIED: Watch = Watch(4);
-    /// An item is delivered upward.
-    pub const DELIVERED: Watch = Watch(8);
-    /// A sync completed.
-    pub const DURABLE: Watch = Watch(16);
-    /// A host booted.
-    pub const BOOTED: Watch = Watch(32);
-    /// A host crashed.
-    pub const CRASHED: Watch = Watch(64);
-    /// Outputs of an embedded protocol, used by [`crate::lift`].
-    pub(crate) const INNER: Watch = Watch(128);
-    /// A message has arrived and is about to be handled.
-    pub const RECEIVED: Watch = Watch(256);
     /// How many kinds there are.
-    pub(crate) const COUNT: usize = 9;
-
-    /// The union of both sets.
-    pub const fn and(self, other: Watch) -> Watch {
-        Watch(self.0 | other.0)
-    }
-
-    /// The set that contains only the kind with this index.
-    pub(crate) const fn bit(index: usize) -> Watch {
-        Watch(1 << index)
-    }
+    pub(crate) const COUNT: usize = Watch::all().bits().count_ones() as usize;
 
     /// Returns the index of a kind. The set must contain exactly that one kind.
     pub(crate) const fn index(self) -> usize {
-        self.0.trailing_zeros() as usize
-    }
-
-    /// Whether all of `other` is in this set.
-    pub const fn contains(self, other: Watch) -> bool {
-        self.0 & other.0 == other.0
+        self.bits().trailing_zeros() as usize
     }
 }
 

@@ -56,8 +56,8 @@ impl<N: Embeds<S>, S: Node> Invariant<N> for Lifted<N, S> {
 
     fn watches(&self) -> Watch {
         let inner = self.invariants.watches();
-        if inner.contains(Watch::DELIVERED) || inner.contains(Watch::REPLIED) {
-            inner.and(Watch::INNER)
+        if inner.intersects(Watch::DELIVERED | Watch::REPLIED) {
+            inner | Watch::INNER
         } else {
             inner
         }

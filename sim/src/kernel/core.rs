@@ -25,7 +25,7 @@ use crate::util::id::{HoldId, NodeId};
 use crate::util::limit::Limit;
 use crate::util::queue::{Key, Queue};
 use crate::util::rng::{Probability, Purpose};
-use crate::util::slab::Slab;
+use crate::util::slots::Slots;
 use crate::util::time::SimTime;
 
 /// A queued event other than a message.
@@ -178,7 +178,7 @@ pub(crate) struct Core {
     pub(crate) now: SimTime,
     pub(crate) queue: Queue,
     pub(crate) sequence: u64,
-    pub(crate) internals: Slab<InternalEvent>,
+    pub(crate) internals: Slots<InternalEvent>,
     pub(crate) digest: Digest,
     pub(crate) events: u64,
     /// The event count when simulated time last advanced.
@@ -197,9 +197,9 @@ pub(crate) struct Core {
     /// The names of the protocol's message kinds.
     pub(crate) kinds: Vec<Cow<'static, str>>,
     /// All messages that have been sent and not handled.
-    pub(crate) messages: Slab<InFlight>,
+    pub(crate) messages: Slots<InFlight>,
     /// The contents of client requests and replies in flight.
-    pub(crate) client_messages: Slab<ClientMessage>,
+    pub(crate) client_messages: Slots<ClientMessage>,
     /// The effects of the handler that just returned.
     pub(crate) effects: Vec<RawEffect>,
     pub(crate) counts: MessageCounts,
@@ -274,7 +274,7 @@ impl Core {
             now: SimTime::ZERO,
             queue: Queue::default(),
             sequence: 0,
-            internals: Slab::default(),
+            internals: Slots::default(),
             digest: Digest::new(),
             events: 0,
             instant_since: 0,
@@ -288,8 +288,8 @@ impl Core {
             counts: MessageCounts { by_kind: vec![0; kinds.len()], ..MessageCounts::default() },
             receipts: Receipts::new(kinds.len()),
             kinds,
-            messages: Slab::default(),
-            client_messages: Slab::default(),
+            messages: Slots::default(),
+            client_messages: Slots::default(),
             effects: Vec::new(),
             clogged: BTreeMap::new(),
             watches: Vec::new(),
@@ -299,7 +299,7 @@ impl Core {
             milestones: Vec::new(),
             host_times: Vec::new(),
             healed_at: None,
-            observed: Watch::NOTHING,
+            observed: Watch::empty(),
             invariants: Vec::new(),
             violations: Vec::new(),
             keep_going: false,

@@ -95,7 +95,7 @@ impl Kernel {
         let disks: u64 = core.hosts.iter().map(|host| host.machine.disk.stored_bytes()).sum();
         core.hosts.len() as u64 * HOST_BYTES
             + self.clients.iter().map(|it| CLIENT_BYTES + it.due.len() as u64 * 16).sum::<u64>()
-            + (core.messages.slots() + core.internals.slots()) * PENDING_BYTES
+            + (core.messages.peak() + core.internals.peak()) * PENDING_BYTES
             + encoded * EXPANSION
             + disks
             + self.memory.operation_bytes

@@ -1,6 +1,6 @@
 //! Typed message payloads. The kernel refers to them by slot.
 
-use crate::util::slab::Slab;
+use crate::util::slots::Slots;
 
 /// This bit of a handle marks a shared payload, such as the payload of a broadcast.
 const SHARED: u32 = 1 << 31;
@@ -8,14 +8,14 @@ const SHARED: u32 = 1 << 31;
 /// The contents of messages in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Payloads<M> {
-    entries: Slab<M>,
+    entries: Slots<M>,
     /// For each shared payload, the number of references beyond the first. Indexed by slot.
     others: Vec<u32>,
 }
 
 impl<M> Default for Payloads<M> {
     fn default() -> Self {
-        Payloads { entries: Slab::default(), others: Vec::new() }
+        Payloads { entries: Slots::default(), others: Vec::new() }
     }
 }
 

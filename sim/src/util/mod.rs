@@ -8,7 +8,7 @@ pub(crate) mod limit;
 mod probability;
 pub(crate) mod queue;
 pub mod rng;
-pub(crate) mod slab;
+pub(crate) mod slots;
 pub(crate) mod time;
 pub(crate) mod value;
 pub(crate) mod vec_map;

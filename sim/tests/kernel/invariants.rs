@@ -181,7 +181,7 @@ fn violations_of_one_event_are_reported_in_declaration_order() {
         on("late", Watch::SENT, 1),
         on("never", Watch::SENT, 2),
         on("early", Watch::HANDLED, 0),
-        on("early-too", Watch::HANDLED.and(Watch::SENT), 1),
+        on("early-too", Watch::HANDLED | Watch::SENT, 1),
     ]);
     world.order_at(5, N1, 1);
     assert_eq!(world.sim.run(at(50)), Stop::Violation);

@@ -369,7 +369,7 @@ where
 #[test]
 fn lifted_invariant_observes_only_its_protocol() {
     let (mut sim, _) = world::<Store<Store<Journal>>>(2);
-    let outputs = Watch::DELIVERED.and(Watch::REPLIED).and(Watch::SENT);
+    let outputs = Watch::DELIVERED | Watch::REPLIED | Watch::SENT;
     let [deep, middle, outer, replies] = [(); 4].map(|()| Seen::default());
     let middle_of: fn(&Store<Store<Journal>>) -> &Store<Journal> = |store| &store.inner;
     let deep_of: fn(&Store<Journal>) -> &Journal = |store| &store.inner;

@@ -43,7 +43,7 @@ pub struct LeaderCrashes {
 
 impl LeaderCrashes {
     /// The observations that [`LeaderCrashes::observe`] needs.
-    pub const WATCHES: Watch = Watch::HANDLED.and(Watch::CRASHED);
+    pub const WATCHES: Watch = Watch::HANDLED.union(Watch::CRASHED);
 
     /// Processes one observation.
     pub fn observe<P: Protocol>(&mut self, seen: &Observation<'_, P>, now: SimTime) {

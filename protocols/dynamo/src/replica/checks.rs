@@ -37,7 +37,7 @@ impl<R: Default + PartialEq + Clone> Obligations<R> {
 pub(crate) fn acked_rows_kept<S: RingStore>() -> Box<dyn Invariant<S>> {
     let mut hosts: VecMap<NodeId, Obligations<S::Row>> = VecMap::new();
     let about = "a host keeps an acknowledged write until another host has confirmed it";
-    let watches = Watch::RECEIVED.and(Watch::SENT).and(Watch::BOOTED);
+    let watches = Watch::RECEIVED | Watch::SENT | Watch::BOOTED;
     invariant::<S>("acked-rows-kept", about, watches, move |seen, world| {
         let (host, other, message, has_left) = match *seen {
             Received { from, to, message } => (to, from, S::unwrap(message), false),
@@ -204,7 +204,7 @@ impl<S: RingStore> Measure<S> for RingMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::SENT.and(Watch::CRASHED).and(Watch::HANDLED)
+        Watch::SENT | Watch::CRASHED | Watch::HANDLED
     }
 
     fn observe(&mut self, seen: &Observation<'_, S>, world: &View<'_, S>) {

@@ -30,7 +30,7 @@ impl Protocol for ForgedRaft {
 
     fn invariants(_: &ForgedRaftParams) -> Vec<Box<dyn Invariant<Self>>> {
         let about = "a host accepts append-entries only from the elected leader of the term";
-        let (mut elected, watches) = (VecSet::new(), Watch::HANDLED.and(Watch::SENT));
+        let (mut elected, watches) = (VecSet::new(), Watch::HANDLED | Watch::SENT);
         vec![invariant::<Self>("elected-leader", about, watches, move |seen, _| match *seen {
             Observation::Handled { host, node } => {
                 elected.extend(leader::leading_term(node).map(|term| (term, host)));

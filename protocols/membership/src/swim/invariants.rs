@@ -92,7 +92,7 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
 /// Observes incoming messages, and the receiver's member list after it handles them.
 fn evidence_kept() -> Box<dyn Invariant<Swim>> {
     let mut evidence = Evidence::default();
-    let watches = Watch::RECEIVED.and(Watch::HANDLED).and(Watch::BOOTED).and(Watch::DELIVERED);
+    let watches = Watch::RECEIVED | Watch::HANDLED | Watch::BOOTED | Watch::DELIVERED;
     let about = "a host keeps the strongest claim that it has received about each member";
     invariant::<Swim>("evidence-kept", about, watches, move |seen, world| {
         match *seen {
@@ -176,7 +176,7 @@ impl Evidence {
 fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
     // For each sender and member: the claim, its origin, and the number of transmissions.
     let mut told: HostMap<HostMap<(Claim, NodeId, u64)>> = HostMap::default();
-    let watches = Watch::SENT.and(Watch::BOOTED).and(Watch::DELIVERED);
+    let watches = Watch::SENT | Watch::BOOTED | Watch::DELIVERED;
     let about = "a host gossips each update a limited number of times";
     invariant::<Swim>("news-ends", about, watches, move |seen, world| {
         match *seen {
@@ -269,7 +269,7 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
     // The suspicions already checked, as (accuser, member, incarnation). A restarted host may learn
     // its own earlier suspicion from a peer, which needs no new probe.
     let mut accused: VecSet<(NodeId, NodeId, u64)> = VecSet::new();
-    let watches = Watch::DELIVERED.and(Watch::SENT).and(Watch::HANDLED);
+    let watches = Watch::DELIVERED | Watch::SENT | Watch::HANDLED;
     let about = "a member is suspected only after others have tried to reach it";
     invariant::<Swim>("accusation-after-help", about, watches, move |seen, world| {
         match *seen {
@@ -315,7 +315,7 @@ fn suspicion_ends(
     longest: impl Fn(usize) -> Duration + 'static,
 ) -> Box<dyn Invariant<Swim>> {
     let mut hosts: HostMap<Deadlines> = HostMap::default();
-    let watches = Watch::DELIVERED.and(Watch::HANDLED).and(Watch::BOOTED);
+    let watches = Watch::DELIVERED | Watch::HANDLED | Watch::BOOTED;
     let about = "a suspect is found alive or declared dead in time";
     invariant::<Swim>("suspicion-ends", about, watches, move |seen, world| {
         match *seen {

@@ -23,7 +23,7 @@ impl Measure<Swim> for FailedProbes {
     }
 
     fn watches(&self) -> Watch {
-        Watch::HANDLED.and(Watch::BOOTED)
+        Watch::HANDLED | Watch::BOOTED
     }
 
     fn observe(&mut self, seen: &Observation<'_, Swim>, world: &View<'_, Swim>) {

@@ -27,7 +27,7 @@ use crate::node::{Leader, Raft};
 /// A host whose disk lost acknowledged writes is not checked any further.
 pub(super) fn persist_before_send(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut checker = AckChecker { shared, verified: Vec::new() };
-    let watches = Watch::SENT.and(Watch::DURABLE).and(Watch::CRASHED);
+    let watches = Watch::SENT | Watch::DURABLE | Watch::CRASHED;
     let about = "a host persists votes and entries before it acknowledges them";
     invariant::<Raft>("persist-before-send", about, watches, move |seen, world| match *seen {
         Observation::Sent { from, to, message } => checker.check((from, to), message, world),
@@ -151,7 +151,7 @@ pub(super) fn quorum_log(shared: SharedHistory) -> Box<dyn Invariant<Raft>> {
     let mut copies = DurableCopies::default();
     // For each host, the log index of its latest configuration after its previous step.
     let mut used: Vec<Index> = Vec::new();
-    let watches = Watch::HANDLED.and(Watch::DURABLE).and(Watch::CRASHED);
+    let watches = Watch::HANDLED | Watch::DURABLE | Watch::CRASHED;
     let about = "a committed entry is on the disks of a majority";
     invariant::<Raft>("quorum-log", about, watches, move |seen, world| {
         let mut history = shared.borrow_mut();
@@ -234,7 +234,7 @@ fn holds_all(history: &mut History, host: NodeId, world: &View<'_, Raft>) -> boo
 pub(super) fn monotone() -> Box<dyn Invariant<Raft>> {
     let mut table: Vec<LastSeen> = Vec::new();
     let about = "terms, commit indices and match indices never decrease";
-    invariant::<Raft>("monotone", about, Watch::HANDLED.and(Watch::CRASHED), move |seen, _| {
+    invariant::<Raft>("monotone", about, Watch::HANDLED | Watch::CRASHED, move |seen, _| {
         let (host, node) = match *seen {
             Observation::Handled { host, node } => (host, node),
             Observation::Crashed { host } => {
@@ -306,7 +306,7 @@ pub(super) fn progress_truth(shared: SharedHistory) -> Box<dyn Invariant<Raft>> 
     let mut newest: Term = 0;
     // Each host's last verified match index.
     let mut verified: Vec<Index> = Vec::new();
-    let watches = Watch::HANDLED.and(Watch::DURABLE).and(Watch::CRASHED);
+    let watches = Watch::HANDLED | Watch::DURABLE | Watch::CRASHED;
     let about = "a follower's disk has the leader's log up to its match index";
     invariant::<Raft>("progress-truth", about, watches, move |seen, world| {
         let (host, node) = match *seen {

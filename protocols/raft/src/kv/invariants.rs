@@ -129,7 +129,7 @@ fn state_from_log(log: SharedReference) -> Box<dyn Invariant<Kv>> {
     // How far each host had applied the log at its last step.
     let mut applied: BTreeMap<NodeId, Index> = BTreeMap::new();
     let about = "every host's state equals the result of the committed log, without duplicates";
-    invariant::<Kv>("state-from-log", about, Watch::HANDLED.and(Watch::CRASHED), move |seen, _| {
+    invariant::<Kv>("state-from-log", about, Watch::HANDLED | Watch::CRASHED, move |seen, _| {
         let (host, node) = match *seen {
             Observation::Handled { host, node } => (host, node),
             Observation::Crashed { host } => {
@@ -156,42 +156,37 @@ fn state_from_log(log: SharedReference) -> Box<dyn Invariant<Kv>> {
 /// The invariant also observes every step, so that it sees each entry before compaction.
 fn answer_truth(log: SharedReference) -> Box<dyn Invariant<Kv>> {
     let about = "a client gets the correct result of a request, and only after it is committed";
-    invariant::<Kv>(
-        "answer-truth",
-        about,
-        Watch::REPLIED.and(Watch::HANDLED),
-        move |seen, world| {
-            if let Observation::Handled { node, .. } = *seen {
-                log.borrow_mut().catch_up(node);
-            }
-            let Observation::Replied { host, op: id, answer: Answer::Done(answer) } = *seen else {
-                return Ok(());
-            };
-            if matches!(
-                answer,
-                KvRet::Value(_) | KvRet::All(_) | KvRet::Versioned(..) | KvRet::Siblings(..)
-            ) {
-                return Ok(());
-            }
-            let mut log = log.borrow_mut();
-            if let Some(server) = world.node(host) {
-                log.catch_up(server);
-            }
-            match log.answers.get(&id) {
-                Some(truth) if *truth == codec::digest_of(answer) => Ok(()),
-                Some(_) => violation(
-                    InvariantError::new(format!("{host} returned the wrong result for {id}"))
-                        .hosts(&[host])
-                        .item(id.to_string()),
-                ),
-                // A read can also return `NoKey`, and reads need no log entry.
-                None if *answer == KvRet::NoKey => Ok(()),
-                None => violation(
-                    InvariantError::new(format!("{host} replied to {id} before it was committed"))
-                        .hosts(&[host])
-                        .item(id.to_string()),
-                ),
-            }
-        },
-    )
+    invariant::<Kv>("answer-truth", about, Watch::REPLIED | Watch::HANDLED, move |seen, world| {
+        if let Observation::Handled { node, .. } = *seen {
+            log.borrow_mut().catch_up(node);
+        }
+        let Observation::Replied { host, op: id, answer: Answer::Done(answer) } = *seen else {
+            return Ok(());
+        };
+        if matches!(
+            answer,
+            KvRet::Value(_) | KvRet::All(_) | KvRet::Versioned(..) | KvRet::Siblings(..)
+        ) {
+            return Ok(());
+        }
+        let mut log = log.borrow_mut();
+        if let Some(server) = world.node(host) {
+            log.catch_up(server);
+        }
+        match log.answers.get(&id) {
+            Some(truth) if *truth == codec::digest_of(answer) => Ok(()),
+            Some(_) => violation(
+                InvariantError::new(format!("{host} returned the wrong result for {id}"))
+                    .hosts(&[host])
+                    .item(id.to_string()),
+            ),
+            // A read can also return `NoKey`, and reads need no log entry.
+            None if *answer == KvRet::NoKey => Ok(()),
+            None => violation(
+                InvariantError::new(format!("{host} replied to {id} before it was committed"))
+                    .hosts(&[host])
+                    .item(id.to_string()),
+            ),
+        }
+    })
 }

@@ -30,8 +30,8 @@ struct RaftSafety {
 /// `state-machine-safety` is not checked, but `committed-prefix` implies it for the log.
 pub fn raft_safety<N: GroupHost>() -> Box<dyn Invariant<N>> {
     let mut safety = RaftSafety::default();
-    let steps = Watch::HANDLED.and(Watch::BOOTED).and(Watch::CRASHED);
-    let watches = steps.and(Watch::DURABLE).and(Watch::SENT);
+    let steps = Watch::HANDLED | Watch::BOOTED | Watch::CRASHED;
+    let watches = steps | Watch::DURABLE | Watch::SENT;
     let about = "every group satisfies the invariants of Raft";
     invariant("raft-safety", about, watches, move |seen, world| safety.observe(seen, world))
 }

@@ -34,7 +34,7 @@ impl Invariant<Raft> for Recorder {
     }
 
     fn watches(&self) -> Watch {
-        Watch::SENT.and(Watch::REPLIED).and(Watch::DELIVERED).and(Watch::BOOTED)
+        Watch::SENT | Watch::REPLIED | Watch::DELIVERED | Watch::BOOTED
     }
 
     fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) -> InvariantResult {

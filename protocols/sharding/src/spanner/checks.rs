@@ -34,49 +34,44 @@ pub(super) fn outcomes_agree() -> Box<dyn Invariant<Spanner>> {
     let mut decisions = BTreeMap::<TxId, (Decision, NodeId)>::new();
     let mut prepared = BTreeMap::<TxId, VecSet<GroupId>>::new();
     let about = "a transaction has one outcome, and commits only if all its groups have prepared";
-    invariant::<Spanner>(
-        "outcomes-agree",
-        about,
-        Watch::HANDLED.and(Watch::SENT),
-        move |seen, _| {
-            let mut agree = |tx: TxId, decision, host| {
-                let (first, other) = *decisions.entry(tx).or_insert((decision, host));
-                ensure(first == decision, || {
-                    let text =
-                        format!("{tx:?} ends as {first:?} on {other}, but {decision:?} on {host}");
-                    InvariantError::new(text).hosts(&[other, host]).item(tx.op)
-                })
-            };
-            match *seen {
-                Sent { from, message: &SpannerMessage::Ended { tx, decision, .. }, .. } => {
-                    agree(tx, decision, from)
-                }
-                Handled { host, node } => {
-                    node.groups.effects().iter().try_for_each(|(group, effect)| {
-                        let (tx, decision, share) = match effect {
-                            TabletEffect::Leased => return Ok(()),
-                            TabletEffect::Prepared(tx) => {
-                                prepared.entry(*tx).or_default().insert(*group);
-                                return Ok(());
-                            }
-                            TabletEffect::Decided(tx, decision, share) => (*tx, *decision, share),
-                        };
-                        let has_prepared =
-                            |group| prepared.get(&tx).is_some_and(|it| it.contains(group));
-                        match share.groups.iter().skip(1).find(|group| !has_prepared(group)) {
-                            Some(group) if decision != Decision::Abort => {
-                                let text =
-                                    format!("{tx:?} commits, but group {group} has not prepared");
-                                violation(InvariantError::new(text).hosts(&[host]).item(tx.op))
-                            }
-                            _ => agree(tx, decision, host),
-                        }
-                    })
-                }
-                _ => Ok(()),
+    invariant::<Spanner>("outcomes-agree", about, Watch::HANDLED | Watch::SENT, move |seen, _| {
+        let mut agree = |tx: TxId, decision, host| {
+            let (first, other) = *decisions.entry(tx).or_insert((decision, host));
+            ensure(first == decision, || {
+                let text =
+                    format!("{tx:?} ends as {first:?} on {other}, but {decision:?} on {host}");
+                InvariantError::new(text).hosts(&[other, host]).item(tx.op)
+            })
+        };
+        match *seen {
+            Sent { from, message: &SpannerMessage::Ended { tx, decision, .. }, .. } => {
+                agree(tx, decision, from)
             }
-        },
-    )
+            Handled { host, node } => {
+                node.groups.effects().iter().try_for_each(|(group, effect)| {
+                    let (tx, decision, share) = match effect {
+                        TabletEffect::Leased => return Ok(()),
+                        TabletEffect::Prepared(tx) => {
+                            prepared.entry(*tx).or_default().insert(*group);
+                            return Ok(());
+                        }
+                        TabletEffect::Decided(tx, decision, share) => (*tx, *decision, share),
+                    };
+                    let has_prepared =
+                        |group| prepared.get(&tx).is_some_and(|it| it.contains(group));
+                    match share.groups.iter().skip(1).find(|group| !has_prepared(group)) {
+                        Some(group) if decision != Decision::Abort => {
+                            let text =
+                                format!("{tx:?} commits, but group {group} has not prepared");
+                            violation(InvariantError::new(text).hosts(&[host]).item(tx.op))
+                        }
+                        _ => agree(tx, decision, host),
+                    }
+                })
+            }
+            _ => Ok(()),
+        }
+    })
 }
 
 /// For each version of a key, the highest timestamp at which a snapshot has returned it.
@@ -105,30 +100,23 @@ impl VersionSpans {
 pub(super) fn snapshots_exact() -> Box<dyn Invariant<Spanner>> {
     let mut spans = VersionSpans::default();
     let about = "a read at a timestamp sees exactly the commits up to that timestamp";
-    invariant::<Spanner>(
-        "snapshots-exact",
-        about,
-        Watch::HANDLED.and(Watch::SENT),
-        move |seen, _| {
-            match *seen {
-                Sent {
-                    message: SpannerMessage::Versions { at: Some(at), versions, .. }, ..
-                } => {
-                    for (key, version) in versions {
-                        spans.add(key, version.map_or(Timestamp::MIN, |(from, _)| from), *at)?;
-                    }
+    invariant::<Spanner>("snapshots-exact", about, Watch::HANDLED | Watch::SENT, move |seen, _| {
+        match *seen {
+            Sent { message: SpannerMessage::Versions { at: Some(at), versions, .. }, .. } => {
+                for (key, version) in versions {
+                    spans.add(key, version.map_or(Timestamp::MIN, |(from, _)| from), *at)?;
                 }
-                Handled { node, .. } => {
-                    for (_, _, decision, share) in decided(node) {
-                        let Decision::Commit(at) = decision else { continue };
-                        share.writes.keys().try_for_each(|key| spans.add(key, at, at))?;
-                    }
-                }
-                _ => {}
             }
-            Ok(())
-        },
-    )
+            Handled { node, .. } => {
+                for (_, _, decision, share) in decided(node) {
+                    let Decision::Commit(at) = decision else { continue };
+                    share.writes.keys().try_for_each(|key| spans.add(key, at, at))?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    })
 }
 
 #[derive(Default)]
@@ -177,7 +165,7 @@ impl ExternalOrder {
 pub(super) fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanner>> {
     let mut order = ExternalOrder::default();
     let about = "a transaction that starts after another one has committed gets a later timestamp";
-    let watches = Watch::HANDLED.and(Watch::SENT).and(Watch::RECEIVED);
+    let watches = Watch::HANDLED | Watch::SENT | Watch::RECEIVED;
     invariant::<Spanner>("external-consistency", about, watches, move |seen, world| match *seen {
         Handled { host, node } => {
             for session in node.sessions.values() {
@@ -295,5 +283,5 @@ pub(super) fn measures() -> Vec<Box<dyn Measure<Spanner>>> {
             (!it.outages.is_empty()).then(|| total / it.outages.len() as f64)
         }),
     ];
-    tallied(Watch::HANDLED.and(Watch::SENT).and(Watch::CRASHED), observe, &readings)
+    tallied(Watch::HANDLED | Watch::SENT | Watch::CRASHED, observe, &readings)
 }

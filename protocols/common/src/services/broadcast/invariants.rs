@@ -9,7 +9,7 @@ use super::Broadcast;
 /// A host delivers each value at most once per incarnation, however often it receives the value.
 pub fn delivered_once<N: Node<Service = Broadcast>>() -> Box<dyn Invariant<N>> {
     let mut values: VecMap<u64, VecSet<NodeId>> = VecMap::new();
-    let watches = Watch::DELIVERED.and(Watch::BOOTED);
+    let watches = Watch::DELIVERED | Watch::BOOTED;
     invariant::<N>(
         "delivered-once",
         "a host delivers a value only once",

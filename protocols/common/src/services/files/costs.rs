@@ -38,7 +38,7 @@ struct CostTally {
 /// The costs of storage, repair and metadata. The last `list` of a run triggers the count.
 pub fn cost_measures<N: StorageCosts>() -> Vec<Box<dyn Measure<N>>> {
     tallied(
-        Watch::SENT.and(Watch::CRASHED).and(Watch::REPLIED),
+        Watch::SENT | Watch::CRASHED | Watch::REPLIED,
         CostTally::observe::<N>,
         &[
             (

@@ -23,7 +23,7 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
     // Keyed by observer, then by member.
     let mut tombstones: HostMap<HostMap<Tombstone>> = HostMap::default();
     let about = "a member marked dead is marked alive again only with a newer version";
-    let watches = Watch::DELIVERED.and(Watch::BOOTED);
+    let watches = Watch::DELIVERED | Watch::BOOTED;
     invariant::<N>("no-resurrection", about, watches, move |seen, world| {
         match *seen {
             Observation::Booted { host, .. } => {

@@ -156,7 +156,7 @@ impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::DELIVERED.and(Watch::CRASHED).and(Watch::BOOTED)
+        Watch::DELIVERED | Watch::CRASHED | Watch::BOOTED
     }
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
