@@ -14,6 +14,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+pub use seedbed_outcome::Outcome;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::process::Process;
@@ -31,6 +32,16 @@ pub enum Kind {
     Fail,
     /// The process stopped waiting. The operation may have taken effect, or may do so later.
     Info,
+}
+
+impl Kind {
+    fn of<R>(outcome: &Outcome<R>) -> Kind {
+        match outcome {
+            Outcome::Ok(_) => Kind::Ok,
+            Outcome::Fail => Kind::Fail,
+            Outcome::Info => Kind::Info,
+        }
+    }
 }
 
 impl fmt::Display for Kind {
@@ -92,27 +103,6 @@ impl OperationId {
 
     pub(crate) fn at(index: usize) -> OperationId {
         OperationId(u64::try_from(index).expect("usize fits in u64"))
-    }
-}
-
-/// How an operation ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome<R> {
-    /// The operation took effect and returned this result.
-    Ok(R),
-    /// The operation did not take effect.
-    Fail,
-    /// The outcome is unknown, or the operation has not completed yet.
-    Info,
-}
-
-impl<R> Outcome<R> {
-    fn kind(&self) -> Kind {
-        match self {
-            Outcome::Ok(_) => Kind::Ok,
-            Outcome::Fail => Kind::Fail,
-            Outcome::Info => Kind::Info,
-        }
     }
 }
 
@@ -535,7 +525,7 @@ impl<O, R> History<O, R> {
         outcome: Outcome<R>,
     ) -> Result<(), HistoryError> {
         let operation = &mut self.operations[id.index()];
-        let entry = Entry { id, kind: outcome.kind() };
+        let entry = Entry { id, kind: Kind::of(&outcome) };
         let (invoked_ns, ended_ns) = (operation.invoked_ns, operation.ended_ns);
         self.ledger.end(entry, operation.process, invoked_ns, ended_ns, time_ns)?;
         operation.ended_ns = Some(time_ns);
@@ -557,7 +547,7 @@ impl History<(), ()> {
             operations.push(Operation { process, op, invoked_ns, ended_ns, outcome });
         }
         for entry in ledger.entries.iter_mut().filter(|entry| entry.kind != Kind::Invoke) {
-            entry.kind = operations[entry.id.index()].outcome.kind();
+            entry.kind = Kind::of(&operations[entry.id.index()].outcome);
         }
         Ok(History { operations, ledger })
     }

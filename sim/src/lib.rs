@@ -84,7 +84,7 @@
 //! - A [`Message`] travels between nodes as a datagram or over an ordered stream ([`Transport`]).
 //!   [`MessageCounts`] counts the outcomes.
 //! - A [`Service`] defines the operations that clients can invoke. Each client runs a [`Workload`]
-//!   on its own host and adds [`Record`]s to the history.
+//!   on its own host and adds [`ClientRecord`]s to the history.
 //! - Each host has a [`disk`] and two clocks ([`clock`]). A crash may lose unsynced writes.
 //!   [`Context::sync`] makes earlier writes durable before later outputs leave the host.
 //! - A disk may also fail, lose acknowledged writes, corrupt data, fill up or slow down:
@@ -137,8 +137,8 @@ pub use network::{
     Shaping, StreamConfig, Transport, ZonesConfig,
 };
 pub use node::client::{
-    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, OperationCounts, Outcome, Record,
-    Target, Workload,
+    AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, OperationCounts,
+    Outcome, Target, Workload,
 };
 pub use node::context::{Context, DiskHandle};
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};

@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_sim::{
-    AnyWorkload, ClientConfig, Config, Kernel, NodeId, Record, Retry, Rng, Subject, Target, Value,
+    AnyWorkload, ClientConfig, ClientRecord, Config, Kernel, NodeId, Retry, Rng, Subject, Target,
+    Value,
 };
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -28,7 +29,7 @@ pub type TargetedOp = (Value, Target);
 pub type CleanupOps = Box<dyn Fn(&[NodeId]) -> Vec<TargetedOp>>;
 
 /// The history of client operations, in order.
-pub type ClientHistory = [Record<Value, Value>];
+pub type ClientHistory = [ClientRecord<Value, Value>];
 
 /// A protocol in the registry.
 pub trait AnyProtocol: Sync {

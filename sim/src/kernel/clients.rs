@@ -8,7 +8,7 @@ use crate::kernel::core::InternalEvent;
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
 use crate::kernel::trace::{TraceEvent, format_truncated};
 use crate::node::client::{
-    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Record, Target,
+    AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, Outcome, Target,
 };
 use crate::node::{Answer, Retry};
 use crate::util::id::{NodeId, OpId};
@@ -489,7 +489,7 @@ impl Kernel {
         if self.core.tracer.is_some() {
             self.trace_record(op, &event);
         }
-        self.history.push(Record { time: self.core.now, op, generation, last, event });
+        self.history.push(ClientRecord { time: self.core.now, op, generation, last, event });
     }
 
     #[cold]

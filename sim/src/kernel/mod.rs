@@ -43,7 +43,7 @@ use crate::kernel::counters::MessageCounts;
 use crate::kernel::erased_nodes::Nodes;
 use crate::kernel::trace::Tracer;
 use crate::node::Retry;
-use crate::node::client::{AnyWorkload, ClientConfig, OperationCounts, Record};
+use crate::node::client::{AnyWorkload, ClientConfig, ClientRecord, OperationCounts};
 use crate::util::id::{HoldId, NodeId};
 use crate::util::limit::Limit;
 use crate::util::rng::Streams;
@@ -74,7 +74,7 @@ pub struct Kernel {
     /// The hosts that clients choose from. `None` means all members.
     asked_by_clients: Option<Vec<NodeId>>,
     operator: Vec<OperatorRequest>,
-    history: Vec<Record<Value, Value>>,
+    history: Vec<ClientRecord<Value, Value>>,
     operations: OperationCounts,
     holds: holds::Holds,
     memory: limits::MemoryCount,
@@ -396,7 +396,7 @@ impl Kernel {
     }
 
     /// The type-erased history of client operations.
-    pub fn records(&self) -> &[Record<Value, Value>] {
+    pub fn records(&self) -> &[ClientRecord<Value, Value>] {
         &self.history
     }
 

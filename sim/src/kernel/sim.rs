@@ -14,7 +14,7 @@ use crate::kernel::config::Config;
 use crate::kernel::milestone_tracker::MilestoneTracker;
 use crate::kernel::typed_nodes::TypedNodes;
 use crate::kernel::{Kernel, Stop, Submission};
-use crate::node::client::{ClientConfig, Record, Target, Workload};
+use crate::node::client::{ClientConfig, ClientRecord, Target, Workload};
 use crate::node::{Message, Node, Op, Ret, Service};
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
@@ -133,7 +133,7 @@ impl<N: Node> Sim<N> {
     }
 
     /// The history of client operations, in order.
-    pub fn history(&self) -> Vec<Record<Op<N>, Ret<N>>> {
+    pub fn history(&self) -> Vec<ClientRecord<Op<N>, Ret<N>>> {
         self.records().iter().map(|record| record.typed::<N::Service>()).collect()
     }
 

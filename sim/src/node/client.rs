@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+pub use seedbed_outcome::Outcome;
+
 use crate::node::Service;
 use crate::util::distribution::Distribution;
 use crate::util::id::{NodeId, OpId};
@@ -77,17 +79,6 @@ pub enum Target {
     Any,
 }
 
-/// How an operation ended. See [`Workload`] for an example.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome<R> {
-    /// The operation took effect.
-    Ok(R),
-    /// The operation did not take effect: every attempt was refused.
-    Fail,
-    /// The outcome is unknown.
-    Info,
-}
-
 /// The settings of a group of clients that run the same program.
 ///
 /// ```
@@ -119,9 +110,9 @@ impl Default for ClientConfig {
     }
 }
 
-/// One entry of a history: an invocation or a completion.
+/// One entry of a run's history: an invocation or a completion, as its client saw it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Record<O, R> {
+pub struct ClientRecord<O, R> {
     /// The simulated time of the event.
     pub time: SimTime,
     /// The operation's id.
@@ -167,20 +158,9 @@ pub struct OperationCounts {
     pub late_replies: u64,
 }
 
-impl<R> Outcome<R> {
-    /// Applies `change` to the return value.
-    pub fn map<T>(self, change: impl FnOnce(R) -> T) -> Outcome<T> {
-        match self {
-            Outcome::Ok(ret) => Outcome::Ok(change(ret)),
-            Outcome::Fail => Outcome::Fail,
-            Outcome::Info => Outcome::Info,
-        }
-    }
-}
-
-impl Record<Value, Value> {
+impl ClientRecord<Value, Value> {
     /// Restores the service's types in this record.
-    pub fn typed<S: Service>(&self) -> Record<S::Op, S::Ret> {
+    pub fn typed<S: Service>(&self) -> ClientRecord<S::Op, S::Ret> {
         let event = match &self.event {
             HistoryEvent::Invoke { op, intended } => {
                 HistoryEvent::Invoke { op: op.get::<S::Op>().clone(), intended: *intended }
@@ -189,8 +169,8 @@ impl Record<Value, Value> {
             HistoryEvent::Fail => HistoryEvent::Fail,
             HistoryEvent::Info => HistoryEvent::Info,
         };
-        let Record { time, op, generation, last, .. } = *self;
-        Record { time, op, generation, last, event }
+        let ClientRecord { time, op, generation, last, .. } = *self;
+        ClientRecord { time, op, generation, last, event }
     }
 }
 

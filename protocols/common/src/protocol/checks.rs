@@ -269,7 +269,7 @@ impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Model for Specification<S, T
 
 #[cfg(test)]
 mod tests {
-    use seedbed_sim::{InvariantError, NodeId, Record, ensure};
+    use seedbed_sim::{ClientRecord, InvariantError, NodeId, ensure};
 
     use super::*;
 
@@ -282,7 +282,7 @@ mod tests {
             for event in [HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO }, end.clone()] {
                 let time = SimTime::from_nanos(records.len() as u64);
                 let op = OpId { client: NodeId::client(client), number: 1 };
-                records.push(Record { time, op, generation: 0, last: false, event });
+                records.push(ClientRecord { time, op, generation: 0, last: false, event });
             }
         }
         records

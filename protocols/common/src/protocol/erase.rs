@@ -17,8 +17,8 @@ use seedbed_interface::{
     encode_readable,
 };
 use seedbed_sim::{
-    Invariant, InvariantResult, Kernel, Message, NodeId, Observation, Record, Retry, Rng, Service,
-    Sim, Target, Value, View, Watch, codec,
+    ClientRecord, Invariant, InvariantResult, Kernel, Message, NodeId, Observation, Retry, Rng,
+    Service, Sim, Target, Value, View, Watch, codec,
 };
 use serde_json::Value as Json;
 
@@ -284,7 +284,7 @@ fn verdict(verdict: seedbed_checkers::Verdict, history: &ClientHistory) -> Verdi
 }
 
 fn typed_history<S: Service>(history: &ClientHistory) -> Vec<HistoryRecord<S>> {
-    history.iter().map(Record::typed::<S>).collect()
+    history.iter().map(ClientRecord::typed::<S>).collect()
 }
 
 fn ask<S: Service>(operations: Vec<(S::Op, Target)>) -> Vec<TargetedOp> {

@@ -3,7 +3,7 @@
 use seedbed_checkers::scans::{AvailabilityDemand, availability};
 use seedbed_checkers::{Explanation, History, Process};
 use seedbed_interface::{Availability, ClientHistory};
-use seedbed_sim::{HistoryEvent, OpId, Record, Service, Subject, Value, VecMap, VecSet};
+use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Service, Subject, Value, VecMap, VecSet};
 
 use crate::HistoryRecord;
 
@@ -43,7 +43,7 @@ pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
 
 /// Translates a history to another model. Drops the operations for which `ask` returns `None`.
 pub fn translated<Asked, Answered, O, R>(
-    records: &[Record<Asked, Answered>],
+    records: &[ClientRecord<Asked, Answered>],
     ask: impl Fn(OpId, &Asked) -> Option<O>,
     answer: impl Fn(&Answered) -> R,
 ) -> History<O, R> {
@@ -69,7 +69,7 @@ pub fn translated<Asked, Answered, O, R>(
 
 /// Maps the client of a record to the checkers' `Process`. Clients and generations are numbered
 /// from 1. All operators share `Process::OPERATOR` and differ only in their generation.
-pub(crate) fn process_of<O, R>(record: &Record<O, R>) -> Process {
+pub(crate) fn process_of<O, R>(record: &ClientRecord<O, R>) -> Process {
     if record.op.client.is_operator() {
         let generation = record.op.client.index() as u32 + 1;
         return Process { generation, ..Process::OPERATOR };

@@ -6,7 +6,7 @@ use std::fmt;
 use seedbed_checkers::{HistoryError, Verdict};
 use seedbed_interface::AnyService;
 use seedbed_interface::OptionsError;
-use seedbed_sim::{ClientConfig, Node, NodeId, Record, Service, Target, Workload};
+use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
 use serde_json::Value;
 
 use crate::options::Options;
@@ -293,7 +293,7 @@ impl<S: Service> HistoryMeasure<S> {
 pub type HistoryMeasureFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Option<f64>>;
 
 /// One event in a service's history.
-pub type HistoryRecord<S> = Record<<S as Service>::Op, <S as Service>::Ret>;
+pub type HistoryRecord<S> = ClientRecord<<S as Service>::Op, <S as Service>::Ret>;
 
 impl<S: Service> fmt::Debug for WorkloadKind<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::{SetOp, SetRet};
-use seedbed_sim::{HistoryEvent, NodeId, OpId, Outcome, Record, Target};
+use seedbed_sim::{ClientRecord, HistoryEvent, NodeId, OpId, Outcome, Target};
 use serde::{Deserialize, Serialize};
 
 use super::{Kv, KvOp, KvRet, Text};
@@ -159,7 +159,7 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> Finals {
     let mut seen: BTreeMap<NodeId, BTreeSet<u64>> = BTreeMap::new();
     let mut open: BTreeMap<OpId, SetOp<u64>> = BTreeMap::new();
     let mut translated = Vec::new();
-    for &Record { time, op: id, generation, last, ref event } in records {
+    for &ClientRecord { time, op: id, generation, last, ref event } in records {
         let seen = seen.entry(id.client).or_default();
         let event = match (event, open.remove(&id)) {
             (HistoryEvent::Invoke { op, intended }, _) => {
@@ -180,7 +180,7 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> Finals {
             (HistoryEvent::Ok(_), _) => HistoryEvent::Ok(SetRet::Done),
             (HistoryEvent::Info, _) => HistoryEvent::Info,
         };
-        translated.push(Record { time, op: id, generation, last, event });
+        translated.push(ClientRecord { time, op: id, generation, last, event });
     }
     Finals::of::<Set>(&translated, SetOp::clone, SetRet::clone)
 }

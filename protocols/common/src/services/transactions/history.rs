@@ -3,7 +3,7 @@
 use seedbed_checkers::transactions::{
     Completed, IsolationLevel, MicroOp, Options, Seen, TransactionHistory, TransactionOp, check,
 };
-use seedbed_checkers::{Explanation, Operation, Outcome as End, Process, Verdict};
+use seedbed_checkers::{Explanation, Operation, Outcome, Process, Verdict};
 use seedbed_sim::{HistoryEvent, NodeId, Outcome, VecMap};
 
 use super::load::{OPENING_BALANCE, balance};
@@ -91,7 +91,7 @@ pub(super) fn transactions(records: &[HistoryRecord<Transactions>]) -> Joined {
 }
 
 fn is_committed<O, R>(operation: &Operation<O, R>) -> bool {
-    matches!(operation.outcome, End::Ok(_))
+    matches!(operation.outcome, Outcome::Ok(_))
 }
 
 pub(super) fn checks() -> Vec<CheckKind<Transactions>> {
