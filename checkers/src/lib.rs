@@ -23,22 +23,21 @@
 //! assert!(verdict.starts_with("fail: acknowledged-kept: \"x\" was acknowledged at index 1"));
 //! ```
 
-#![cfg_attr(test, expect(dead_code, reason = "`judge` is left out of unit tests"))]
+// The order of a hash table differs between platforms.
+#![warn(clippy::iter_over_hash_type)]
 
 pub mod budget;
 pub mod formats;
-mod hashing;
 pub mod history;
+mod interner;
 pub mod json_lines;
-// `judge` instantiates every checker for every model. Unit tests skip that compile time.
-#[cfg(not(test))]
 pub mod judge;
 pub mod linearizable;
 pub mod log;
 pub mod models;
 pub mod process;
 pub mod scans;
-mod sorting;
+mod stable_hash;
 mod text;
 pub mod timeline;
 pub mod transactions;

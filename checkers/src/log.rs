@@ -19,7 +19,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, OperationId};
-use crate::sorting::{sort_by_key, sort_by_words};
 use crate::verdict::{Explanation, Verdict};
 
 mod entries;
@@ -184,7 +183,7 @@ impl<'a, V: Ord + fmt::Debug> AcksByIndex<'a, V> {
     fn of(all: &[Ack<'a, V>], findings: &mut Findings<'a, V>) -> AcksByIndex<'a, V> {
         let mut sorted = all.to_vec();
         // The sort is stable, so ties stay in operation order.
-        sort_by_words(&mut sorted, |ack| (ack.index, ack.ended_ns));
+        sorted.sort_by_key(|ack| (ack.index, ack.ended_ns));
         let mut acks: Vec<Ack<'a, V>> = Vec::with_capacity(sorted.len());
         for ack in sorted {
             let kept_from = acks.partition_point(|kept| kept.index < ack.index);
@@ -274,9 +273,9 @@ fn check_real_time_order<'a, V: fmt::Debug>(
         .iter()
         .map(|read| (read.invoked_ns, read.place.index, read.append, read.place.value));
     let mut appends: Vec<(u64, u64, OperationId, &V)> = acknowledged.chain(read).collect();
-    sort_by_key(&mut appends, |&(invoked_ns, index, id, _)| (invoked_ns, index, id));
+    appends.sort_by_key(|&(invoked_ns, index, id, _)| (invoked_ns, index, id));
     let mut finished: Vec<&Ack<'a, V>> = survey.acks.iter().collect();
-    sort_by_words(&mut finished, |ack| (ack.ended_ns, ack.id.number()));
+    finished.sort_by_key(|ack| (ack.ended_ns, ack.id));
     let mut finished = finished.into_iter().peekable();
     let mut highest: Option<&Ack<'a, V>> = None;
     for (invoked_ns, index, id, value) in appends {

@@ -24,7 +24,6 @@ use serde_json::value::RawValue;
 use super::jepsen::{LineCounter, without_position};
 use super::untyped::{Actor, Event, RecordPosition, Untyped};
 use crate::history::{HistoryError, Kind};
-use crate::sorting::sort_by_key;
 
 /// One case of a file.
 #[derive(Clone, Debug, PartialEq)]
@@ -101,7 +100,7 @@ fn case(raw: RawCase<'_>, lines: &mut LineCounter<'_>) -> Result<Case, HistoryEr
         events.extend(ends.into_iter().enumerate());
     }
     // File order breaks ties between equal times.
-    sort_by_key(&mut events, |(end, event)| (event.time_ns, event.place.record, *end));
+    events.sort_by_key(|(end, event)| (event.time_ns, event.place.record, *end));
     let events = events.into_iter().map(|(_, event)| event).collect();
     Ok(Case { name, workload, history: Untyped::pair_as_timed(events)? })
 }

@@ -3,12 +3,13 @@
 //! A format reader produces records, and [`Untyped::pair`] matches each invocation with its
 //! completion. [`crate::formats::typed`] then converts the calls to a model's operations.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde_json::Value as Json;
 
 use crate::history::{HistoryError, Kind};
-use crate::linearizable::Interner;
+use crate::interner::Interner;
 use crate::process::Process;
 
 /// The position of a record in a file.
@@ -369,7 +370,7 @@ fn completes(answer: &Json, asked: &Json) -> bool {
 fn processes_of(events: &[Event]) -> (Interner<Actor>, Vec<Activity>) {
     let mut actors: Interner<Actor> = Interner::default();
     let mut numbers: Vec<Option<u32>> = Vec::new();
-    let mut taken: Interner<u32> = Interner::default();
+    let mut taken = BTreeSet::new();
     for event in events {
         if actors.find(&event.actor).is_some() {
             continue;
@@ -381,14 +382,13 @@ fn processes_of(events: &[Event]) -> (Interner<Actor>, Vec<Activity>) {
             Actor::Unnamed => None,
         };
         // Two actors may claim one number: the first gets it.
-        let number = number.filter(|number| *number < u32::MAX && taken.find(number).is_none());
+        let number = number.filter(|number| *number < u32::MAX && !taken.contains(number));
         if let Some(number) = number {
-            taken.intern(number);
+            taken.insert(number);
         }
         numbers.push(number);
     }
-    let last = taken.into_values().into_iter().max();
-    let mut free = last.map_or(0, |number| number.saturating_add(1));
+    let mut free = taken.last().map_or(0, |number| number.saturating_add(1));
     let activity = |number: Option<u32>| {
         let number = number.unwrap_or_else(|| {
             free = free.saturating_add(1);

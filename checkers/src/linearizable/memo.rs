@@ -10,9 +10,10 @@
 //! costs two operations. Among a billion configurations, the probability of a collision is 10^-21.
 //! The keys are fixed, so even a collision is reproducible.
 
-use crate::hashing::mix;
+use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::table::{FingerprintMap, Interner};
+use crate::interner::Interner;
+use crate::stable_hash::mix;
 
 /// The Zobrist key of `index` in the namespace `sort`.
 pub(super) fn key(sort: u64, index: u64) -> u128 {
@@ -53,41 +54,49 @@ impl Uses {
     }
 }
 
+/// A search uses either [`Memo::add`] or [`Memo::add_used`], never both.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memo {
-    seen: FingerprintMap<u128>,
-    /// The pending calls that each visit used. `links` chains the visits of one fingerprint into a
-    /// list, with 1-based indices.
+    seen: FxHashSet<u128>,
+    /// The index in `visits` of the latest visit of each fingerprint.
+    latest: FxHashMap<u128, u32>,
+    visits: Vec<MemoVisit>,
     uses: Interner<Uses>,
-    links: Vec<(u32, u32)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct MemoVisit {
+    /// The pending calls that the visit used, as an ID of [`Memo::uses`].
+    uses: u32,
+    /// The previous visit of the same fingerprint.
+    previous: Option<u32>,
 }
 
 impl Memo {
     /// Adds a configuration by its fingerprint alone. Returns true if the configuration is new.
     pub fn add(&mut self, fingerprint: u128) -> bool {
-        self.seen.entry(fingerprint).0
+        self.seen.insert(fingerprint)
     }
 
     /// Adds a configuration. Returns false if an earlier visit used a subset of these pending
     /// calls.
     pub fn add_used(&mut self, fingerprint: u128, used: &Uses) -> bool {
-        let (_, first) = self.seen.entry(fingerprint);
-        let mut link = *first;
-        while link != 0 {
-            let (uses, next) = self.links[link as usize - 1];
-            let before = self.uses.value(uses);
-            if before.is_within(used) {
+        let previous = self.latest.get(&fingerprint).copied();
+        let mut next = previous;
+        while let Some(index) = next {
+            let visit = self.visits[index as usize];
+            if self.uses.value(visit.uses).is_within(used) {
                 return false;
             }
-            link = next;
+            next = visit.previous;
         }
-        let uses = self.uses.intern(used.clone());
-        self.links.push((uses, *first));
-        *first = u32::try_from(self.links.len()).expect("the state budget is below 2^32");
+        let index = u32::try_from(self.visits.len()).expect("the state budget is below 2^32");
+        self.visits.push(MemoVisit { uses: self.uses.intern(used.clone()), previous });
+        self.latest.insert(fingerprint, index);
         true
     }
 
     pub fn len(&self) -> usize {
-        self.seen.len().max(self.links.len())
+        self.seen.len() + self.visits.len()
     }
 }

@@ -65,7 +65,6 @@ mod rules;
 mod search;
 mod shrink;
 mod subhistory;
-pub(crate) mod table;
 mod violation;
 
 pub use polynomial::{
@@ -79,7 +78,6 @@ pub use violation::{MAX_PREFIXES, Prefix, Remaining, Violation};
 use judge::PartsVerdict;
 use subhistory::{CallTimes, HistoryPart};
 pub(crate) use subhistory::{INITIAL, SplitHistory, States};
-pub(crate) use table::Interner;
 
 /// The name of this checker in scenarios and reports.
 pub const NAME: &str = "linearizable";

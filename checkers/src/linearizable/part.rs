@@ -1,7 +1,5 @@
 //! The calls of one part of a history, laid out for the search.
 
-use crate::sorting::{sort_by_words, sort_words};
-
 use super::linearization::index;
 use super::rules::Rules;
 
@@ -102,7 +100,7 @@ impl CallIndex {
         rules: Rules,
     ) -> CallIndex {
         let mut by_invocation: Vec<u32> = (0..index(spans.len())).collect();
-        sort_by_words(&mut by_invocation, |&place| (spans[place as usize].invoked_ns, 0));
+        by_invocation.sort_by_key(|&place| spans[place as usize].invoked_ns);
         let (completed, mut pending): (Vec<u32>, Vec<u32>) =
             by_invocation.into_iter().partition(|&place| spans[place as usize].until_ns.is_some());
         // A pending read-only call constrains nothing.
@@ -137,7 +135,7 @@ impl CallIndex {
             .map(|(first, second)| (number_of[first], number_of[second]))
             .filter(|&(first, second)| first != NONE && second != NONE)
             .collect();
-        sort_by_words(&mut pairs, |&(first, second)| (first.into(), second.into()));
+        pairs.sort();
         pairs.dedup();
         self.awaited = vec![0; count];
         self.followers_from = Vec::with_capacity(count + 1);
@@ -173,7 +171,7 @@ impl CallIndex {
         for (event, &place) in (first_pending..).zip(pending) {
             events.push((spans[place as usize].invoked_ns, 0, event));
         }
-        sort_words(&mut events);
+        events.sort_unstable();
         self.ranks = vec![0; count * 2 + 1];
         let mut class_of: Vec<u32> = vec![NONE; self.kinds.len()];
         for (rank, (_, _, event)) in (1..).zip(events) {

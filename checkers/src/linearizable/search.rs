@@ -1,14 +1,14 @@
 //! The search of Wing, Gong and Lowe for one part of a history.
 
+use rustc_hash::FxHashMap;
+
 use crate::budget::Spent;
-use crate::hashing::mix;
 
 use super::linearization::{Candidate, HEAD, Linearization, index};
 use super::memo::Memo;
 use super::part::{CallIndex, NONE, PendingClass, call_of};
 use super::rules::Rules;
 use super::subhistory::{INITIAL, States, Subhistory};
-use super::table::FingerprintMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SearchResult {
@@ -33,7 +33,8 @@ pub(super) struct Search<'a> {
     rules: Rules,
     linearization: Linearization,
     states: Box<dyn States + 'a>,
-    steps_known: FingerprintMap<u64>,
+    /// The results of [`Self::leads_to`], by state and kind of call.
+    steps_known: FxHashMap<(u32, u32), Option<u32>>,
     memo: Memo,
     /// The last choice tried in the current configuration; `None` before the first one.
     tried: Option<Candidate>,
@@ -58,7 +59,7 @@ impl<'a> Search<'a> {
             linearization: Linearization::new(&part, INITIAL, rules.dominance),
             part,
             states,
-            steps_known: FingerprintMap::default(),
+            steps_known: FxHashMap::default(),
             memo: Memo::default(),
             tried: None,
             others: Vec::new(),
@@ -291,16 +292,9 @@ impl<'a> Search<'a> {
 
     /// The state after a call of `kind`. Memoized.
     fn leads_to(&mut self, kind: u32) -> Option<u32> {
-        // The table cannot store the key 0, so add 1. `mix` is a bijection and maps only 0 to 0.
-        let question = mix((u64::from(self.linearization.state) << 32 | u64::from(kind)) + 1);
-        let (is_new, answer) = self.steps_known.entry(question);
-        if !is_new {
-            return answer.checked_sub(1);
-        }
-        let example = self.part.examples[kind as usize];
-        let state = self.states.after(self.linearization.state, example);
-        *self.steps_known.entry(question).1 = state.map_or(0, |state| state + 1);
-        state
+        let state = self.linearization.state;
+        let step = || self.states.after(state, self.part.examples[kind as usize]);
+        *self.steps_known.entry((state, kind)).or_insert_with(step)
     }
 
     /// Records the current configuration if it is among the deepest. `end` is the blocked node.

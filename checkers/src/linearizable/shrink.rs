@@ -22,12 +22,13 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use rustc_hash::FxHashSet;
+
 use super::judge::{PartsVerdict, judge};
 use super::rules::Rules;
 use super::subhistory::{CallTimes, Span, Subhistory};
-use super::table::Interner;
 use crate::budget::{Budget, Spent};
-use crate::sorting::sort_by_words;
+use crate::interner::Interner;
 
 /// A trial may use `1 / SHARE` of the budget, so one hard trial cannot starve the others.
 pub(super) const SHARE: u64 = 16;
@@ -267,7 +268,7 @@ impl Shrinker<'_, '_> {
             groups[root_of(&parents, value) as usize].push(place);
         }
         groups.retain(|group| !group.is_empty());
-        sort_by_words(&mut groups, |group| (group[0] as u64, 0));
+        groups.sort_by_key(|group| group[0]);
         Some(groups)
     }
 
@@ -278,7 +279,7 @@ impl Shrinker<'_, '_> {
         let is_write = |place: &usize| self.spans[*place].is_blind_write;
         let mut writes: Vec<usize> =
             calls().filter(is_write).filter(|&place| self.left[place] == Retained::Whole).collect();
-        sort_by_words(&mut writes, |&place| (self.spans[place].invoked_ns, place as u64));
+        writes.sort_by_key(|&place| (self.spans[place].invoked_ns, place));
         // Element `i` is the earliest completion time in `writes[i..]`.
         let mut over_ns: Vec<u64> =
             writes.iter().map(|&place| self.spans[place].until_ns).collect();
@@ -286,7 +287,7 @@ impl Shrinker<'_, '_> {
             over_ns[place - 1] = over_ns[place - 1].min(over_ns[place]);
         }
         let mut looks: Vec<usize> = calls().filter(|place| !is_write(place)).collect();
-        sort_by_words(&mut looks, |&place| (self.spans[place].invoked_ns, place as u64));
+        looks.sort_by_key(|&place| (self.spans[place].invoked_ns, place));
         // Element `i` is the latest completion time in `looks[..=i]`.
         let mut looked_ns: Vec<u64> = Vec::with_capacity(looks.len());
         for &place in &looks {
@@ -302,19 +303,13 @@ impl Shrinker<'_, '_> {
             })
         };
         let mut taken = vec![false; self.left.len()];
-        let mut explained: Interner<u64> = Interner::default();
-        let mut looked_for: Interner<u64> = Interner::default();
-        for value in looks.iter().filter_map(|&it| self.calls.0.values(it, true)).flatten() {
-            looked_for.intern(value);
-        }
+        let values_of = |place: usize| self.calls.0.values(place, true).unwrap_or_default();
+        let mut unexplained: FxHashSet<u64> = looks.iter().copied().flat_map(values_of).collect();
         for &write in writes.iter().rev() {
-            let values = self.calls.0.values(write, true).unwrap_or_default();
-            let is_source = values
-                .iter()
-                .any(|value| looked_for.find(value).is_some() && explained.find(value).is_none());
-            values.into_iter().for_each(|value| {
-                explained.intern(value);
-            });
+            let mut is_source = false;
+            for value in values_of(write) {
+                is_source |= unexplained.remove(&value);
+            }
             taken[write] = !is_source && is_unseen(&self.spans[write]);
         }
         self.try_change(|place| if taken[place] { Retained::Nothing } else { Retained::Whole });

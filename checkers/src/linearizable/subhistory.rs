@@ -6,12 +6,12 @@
 use std::fmt;
 
 use crate::history::{AnyHistory, History, OperationId, Outcome};
+use crate::interner::Interner;
 use crate::models::{Call, Model, Others, Step};
 
 use super::part::{CallIndex, CallIndexBuilder, CallKind};
 use super::polynomial::Decision;
 use super::rules::Rules;
-use super::table::Interner;
 
 /// The calls of one part of a history, with the model that they are judged against.
 pub struct Subhistory<'a>(pub(crate) Box<dyn Calls<'a> + 'a>);

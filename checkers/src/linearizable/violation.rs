@@ -4,7 +4,6 @@ use std::fmt;
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, AnyOperation, History, OperationId, Outcome};
-use crate::sorting::sort_by_words;
 use crate::text::counted;
 use crate::timeline::{Bar, Mark, Timeline};
 
@@ -92,7 +91,7 @@ fn prefixes(
     // All dead ends have the same number of completed calls. Prefer those with fewer pending calls,
     // which are easier to read.
     let mut dead_ends = std::mem::take(&mut search.dead_ends);
-    sort_by_words(&mut dead_ends, |dead_end| (dead_end.order.len() as u64, 0));
+    dead_ends.sort_by_key(|dead_end| dead_end.order.len());
     dead_ends
         .iter()
         .map(|dead_end| Prefix {

@@ -5,7 +5,6 @@ use std::fmt;
 use super::operations::{Ack, LogOperations, Unanswered, index_at};
 use super::{DisplayEntry, Findings, LogClause};
 use crate::history::OperationId;
-use crate::sorting::sort_by_words;
 
 /// A value at an index, with the earliest completed read that returned it.
 pub(super) struct ObservedEntry<'a, V> {
@@ -124,7 +123,7 @@ fn check_unacknowledged<'a, V: Ord + fmt::Debug>(
     }
     // Each entry needs an append that was invoked before the read completed. If all entries can be
     // matched, then pairing entries and appends in time order matches them.
-    sort_by_words(&mut group, |place| (place.seen_ns, 0));
+    group.sort_by_key(|place| place.seen_ns);
     for (position, place) in group.iter().enumerate() {
         match unknown.get(position) {
             Some(append) if place.seen_ns < append.invoked_ns => {

@@ -4,7 +4,6 @@ use std::fmt;
 
 use super::{Findings, LogClause, LogHistory, LogOp, LogRet};
 use crate::history::{Operation, OperationId, Outcome};
-use crate::sorting::sort_by_key;
 
 #[derive(Debug)]
 pub(super) struct Ack<'a, V> {
@@ -57,8 +56,8 @@ impl<'a, V: Ord + fmt::Debug> LogOperations<'a, V> {
         for (id, operation) in history.iter() {
             survey.take(id, operation, findings);
         }
-        sort_by_key(&mut survey.unknown, |append| (append.value, append.invoked_ns));
-        sort_by_key(&mut survey.failed, |append| append.value);
+        survey.unknown.sort_by_key(|append| (append.value, append.invoked_ns));
+        survey.failed.sort_by_key(|append| append.value);
         survey
     }
 

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::append::{Append, can_be_completed};
 use super::model::{Call, Model, Others, Step, value_mark};
-use crate::hashing::hash_of;
 use crate::linearizable::{Access, Decision, unique_appends, unique_register};
+use crate::stable_hash::hash_of;
 
 /// An operation on a store with keys `K` and values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

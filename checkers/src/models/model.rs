@@ -3,8 +3,8 @@
 use std::fmt;
 use std::hash::Hash;
 
-use crate::hashing::hash_of;
 use crate::linearizable::{Decision, Subhistory};
+use crate::stable_hash::hash_of;
 
 /// The effect of an operation on a state.
 #[derive(Clone, Debug, PartialEq, Eq)]

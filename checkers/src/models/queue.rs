@@ -10,8 +10,8 @@ use super::model::{Call, Model, Others, Step, value_mark};
 use super::takes::{
     MARK_TAKES, PendingConstraints, ValueCalls, can_be_taken, concurrent, seen_pending, stays,
 };
-use crate::hashing::hash_of;
 use crate::linearizable::{Decision, unique_queue};
+use crate::stable_hash::hash_of;
 
 /// An operation on a queue of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

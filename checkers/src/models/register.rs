@@ -6,8 +6,8 @@ use std::hash::Hash;
 use serde::{Deserialize, Serialize};
 
 use super::model::{Call, Model, Others, Step, value_mark};
-use crate::hashing::hash_of;
 use crate::linearizable::{Access, Decision, unique_register};
+use crate::stable_hash::hash_of;
 
 /// An operation on a register of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

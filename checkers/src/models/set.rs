@@ -8,9 +8,8 @@ use std::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 
 use super::model::{Call, Model, Others, Step, value_mark};
-use crate::hashing::hash_of;
 use crate::linearizable::{Decision, element_once, growing_set};
-use crate::sorting::sort_by_key;
+use crate::stable_hash::hash_of;
 
 /// An operation on a set of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -219,6 +218,6 @@ fn is_set_of<V: Ord>(members: &[V], state: &BTreeSet<V>) -> bool {
 
 fn sorted<V: Ord>(members: &[V]) -> Vec<&V> {
     let mut sorted: Vec<&V> = members.iter().collect();
-    sort_by_key(&mut sorted, |value| *value);
+    sorted.sort();
     sorted
 }

@@ -10,7 +10,7 @@ use super::queue::{TakeRet, mark_in};
 use super::takes::{
     MARK_TAKES, PendingConstraints, ValueCalls, can_be_taken, concurrent, seen_pending, stays,
 };
-use crate::hashing::hash_of;
+use crate::stable_hash::hash_of;
 
 /// An operation on a stack of values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

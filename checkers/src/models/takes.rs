@@ -2,10 +2,11 @@
 
 use std::hash::Hash;
 
+use rustc_hash::FxHashSet;
+
 use super::model::{Call, Others};
 use super::queue::TakeRet;
-use crate::linearizable::Interner;
-use crate::sorting::sort_by_words;
+use crate::interner::Interner;
 
 /// The bit that marks a take. The other bits stand for inserted values.
 pub(super) const MARK_TAKES: u64 = 1;
@@ -14,9 +15,9 @@ pub(super) const MARK_TAKES: u64 = 1;
 #[derive(Clone, Debug)]
 pub(super) struct PendingConstraints<V> {
     /// Values that a pending take cannot have removed, because completed takes removed every copy.
-    exhausted: Interner<V>,
+    exhausted: FxHashSet<V>,
     /// Values that a completed take returned. A pending put of any other value can be ignored.
-    taken: Interner<V>,
+    taken: FxHashSet<V>,
 }
 
 impl<V: Clone + Eq + Hash> PendingConstraints<V> {
@@ -41,13 +42,13 @@ impl<V: Clone + Eq + Hash> PendingConstraints<V> {
             }
         }
         let mut constraints =
-            PendingConstraints { exhausted: Interner::default(), taken: Interner::default() };
+            PendingConstraints { exhausted: FxHashSet::default(), taken: FxHashSet::default() };
         for (value, (puts, takes)) in values.into_values().into_iter().zip(counts) {
             if takes > 0 {
-                constraints.taken.intern(value.clone());
+                constraints.taken.insert(value.clone());
             }
             if takes >= puts {
-                constraints.exhausted.intern(value.clone());
+                constraints.exhausted.insert(value.clone());
             }
         }
         constraints
@@ -55,12 +56,12 @@ impl<V: Clone + Eq + Hash> PendingConstraints<V> {
 
     /// Whether a pending operation may have taken this value.
     pub fn may_be_taken(&self, value: &V) -> bool {
-        self.exhausted.find(value).is_none()
+        !self.exhausted.contains(value)
     }
 
     /// Whether a pending put of this value can affect a result.
     pub fn may_be_put(&self, value: &V) -> bool {
-        self.taken.find(value).is_some()
+        self.taken.contains(value)
     }
 }
 
@@ -177,9 +178,7 @@ pub(super) fn concurrent<O, R>(
             list.iter().map(|&(call, stay)| (calls[call].invoked_ns, is_second, call, stay)),
         );
     }
-    sort_by_words(&mut events, |&(invoked_ns, is_second, call, _)| {
-        (invoked_ns, u64::from(is_second) << 32 | call as u64)
-    });
+    events.sort_by_key(|&(invoked_ns, is_second, call, _)| (invoked_ns, is_second, call));
     let mut open: [Vec<(u64, ValueCalls)>; 2] = [Vec::new(), Vec::new()];
     for (invoked_ns, is_second, call, stay) in events {
         for list in &mut open {

@@ -5,7 +5,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Outcome};
-use crate::sorting::sort_words;
 use crate::text::{counted, decimal, short_time};
 
 use super::{Scan, VerdictBuilder};
@@ -29,11 +28,11 @@ impl Window {
         self.ok + self.fail + self.info
     }
 
-    fn add(&mut self, end: u64) {
-        match end {
-            OK => self.ok += 1,
-            FAIL => self.fail += 1,
-            _ => self.info += 1,
+    fn add<R>(&mut self, outcome: &Outcome<R>) {
+        match outcome {
+            Outcome::Ok(_) => self.ok += 1,
+            Outcome::Fail => self.fail += 1,
+            Outcome::Info => self.info += 1,
         }
     }
 
@@ -41,11 +40,6 @@ impl Window {
         (self.ok * 1000).checked_div(self.invoked()).unwrap_or(1000)
     }
 }
-
-/// Outcomes as integers, for [`sort_words`].
-const OK: u64 = 0;
-const FAIL: u64 = 1;
-const INFO: u64 = 2;
 
 /// The required availability. The default requires nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,28 +77,18 @@ pub fn availability<O: fmt::Display, R: fmt::Display>(
     demand: AvailabilityDemand,
 ) -> Scan<AvailabilityReport> {
     assert!(window_ns > 0, "`window_ns` must be greater than 0");
-    let mut by_time: Vec<(u64, u64, u32)> = Vec::with_capacity(history.operations().len());
-    for operation in history.operations() {
-        let end = match operation.outcome {
-            Outcome::Ok(_) => OK,
-            Outcome::Fail => FAIL,
-            Outcome::Info => INFO,
-        };
-        by_time.push((operation.invoked_ns, end, 0));
-    }
-    if !by_time.is_sorted_by_key(|operation| operation.0) {
-        sort_words(&mut by_time);
-    }
-    let begins_ns = by_time.first().map_or(0, |first| first.0);
+    let mut by_time: Vec<_> = history.operations().iter().collect();
+    by_time.sort_by_key(|operation| operation.invoked_ns);
+    let begins_ns = by_time.first().map_or(0, |first| first.invoked_ns);
     let mut total = Window { begins_ns, ..Window::default() };
     let mut windows: Vec<Window> = Vec::new();
-    for &(invoked_ns, end, _) in &by_time {
-        let begins_ns = invoked_ns - invoked_ns % window_ns;
+    for operation in by_time {
+        let begins_ns = operation.invoked_ns - operation.invoked_ns % window_ns;
         if windows.last().is_none_or(|last| last.begins_ns != begins_ns) {
             windows.push(Window { begins_ns, ..Window::default() });
         }
-        windows.last_mut().expect("a window was just added").add(end);
-        total.add(end);
+        windows.last_mut().expect("a window was just added").add(&operation.outcome);
+        total.add(&operation.outcome);
     }
     let (longest_gap_ns, longest_gap_from_ns) = longest_gap(history, begins_ns);
     let ok_per_mille = total.ok_per_mille();

@@ -22,7 +22,6 @@ use serde::{Deserialize, Serialize};
 use crate::budget::{Budget, Spent};
 use crate::history::{History, OperationId, Outcome};
 use crate::models::{CounterOp, CounterRet};
-use crate::sorting::sort_by_words;
 use crate::verdict::Verdict;
 
 use super::{Scan, VerdictBuilder, count, ended_ns};
@@ -76,7 +75,7 @@ impl Bounds {
             }
             changes.push((operation.invoked_ns, Phase::Invoked, down, up));
         }
-        sort_by_words(&mut changes, |&(time_ns, phase, ..)| (time_ns, phase as u64));
+        changes.sort_by_key(|&(time_ns, phase, ..)| (time_ns, phase));
         let leaves = (changes.len() + 1).next_power_of_two();
         let mut tree = vec![(i128::MAX, i128::MIN); 2 * leaves];
         let mut bounds = (i128::from(initial), i128::from(initial));

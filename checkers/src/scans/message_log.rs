@@ -21,7 +21,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Kind, OperationId, Outcome};
-use crate::sorting::sort_by_words;
 use crate::text::counted;
 
 use super::{Scan, VerdictBuilder, count, ended_ns};
@@ -167,7 +166,6 @@ pub fn scan_messages<K: Ord + fmt::Debug, V: Ord + fmt::Debug>(
     let seen: BTreeSet<_> =
         unconfirmed.into_iter().flatten().map(|(key, offset)| (key, *offset)).collect();
     let mut ids: Vec<OperationId> = history.iter().map(|(id, _)| id).collect();
-    // There may be millions of messages, and the standard sort is faster than `sorting`.
     ids.sort_by_key(|&id| key_of(id));
     for own in ids.chunk_by(|&one, &other| key_of(one) == key_of(other)) {
         let (key, mut log): (&dyn fmt::Debug, _) = (key_of(own[0]), Log::of(history, own));
@@ -274,10 +272,10 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
     /// Checks that the order of offsets agrees with the real-time order of the sends.
     fn judge_order(&self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
         let mut finished = self.acks.clone();
-        sort_by_words(&mut finished, |ack| (ack.ended_ns, ack.id.number()));
+        finished.sort_by_key(|ack| (ack.ended_ns, ack.id));
         let mut finished = finished.into_iter().peekable();
         let mut invoked = self.acks.clone();
-        sort_by_words(&mut invoked, |ack| (ack.invoked_ns, ack.id.number()));
+        invoked.sort_by_key(|ack| (ack.invoked_ns, ack.id));
         let mut highest: Option<AckedSend> = None;
         for ack in invoked {
             while let Some(done) = finished.next_if(|done| done.ended_ns < ack.invoked_ns) {
@@ -330,7 +328,7 @@ impl<'a, V: Ord + fmt::Debug> Log<'a, V> {
     }
 
     fn judge_polls(&mut self, key: &dyn fmt::Debug, (report, findings): MessageFindings<'_, '_>) {
-        sort_by_words(&mut self.acks, |ack| (ack.offset, ack.id.number()));
+        self.acks.sort_by_key(|ack| (ack.offset, ack.id));
         // Element `i` is the earliest completion time in `acks[i..]`.
         let mut earliest_from: Vec<u64> = self.acks.iter().map(|ack| ack.ended_ns).collect();
         for place in (1..earliest_from.len()).rev() {

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Operation, OperationId, Outcome};
 use crate::models::{LockOp, LockRet};
-use crate::sorting::{sort_by_key, sort_by_words};
 
 use super::{Quantiles, Scan, VerdictBuilder, ended_ns};
 
@@ -94,12 +93,12 @@ pub fn mutual_exclusion(history: &LockHistory, crashed: CrashedHolders) -> Scan<
     for (id, operation) in history.iter() {
         add_events(id, operation, &mut events, &mut report);
     }
-    sort_by_words(&mut events, |event| (event.owner.into(), event.time_ns));
+    events.sort_by_key(|event| (event.owner, event.time_ns));
     let mut holds: Vec<Hold> = Vec::new();
     for own in events.chunk_by(|one, other| one.owner == other.owner) {
         holds_of(own, crashed, &mut holds, (&mut report, &mut findings));
     }
-    sort_by_key(&mut holds, |hold| (hold.from_ns, hold.until_ns, hold.acquire));
+    holds.sort_by_key(|hold| (hold.from_ns, hold.until_ns, hold.acquire));
     // The hold with the latest end so far, and the latest-ending hold of any other owner.
     let mut longest: [Option<Hold>; 2] = [None, None];
     for &hold in &holds {

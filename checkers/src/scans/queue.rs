@@ -18,9 +18,8 @@ use std::hash::Hash;
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, OperationId, Outcome};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 use crate::models::{QueueOp, TakeRet};
-use crate::sorting::sort_by_words;
 
 use super::{Scan, VerdictBuilder, count, ended_ns};
 
@@ -120,8 +119,8 @@ pub fn queue<V: Eq + Hash + fmt::Debug>(
     }
     report.unanswered = count(unanswered.len());
     for (number, life) in (0..).zip(&mut lives) {
-        sort_by_words(&mut life.into, |&(invoked_ns, ended_ns, _)| (invoked_ns, ended_ns));
-        sort_by_words(&mut life.out, |&(_, ended_ns, _)| (ended_ns, 0));
+        life.into.sort_by_key(|&(invoked_ns, ended_ns, _)| (invoked_ns, ended_ns));
+        life.out.sort_by_key(|&(_, ended_ns, _)| ended_ns);
         judge(life, names.value(number), (&mut report, &mut findings));
     }
     let name_of = |number| names.value(number) as &dyn fmt::Debug;
@@ -195,7 +194,7 @@ fn judge_lost(
     for (number, life) in (0..).zip(lives) {
         let mut acknowledged: Vec<(u64, OperationId)> =
             life.into.iter().filter(|put| put.1 != u64::MAX).map(|put| (put.1, put.2)).collect();
-        sort_by_words(&mut acknowledged, |&(ended_ns, id)| (ended_ns, id.number()));
+        acknowledged.sort();
         // Assume that the oldest copies were dequeued, which is the most lenient choice.
         let missing = acknowledged.len().saturating_sub(life.out.len());
         for &(ended_ns, put) in &acknowledged[acknowledged.len() - missing..] {
@@ -247,8 +246,8 @@ fn judge_order(
         })
         .collect();
     let mut by_put = passages.clone();
-    sort_by_words(&mut by_put, |passage| (passage.put.0, 0));
-    sort_by_words(&mut passages, |passage| (passage.put.1, 0));
+    by_put.sort_by_key(|passage| passage.put.0);
+    passages.sort_by_key(|passage| passage.put.1);
     // Go from the newest value to the oldest, tracking the earliest dequeue of any newer value.
     let mut earliest: Option<DequeuedValue> = None;
     for passage in passages.iter().rev() {

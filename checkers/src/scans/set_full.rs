@@ -21,9 +21,8 @@ use std::hash::Hash;
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, OperationId, Outcome};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 use crate::models::{SetOp, SetRet};
-use crate::sorting::sort_by_words;
 
 use super::{Quantiles, Scan, VerdictBuilder, ended_ns};
 
@@ -136,7 +135,7 @@ pub fn set_full<V: Eq + Hash + fmt::Debug>(
             }
         }
     }
-    sort_by_words(&mut reads, |read| (read.invoked_ns, 0));
+    reads.sort_by_key(|read| read.invoked_ns);
     scan_reads(&reads, &mut names, &mut elements);
     report.reads = super::count(reads.len());
     let mut latencies = (Vec::new(), Vec::new());

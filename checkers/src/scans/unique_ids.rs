@@ -5,7 +5,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Outcome};
-use crate::sorting::sort_by_key;
 
 use super::{Scan, VerdictBuilder, count};
 
@@ -36,7 +35,7 @@ pub fn unique_ids<O: fmt::Display, I: Clone + Ord + fmt::Display>(
             Outcome::Fail | Outcome::Info => None,
         })
         .collect();
-    sort_by_key(&mut given, |&(identifier, _)| identifier);
+    given.sort_by_key(|&(identifier, _)| identifier);
     let mut duplicated = 0;
     for group in given.chunk_by(|one, other| one.0 == other.0).filter(|group| group.len() > 1) {
         duplicated += 1;

@@ -7,7 +7,6 @@ use super::micro_op::{MicroOp, Seen, TransactionHistory, TransactionOp};
 use super::options::Options;
 use super::reads::DisplayList;
 use crate::history::{AnyHistory, Operation, Outcome};
-use crate::sorting::sort_by_words;
 
 /// Marks an absent version, transaction or index.
 pub(super) const NONE: u32 = u32::MAX;
@@ -138,7 +137,7 @@ impl Catalogue<'_> {
             return;
         }
         let mut written: Vec<usize> = (first..self.versions.len()).collect();
-        sort_by_words(&mut written, |&version| (self.versions[version].key.into(), 0));
+        written.sort_by_key(|&version| self.versions[version].key);
         for pair in written.windows(2) {
             if self.versions[pair[0]].key == self.versions[pair[1]].key {
                 self.versions[pair[0]].is_final = false;

@@ -2,8 +2,6 @@
 
 use std::collections::VecDeque;
 
-use crate::sorting::sort_by_key;
-
 use super::anomaly::{CycleClass, CycleVariant};
 use super::catalogue::{NONE, to_u32, to_usize};
 use super::dependencies::{Edge, EdgeKind};
@@ -23,7 +21,7 @@ const SEARCH_STEPS: u64 = 2_000_000;
 
 impl Subgraph {
     pub fn new(members: Vec<u32>, mut edges: Vec<Edge>) -> Subgraph {
-        sort_by_key(&mut edges, |edge| *edge);
+        edges.sort();
         edges.dedup();
         let mut from = vec![0; members.len() + 1];
         for edge in &edges {

@@ -15,6 +15,8 @@
 
 use std::collections::BTreeSet;
 
+use rustc_hash::FxHashSet;
+
 use super::catalogue::{NONE, to_u32, to_usize};
 use super::dependencies::{Edge, EdgeKind};
 use super::graph::Graph;
@@ -22,7 +24,7 @@ use super::level::{Condition, Order};
 use super::model::IndexedHistory;
 use super::options::SearchBudget;
 use super::{time, windows};
-use crate::linearizable::table::FingerprintMap;
+use crate::stable_hash::mix;
 
 /// The maximum number of candidates per decision.
 const CANDIDATES: usize = 64;
@@ -74,7 +76,7 @@ pub(super) fn finds_order(
 ) -> bool {
     let mut frontier = Frontier::of(model, edges, condition, order);
     let mut decisions: Vec<BacktrackPoint> = Vec::new();
-    let mut visited: FingerprintMap<u128> = FingerprintMap::default();
+    let mut visited: FxHashSet<u128> = FxHashSet::default();
     let mut steps_left = budget.steps / 64;
     let mut after = None;
     loop {
@@ -89,7 +91,7 @@ pub(super) fn finds_order(
             return false;
         }
         steps_left -= 1;
-        let fresh = after.is_some() || visited.entry(frontier.fingerprint).0;
+        let fresh = after.is_some() || visited.insert(frontier.fingerprint);
         let (from, looked_at) = after.take().unwrap_or(((0, 0), 0));
         let next = if fresh { frontier.candidate(from, looked_at) } else { None };
         match next {
@@ -294,11 +296,6 @@ impl Frontier {
 
 /// The Zobrist key of an event. A frontier's fingerprint is the XOR of its events' keys.
 fn key_of(event: u32) -> u128 {
-    let mix = |seed: u64| {
-        let mut mixed = (seed + u64::from(event)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    };
-    u128::from(mix(1)) << 64 | u128::from(mix(1 << 40))
+    let half = |seed: u64| mix((seed + u64::from(event)).wrapping_mul(0x9E37_79B9_7F4A_7C15));
+    u128::from(half(1)) << 64 | u128::from(half(1 << 40))
 }

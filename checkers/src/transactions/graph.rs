@@ -3,8 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use crate::sorting::sort_by_words;
-
 use super::catalogue::{NONE, to_u32, to_usize};
 
 /// A graph in compressed sparse row form.
@@ -120,7 +118,7 @@ pub(super) fn strong_components(graph: &Graph) -> Vec<Vec<u32>> {
         }
     }
     // Two components have different first nodes.
-    sort_by_words(&mut tarjan.components, |component| (component[0].into(), 0));
+    tarjan.components.sort_by_key(|component| component[0]);
     tarjan.components
 }
 

@@ -12,7 +12,6 @@ use super::reads::{self, Finding, Reads, VersionRead};
 use super::{internal, rmw};
 use crate::history::OperationId;
 use crate::process::Process;
-use crate::sorting::sort_by_key;
 
 /// A committed transaction. Either it ended in `ok`, or one of its writes was observed.
 #[derive(Clone, Copy, Debug)]
@@ -85,7 +84,7 @@ impl<'h> IndexedHistory<'h> {
         }
         model.add_unordered()?;
         rmw::check(&mut model);
-        sort_by_key(&mut model.findings, |finding| finding.kind);
+        model.findings.sort_by_key(|finding| finding.kind);
         Ok(model)
     }
 

@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use crate::sorting::sort_by_key;
-
 use super::anomaly::AnomalyKind;
 use super::catalogue::{Catalogue, CommitStatus, NONE, Names, to_u32, to_usize};
 use super::micro_op::{MicroOp, Seen};
@@ -241,7 +239,7 @@ impl<'h, K: Ord + fmt::Display, V: Ord + fmt::Display> Reader<'_, 'h, K, V> {
             }
         });
         let mut sorted: Vec<&V> = elements.iter().collect();
-        sort_by_key(&mut sorted, |value| *value);
+        sorted.sort();
         if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
             self.duplicate(index, key, pair[0]);
         }

@@ -1,7 +1,5 @@
 //! Anomalies of read-modify-write transactions: lost updates and cyclic versions.
 
-use crate::sorting::sort_by_key;
-
 use super::anomaly::AnomalyKind;
 use super::catalogue::{NONE, to_u32, to_usize};
 use super::graph::{Graph, strong_components};
@@ -28,7 +26,7 @@ pub(super) fn check(model: &mut IndexedHistory<'_>) {
             }
         }
     }
-    sort_by_key(&mut updates, |update| *update);
+    updates.sort();
     updates.dedup();
     lost_updates(model, &updates);
     cyclic_versions(model, &updates);

@@ -1,7 +1,5 @@
 //! Finds a cycle with exactly one anti-dependency (G-single). The other edges must be acyclic.
 
-use crate::sorting::sort_by_words;
-
 use super::catalogue::to_usize;
 use super::cycles::Subgraph;
 use super::dependencies::{Edge, EdgeKind};
@@ -27,7 +25,7 @@ pub(super) fn closed_anti_dependency(local: &Subgraph) -> Option<Edge> {
         })
         .copied()
         .collect();
-    sort_by_words(&mut suspects, |edge| (places[to_usize(edge.to)].into(), 0));
+    suspects.sort_by_key(|edge| places[to_usize(edge.to)]);
     let mut reached = vec![0_u64; local.members.len()];
     for batch in suspects.chunks(64) {
         reached.fill(0);

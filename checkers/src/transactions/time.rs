@@ -7,8 +7,7 @@ use super::catalogue::{NONE, to_u32, to_usize};
 use super::dependencies::{Edge, EdgeKind};
 use super::level::Order;
 use super::model::Txn;
-use crate::linearizable::Interner;
-use crate::sorting::sort_by_words;
+use crate::interner::Interner;
 
 /// A compact encoding of an order that preserves only reachability.
 pub(super) struct TimeArcs {
@@ -34,7 +33,7 @@ pub(super) fn arcs(txns: &[Txn], order: Order) -> TimeArcs {
         .zip(txns)
         .filter_map(|(index, txn)| txn.end_ns.map(|end_ns| (end_ns, index)))
         .collect();
-    sort_by_words(&mut ends, |&(end_ns, _)| (end_ns, 0));
+    ends.sort_by_key(|&(end_ns, _)| end_ns);
     let moment = |place: usize| to_u32(txns.len() + place);
     for (place, &(_, txn)) in ends.iter().enumerate() {
         arcs.push((txn, moment(place)));
@@ -79,10 +78,10 @@ pub(super) fn edges(txns: &[Txn], members: &[u32], order: Order) -> Vec<Edge> {
     let txn = |place: u32| &txns[to_usize(members[to_usize(place)])];
     let places = 0..to_u32(members.len());
     let mut starts: Vec<u32> = places.clone().collect();
-    sort_by_words(&mut starts, |&place| (txn(place).start_ns, 0));
+    starts.sort_by_key(|&place| txn(place).start_ns);
     let mut ends: Vec<u32> = places.filter(|&place| txn(place).end_ns.is_some()).collect();
     // `pop_if` takes the earliest end from the back.
-    sort_by_words(&mut ends, |&place| (txn(place).end_ns.unwrap_or(u64::MAX), place.into()));
+    ends.sort_by_key(|&place| (txn(place).end_ns.unwrap_or(u64::MAX), place));
     ends.reverse();
     let mut frontier: Vec<u32> = Vec::new();
     for place in starts {

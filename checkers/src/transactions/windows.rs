@@ -8,8 +8,6 @@
 //!   transactions that wrote or read the version. The zone runs from their earliest completion to
 //!   their latest start.
 
-use crate::sorting::sort_by_words;
-
 use super::catalogue::{NONE, to_usize};
 use super::dependencies::{Edge, EdgeKind};
 use super::graph::{Graph, topological_order};
@@ -44,7 +42,7 @@ pub(super) fn shrink(model: &IndexedHistory<'_>, edges: &[Edge]) -> Windows {
     for reading in model.readings.iter().filter(|reading| reading.version != NONE) {
         readers.push((reading.version, reading.txn));
     }
-    sort_by_words(&mut readers, |&(version, txn)| (version.into(), txn.into()));
+    readers.sort();
     for _ in 0..ROUNDS {
         windows.follow(&graph, &sorted);
         for order in model.orders.iter().filter(|order| order.unordered.len() > 1) {
@@ -52,7 +50,7 @@ pub(super) fn shrink(model: &IndexedHistory<'_>, edges: &[Edge]) -> Windows {
         }
     }
     windows.follow(&graph, &sorted);
-    sort_by_words(&mut windows.orders, |&(first, second)| (first.into(), second.into()));
+    windows.orders.sort();
     windows.orders.dedup();
     windows
 }

@@ -1,7 +1,7 @@
 //! The reads and writes of a register history, grouped by session.
 
 use crate::history::{History, OperationId, Outcome};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 
 use super::registers::{RegisterAccess, Registers};
 

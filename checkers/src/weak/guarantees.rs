@@ -1,7 +1,6 @@
 //! Checks each level, given the source of every read.
 
 use crate::budget::Spent;
-use crate::sorting::sort_by_words;
 
 use super::accesses::{AccessId, Accesses, ReadSource};
 use super::clocks::{Clocks, WritesByKey};
@@ -171,7 +170,7 @@ impl<'a> WeakChecker<'a> {
         let numbers = &self.accesses.sessions[session as usize];
         spent.steps += numbers.len() as u64;
         let mut by_key: Vec<AccessId> = numbers.clone();
-        sort_by_words(&mut by_key, |&number| (self.accesses.item(number).key.into(), 0));
+        by_key.sort_by_key(|&number| self.accesses.item(number).key);
         by_key
             .chunk_by(|&one, &other| self.accesses.item(one).key == self.accesses.item(other).key)
             .try_for_each(|chunk| self.reads_own_writes_of_key(sources, chunk))
@@ -199,7 +198,7 @@ impl<'a> WeakChecker<'a> {
         }
         let session = numbers.first().map(|&number| self.accesses.item(number).session);
         returned.retain(|&(source, _)| Some(self.accesses.item(source).session) == session);
-        sort_by_words(&mut returned, |&(source, read)| (source.into(), read.into()));
+        returned.sort();
         // Numbers increase within a session, so this keeps the last read of each write.
         returned.dedup_by(|later, kept| {
             let is_same = later.0 == kept.0;

@@ -79,14 +79,11 @@ mod view;
 pub use convergence::{EVENTUAL_CONVERGENCE, eventually_converges};
 pub use level::{ConsistencyLevel, ParseConsistencyLevelError};
 pub use registers::{RegisterAccess, Registers};
-// Only `judge` needs this, and unit tests do not compile `judge`.
-#[cfg(not(test))]
 pub(crate) use sequential::judge_parts;
 pub use sequential::{sequential, sequential_registers};
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, History, OperationId};
-use crate::sorting::sort_by_words;
 use crate::verdict::{Explanation, Verdict};
 
 use accesses::{AccessId, Accesses, ReadSource};
@@ -198,7 +195,7 @@ where
         &mut check_of(judge.sessions()),
     );
     let mut by_session = ambiguous.to_vec();
-    sort_by_words(&mut by_session, |&read| (accesses.item(read).session.into(), 0));
+    by_session.sort_by_key(|&read| accesses.item(read).session);
     for own in by_session
         .chunk_by(|&one, &other| accesses.item(one).session == accesses.item(other).session)
     {

@@ -22,8 +22,6 @@
 //! consistency", POPL 2017, section 3.3), for the last operation `o` of the process. Here it is
 //! stored as one number per access, and generalized to the order of any level.
 
-use crate::sorting::sort_by_words;
-
 use super::accesses::{AccessId, ReadSource};
 use super::graph::{AccessGraph, Link, LinkReason, SessionOrder};
 
@@ -123,7 +121,7 @@ impl<'g, 'a> Observer<'g, 'a> {
                 self.reads.push(OwnRead { key: accesses.item(read).key, index, read, source });
             }
         }
-        sort_by_words(&mut self.reads, |read| (read.key.into(), read.index.into()));
+        self.reads.sort_by_key(|read| (read.key, read.index));
     }
 
     /// Makes the given access and its predecessors enter the view no later than read `index`.

@@ -15,9 +15,8 @@ use super::{Translate, TranslateError, Typed, TypedCall, without_key};
 use crate::history::{
     History, HistoryError, Kind, OperationId, Outcome, Record, completion_mismatch,
 };
-use crate::linearizable::Interner;
+use crate::interner::Interner;
 use crate::models::KeyedOp;
-use crate::sorting::sort_by_key;
 use crate::value::Value;
 
 /// The operations of a file, paired and in order.
@@ -195,7 +194,7 @@ impl<'a> Operations<'a> {
             let line = if kind == Kind::Invoke { begin } else { end.unwrap_or(begin) };
             part.push(Record { time_ns, process, kind, op: (), ret: ret.copied() }, line)?;
         }
-        sort_by_key(&mut parts, |(key, _)| key.clone());
+        parts.sort_by_key(|(key, _)| key.clone());
         Ok(parts)
     }
 

@@ -1,11 +1,11 @@
 //! Checks writes and appends to one value, if all their arguments are distinguishable.
 
+use std::cmp::Reverse;
 use std::fmt;
 
 use super::zones::{self, Cluster};
 use super::{Access, CallInterval, Contradiction, Decision};
 use crate::models::{Append, Call};
-use crate::sorting::{sort_by_key, sort_by_words};
 
 /// Checks a value that starts as `missing`. Returns `None` unless all of these hold:
 ///
@@ -80,7 +80,7 @@ struct PrefixCode<'a> {
 
 impl<'a> PrefixCode<'a> {
     fn of(mut tokens: Vec<Token<'a>>) -> Option<PrefixCode<'a>> {
-        sort_by_key(&mut tokens, |token| token.bytes);
+        tokens.sort_by_key(|token| token.bytes);
         // If token A is a prefix of any other token, A is a prefix of the next one in sorted order.
         let is_prefix_free =
             tokens.windows(2).all(|pair| !pair[1].bytes.starts_with(pair[0].bytes));
@@ -121,9 +121,7 @@ fn epochs(
         }
         by_epoch.push((first.filter(|&place| !code.tokens[place].is_append), read));
     }
-    sort_by_words(&mut by_epoch, |(epoch, read)| {
-        (epoch.map_or(0, |epoch| epoch as u64 + 1), u64::MAX - read.bytes.len() as u64)
-    });
+    by_epoch.sort_by_key(|(epoch, read)| (*epoch, Reverse(read.bytes.len())));
     let mut clusters = vec![Cluster::default()];
     let mut read_by: Vec<Option<usize>> = vec![None; code.tokens.len()];
     for reads in by_epoch.chunk_by(|first, second| first.0 == second.0) {

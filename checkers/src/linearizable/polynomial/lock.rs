@@ -2,7 +2,6 @@
 
 use super::{CallInterval, Decision};
 use crate::models::{Call, LockOp, LockRet};
-use crate::sorting::sort_by_words;
 
 /// Checks a lock. Returns `None` if a call was refused or two calls of one owner overlap.
 ///
@@ -16,7 +15,7 @@ pub fn owned_lock(calls: &[Call<'_, LockOp, LockRet>]) -> Option<Decision> {
         LockOp::Acquire(owner) | LockOp::Release(owner) => *owner,
     };
     let mut order: Vec<usize> = (0..calls.len()).collect();
-    sort_by_words(&mut order, |&index| (owner_of(index).into(), calls[index].invoked_ns));
+    order.sort_by_key(|&index| (owner_of(index), calls[index].invoked_ns));
     let overlaps = |pair: &[usize]| {
         owner_of(pair[0]) == owner_of(pair[1])
             && calls[pair[0]].until_ns >= calls[pair[1]].invoked_ns
@@ -32,7 +31,7 @@ pub fn owned_lock(calls: &[Call<'_, LockOp, LockRet>]) -> Option<Decision> {
             Err(decision) => return Some(decision),
         }
     }
-    sort_by_words(&mut sections, |section| (section.from_ns, section.to_ns));
+    sections.sort_by_key(|section| (section.from_ns, section.to_ns));
     for pair in sections.windows(2) {
         if pair[1].from_ns < pair[0].to_ns {
             let calls: Vec<usize> = pair[0].calls().chain(pair[1].calls()).collect();

@@ -4,9 +4,8 @@ use std::fmt;
 use std::hash::Hash;
 
 use super::{CallInterval, Decision};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 use crate::models::{Call, QueueOp, TakeRet};
-use crate::sorting::sort_by_words;
 
 /// Checks a queue. Returns `None` if a value is enqueued twice or a dequeue is pending.
 ///
@@ -86,9 +85,9 @@ impl QueueItem {
 /// Looks for two values that were enqueued in one order and dequeued in the other.
 fn out_of_order(stays: &[QueueItem], intervals: &[CallInterval]) -> Option<Decision> {
     let mut by_end = stays.to_vec();
-    sort_by_words(&mut by_end, |stay| (stay.in_by_ns(intervals), 0));
+    by_end.sort_by_key(|stay| stay.in_by_ns(intervals));
     let mut by_begin = stays.to_vec();
-    sort_by_words(&mut by_begin, |stay| (intervals[stay.enqueue].invoked_ns, 0));
+    by_begin.sort_by_key(|stay| intervals[stay.enqueue].invoked_ns);
     let mut ended = by_end.into_iter().peekable();
     // Of the values enqueued earlier, this one leaves the queue last.
     let mut longest: Option<QueueItem> = None;
@@ -118,7 +117,7 @@ fn never_empty(
     intervals: &[CallInterval],
 ) -> Option<Decision> {
     stays.retain(|stay| stay.in_by_ns(intervals) < stay.out_from_ns(intervals));
-    sort_by_words(&mut stays, |stay| (stay.in_by_ns(intervals), 0));
+    stays.sort_by_key(|stay| stay.in_by_ns(intervals));
     // The maximal intervals in which the queue is definitely non-empty. Each has an index range
     // into `stays`, which gives the values that were in the queue.
     let mut filled: Vec<(u64, u64, std::ops::Range<usize>)> = Vec::new();

@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use super::zones::{self, Cluster};
 use super::{Access, CallInterval, Decision};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 use crate::models::Call;
 
 /// Checks a register that starts as `initial`. Returns `None` if a value is written twice or

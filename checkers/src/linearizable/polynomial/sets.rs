@@ -5,9 +5,8 @@ use std::hash::Hash;
 
 use super::zones::{self, Cluster};
 use super::{CallInterval, Decision};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 use crate::models::{Call, SetOp, SetRet};
-use crate::sorting::sort_by_words;
 
 /// Checks a set with only unique adds and full reads. Each read must contain all values of every
 /// smaller read. An add takes effect after the reads that lack its value, and before the others.
@@ -32,7 +31,7 @@ pub fn growing_set<V: Eq + Hash + fmt::Debug>(
             }
         }
     }
-    sort_by_words(&mut reads, |(_, members)| (members.len() as u64, 0));
+    reads.sort_by_key(|(_, members)| members.len());
     let mut cluster = Cluster::default();
     // Each value has a pair: the stage (position in the order) of its add, and the last read that
     // returned it. The add comes just before the smallest read with that value.

@@ -1,7 +1,5 @@
 //! Checks whether clusters of calls can be ordered without interleaving.
 
-use crate::sorting::sort_by_words;
-
 use super::{CallInterval, Decision};
 
 /// Calls that are contiguous in any linearization.
@@ -83,7 +81,7 @@ pub(super) fn decide(intervals: &[CallInterval], mut clusters: Vec<Cluster>) -> 
     }
     // The cluster of the initial value has no beginning, and stays first.
     let first = usize::from(forward.first().is_some_and(|zone| zone.from_ns.is_none()));
-    sort_by_words(&mut forward[first..], |zone| (zone.from_ns.unwrap_or(0), zone.to_ns));
+    forward[first..].sort_by_key(|zone| (zone.from_ns.unwrap_or(0), zone.to_ns));
     for pair in forward.windows(2) {
         if pair[1].from_ns < Some(pair[0].to_ns) {
             let (first, second) = (pair[0].bounds, pair[1].bounds);

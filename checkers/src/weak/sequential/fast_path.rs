@@ -2,7 +2,8 @@
 
 use crate::budget::Budget;
 use crate::history::{AnyHistory, OperationId};
-use crate::linearizable::{Interner, SplitHistory, is_linearizable_at};
+use crate::interner::Interner;
+use crate::linearizable::{SplitHistory, is_linearizable_at};
 
 /// Whether a quarter of the budget is enough to prove the history linearizable.
 ///

@@ -1,7 +1,7 @@
 //! The state machines of the search: a generic model, or registers.
 
-use crate::hashing::mix;
 use crate::linearizable::States;
+use crate::stable_hash::mix;
 
 use super::super::accesses::{AccessId, Accesses, NONE, ReadSource};
 use super::search::Machine;

@@ -19,7 +19,7 @@
 
 use crate::budget::{Budget, Spent};
 use crate::history::{AnyHistory, History, OperationId};
-use crate::linearizable::table::Interner;
+use crate::interner::Interner;
 use crate::linearizable::{INITIAL, SplitHistory};
 use crate::models::Model;
 use crate::text::counted;

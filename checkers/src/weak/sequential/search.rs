@@ -4,9 +4,10 @@
 //! operation of one session. The search applies a read-only operation as soon as its result matches
 //! the state, because no other operation depends on a read. The search skips visited nodes.
 
+use rustc_hash::FxHashSet;
+
 use crate::budget::{Budget, Spent};
-use crate::hashing::mix;
-use crate::linearizable::table::FingerprintMap;
+use crate::stable_hash::mix;
 
 /// A state machine with undo. Operations are identified by number.
 pub(super) trait Machine {
@@ -66,7 +67,7 @@ pub(super) struct InterleavingSearch<'a, M: Machine> {
     position_key: u128,
     missing: usize,
     taken: Vec<(usize, M::Undo)>,
-    seen: FingerprintMap<u128>,
+    seen: FxHashSet<u128>,
     longest: usize,
     blocked: Vec<u32>,
 }
@@ -91,7 +92,7 @@ impl<'a, M: Machine> InterleavingSearch<'a, M> {
             position_key: 0,
             missing: sessions.iter().map(Session::required).sum(),
             taken: Vec::new(),
-            seen: FingerprintMap::default(),
+            seen: FxHashSet::default(),
             longest: 0,
             blocked: Vec::new(),
         }
@@ -136,7 +137,7 @@ impl<'a, M: Machine> InterleavingSearch<'a, M> {
             return true;
         }
         self.note_blocked();
-        if self.seen.entry(self.position_key ^ self.machine.fingerprint()).0 {
+        if self.seen.insert(self.position_key ^ self.machine.fingerprint()) {
             spent.states += 1;
             nodes.push(Node { taken: self.taken.len(), from: 0 });
         } else {

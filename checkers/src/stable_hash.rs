@@ -1,21 +1,25 @@
-//! A deterministic hash for lookups and bit masks. Do not use it to order values.
+//! Hashes whose values affect a result: Zobrist keys, and the marks and values of a model.
+//!
+//! Marks prune the search, so they decide how many steps it takes, and whether a budget suffices.
+//! These hashes must therefore not change with the word size or with a library's version. Hash
+//! tables use `rustc_hash`, which promises neither; the checkers never iterate over such a table.
 
 use std::hash::{Hash, Hasher};
 
 /// A multiply-and-rotate hasher. It spreads values well, but does not resist an adversary.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FixedHasher(u64);
+struct StableHasher(u64);
 
 /// An odd constant without structure: 2^64 divided by the golden ratio.
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
-impl FixedHasher {
+impl StableHasher {
     fn add(&mut self, word: u64) {
         self.0 = (self.0.rotate_left(23) ^ word).wrapping_mul(SPREAD);
     }
 }
 
-impl Hasher for FixedHasher {
+impl Hasher for StableHasher {
     fn finish(&self) -> u64 {
         mix(self.0)
     }
@@ -36,6 +40,14 @@ impl Hasher for FixedHasher {
 
     fn write_u8(&mut self, number: u8) {
         self.add(u64::from(number));
+    }
+
+    fn write_u16(&mut self, number: u16) {
+        self.write(&number.to_le_bytes());
+    }
+
+    fn write_u128(&mut self, number: u128) {
+        self.write(&number.to_le_bytes());
     }
 
     fn write_u32(&mut self, number: u32) {
@@ -63,7 +75,7 @@ pub(crate) fn mix(word: u64) -> u64 {
 }
 
 pub(crate) fn hash_of<T: Hash + ?Sized>(value: &T) -> u64 {
-    let mut hasher = FixedHasher(SPREAD);
+    let mut hasher = StableHasher(SPREAD);
     value.hash(&mut hasher);
     hasher.finish()
 }
