@@ -3,95 +3,88 @@
 use std::time::Duration;
 
 use seedbed_sim::{
-    InvariantResult, Config, Context, Distribution, Invariant, Message, Never, Node, NodeId, Observation,
-    OpId, Sim, SimTime, View, Watch, violation,
+    Config, Context, Distribution, Invariant, InvariantResult, Message, Never, Node, NodeId,
+    Observation, OpId, Sim, SimTime, Stop, View, Watch, violation,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::bare::MS;
+use crate::{Latency, MESSAGES, MILLISECOND, Setup, Work};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-pub enum Msg {
+enum PlayerMessage {
     Ping(u64),
     Pong(u64),
     Token(u32),
-    Round { r: u32, val: u64 },
-}
-
-#[derive(Clone, Copy)]
-pub enum Work {
-    PingPong(u32),
-    Gossip(u32),
-    Broadcast(u32),
+    Round { round: u32, value: u64 },
 }
 
 #[derive(Serialize)]
-pub enum Player {
+enum Player {
     PingPong(u64),
     Gossip,
-    Broadcast { rounds: u32, r: u32, sum: u64 },
+    Broadcast { rounds: u32, round: u32, sum: u64 },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-pub struct Tick;
+struct Tick;
 
 impl Node for Player {
     type Service = ();
-    type Message = Msg;
+    type Message = PlayerMessage;
     type Timer = Tick;
     type Params = Work;
 
     fn boot(ctx: &mut Context<'_, Self>, work: &Work) -> Self {
         match *work {
-            Work::PingPong(outstanding) => {
+            Work::PingPong { outstanding } => {
                 if ctx.me() == NodeId::host(0) {
                     for number in 0..outstanding {
-                        ctx.send(NodeId::host(1), Msg::Ping(u64::from(number)));
+                        ctx.send(NodeId::host(1), PlayerMessage::Ping(u64::from(number)));
                     }
                 }
                 Player::PingPong(0)
             }
-            Work::Gossip(tokens) => {
+            Work::Gossip { tokens } => {
                 for number in 0..tokens {
                     let to = other(ctx);
-                    ctx.send(to, Msg::Token(number));
+                    ctx.send(to, PlayerMessage::Token(number));
                 }
                 Player::Gossip
             }
-            Work::Broadcast(rounds) => {
+            Work::Broadcast { rounds } => {
                 ctx.set_timer(Tick, Duration::from_millis(20));
-                Player::Broadcast { rounds, r: 0, sum: 1 }
+                Player::Broadcast { rounds, round: 0, sum: 1 }
             }
         }
     }
 
     #[inline]
-    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Msg) {
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: PlayerMessage) {
         match (self, message) {
-            (Player::PingPong(seen), Msg::Ping(x)) => {
+            (Player::PingPong(seen), PlayerMessage::Ping(number)) => {
                 *seen += 1;
-                ctx.send(from, Msg::Pong(x));
+                ctx.send(from, PlayerMessage::Pong(number));
             }
-            (Player::PingPong(seen), Msg::Pong(x)) => {
+            (Player::PingPong(seen), PlayerMessage::Pong(number)) => {
                 *seen += 1;
-                ctx.send(from, Msg::Ping(x + 1));
+                ctx.send(from, PlayerMessage::Ping(number + 1));
             }
             (Player::Gossip, message) => {
                 let to = other(ctx);
                 ctx.send(to, message);
             }
-            (Player::Broadcast { sum, .. }, Msg::Round { r, val }) => {
-                *sum = sum.wrapping_add(val ^ u64::from(r));
+            (Player::Broadcast { sum, .. }, PlayerMessage::Round { round, value }) => {
+                *sum = sum.wrapping_add(value ^ u64::from(round));
             }
             _ => unreachable!("the message belongs to another workload"),
         }
     }
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Tick) {
-        if let Player::Broadcast { rounds, r, sum } = self {
-            ctx.broadcast(Msg::Round { r: *r, val: *sum });
-            *r += 1;
-            if r < rounds {
+        if let Player::Broadcast { rounds, round, sum } = self {
+            ctx.broadcast(PlayerMessage::Round { round: *round, value: *sum });
+            *round += 1;
+            if round < rounds {
                 ctx.set_timer(timer, Duration::from_millis(20));
             }
         }
@@ -121,9 +114,11 @@ impl Invariant<Player> for Monotone {
     fn about(&self) -> &'static str {
         "the message count of a host never decreases"
     }
+
     fn watches(&self) -> Watch {
         Watch::HANDLED
     }
+
     fn observe(&mut self, seen: &Observation<'_, Player>, _: &View<'_, Player>) -> InvariantResult {
         if let Observation::Handled { host, node: Player::PingPong(count) } = seen {
             let known = &mut self.0[host.index()];
@@ -136,27 +131,22 @@ impl Invariant<Player> for Monotone {
     }
 }
 
-/// Builds the simulation the way a scenario would.
-pub fn sim(seed: u64, hosts: u32, work: Work, fixed: bool) -> Sim<Player> {
-    let mut config = Config::new(seed, hosts);
+/// Builds the simulation as a scenario would, and runs it. Returns the number of delivered
+/// messages.
+pub fn run(seed: u64, setup: Setup) -> u64 {
+    let mut config = Config::new(seed, setup.hosts);
     config.boot_spread = Duration::ZERO;
-    config.network.everywhere.latency = if fixed {
-        Distribution::Constant(MS)
-    } else {
-        Distribution::Uniform { min: MS, max: 10 * MS }
+    config.network.everywhere.latency = match setup.latency {
+        Latency::Fixed => Distribution::Constant(MILLISECOND),
+        Latency::Uniform => Distribution::Uniform { min: MILLISECOND, max: 10 * MILLISECOND },
     };
     config.limits.events = u64::MAX;
-    let mut sim = Sim::new(config, work);
-    sim.set_invariants(vec![Box::new(Monotone(vec![0; hosts as usize]))]);
-    sim
-}
-
-/// Runs until about `messages` messages have been delivered, and returns the exact number.
-pub fn run(mut sim: Sim<Player>, messages: u64) -> u64 {
+    let mut sim = Sim::<Player>::new(config, setup.work);
+    sim.set_invariants(vec![Box::new(Monotone(vec![0; setup.hosts as usize]))]);
     let mut until = SimTime::ZERO;
-    while sim.delivered() < messages {
-        until = until + Duration::from_millis(50);
-        if sim.run(until) == seedbed_sim::Stop::Idle {
+    while sim.delivered() < MESSAGES {
+        until += Duration::from_millis(50);
+        if sim.run(until) == Stop::Idle {
             break;
         }
     }
