@@ -1,19 +1,19 @@
 //! Benchmarks the scans and the weak consistency checkers on long histories.
 //!
-//! `cargo bench -p seedbed-checkers --bench scans -- [OPERATIONS]`
+//! `cargo bench -p seedbed-checkers --bench scans -- [WORD]` runs the cases whose name contains
+//! WORD.
 
-#![expect(clippy::disallowed_types, reason = "it measures time; no verdict depends on it")]
+use std::collections::{BTreeMap, VecDeque};
 
-use std::collections::BTreeMap;
-use std::time::Instant;
-
+use divan::Bencher;
 use seedbed_checkers::scans::{
-    AvailabilityDemand, BankOp, BankRet, BankRules, CrashedHolders, MessageOp, MessageRet,
-    QueueOrder, StaleReads, availability, bank, counter, message_log, mutual_exclusion, queue,
-    set_full, unique_ids,
+    self, AvailabilityDemand, BankOp, BankRet, BankRules, CrashedHolders, MessageOp, MessageRet,
+    QueueOrder, StaleReads,
 };
 use seedbed_checkers::weak::{ConsistencyLevel, consistent, eventually_converges};
-use seedbed_checkers::{Budget, History, Keyed, Kv, Process, Register, Verdict};
+use seedbed_checkers::{
+    Budget, History, Keyed, Kv, Process, QueueOp, Register, SetOp, SetRet, TakeRet,
+};
 
 #[path = "../tests/random/support/fuzz.rs"]
 #[expect(dead_code, reason = "shared with tests")]
@@ -30,54 +30,96 @@ use fuzz::Random;
 use replicas::{DeliveryPolicy, replicated};
 use simulated::Load;
 
-const RUNS: usize = 5;
+const OPERATIONS: usize = 1_000_000;
+const LOAD: Load = Load { operations: OPERATIONS, clients: 20, crashes: 1, seed: 1 };
 
-/// Prints the median time of several runs, and the verdict.
-fn measure(name: &str, operations: usize, work: impl Fn() -> Verdict) {
-    let mut times = Vec::new();
-    let mut verdict = Verdict::Pass;
-    for _ in 0..RUNS {
-        let begin = Instant::now();
-        verdict = work();
-        times.push(begin.elapsed().as_secs_f64() * 1e3);
-    }
-    times.sort_by(f64::total_cmp);
-    let (least, median, most) = (times[0], times[RUNS / 2], times[RUNS - 1]);
-    let word = match verdict {
-        Verdict::Pass => "pass",
-        Verdict::Fail(_) => "fail",
-        Verdict::Unknown(_) => "unknown",
-    };
-    println!("{name:32} {operations:>9} {median:>9.1} {least:>8.1}..{most:<8.1} {word}");
-}
+/// The weak levels are slower than the scans, and get shorter histories.
+const STORE_LOAD: Load = Load { operations: 100_000, clients: 20, crashes: 0, seed: 1 };
+const REPLICA_OPERATIONS: u64 = 10_000;
 
 fn main() {
-    let operations =
-        std::env::args().skip(1).find_map(|text| text.parse().ok()).unwrap_or(1_000_000);
-    println!("{:32} {:>9} {:>9} {:>8}..{:<8} verdict", "scan", "operations", "ms", "least", "most");
-    let load = Load { operations, clients: 20, crashes: 1, seed: 1 };
-    let history = objects::counter(load);
-    measure("counter", operations, || counter(&history, 0).verdict);
-    measure("availability", operations, || {
-        availability(&history, 1_000, AvailabilityDemand::default()).verdict
-    });
-    // Each read returns the whole set, so the cost depends on the total size of all reads.
-    let history = growing_set(operations);
-    measure("set-full", operations, || set_full(&history, StaleReads::Forbidden).verdict);
-    let history = objects::lock(load);
-    measure("mutual-exclusion", operations, || {
-        mutual_exclusion(&history, CrashedHolders::KeepIt).verdict
-    });
-    let history = queue_history(operations);
-    measure("queue", operations, || queue(&history, QueueOrder::FirstInFirstOut).verdict);
-    let history = messages(operations);
-    measure("message-log", operations, || message_log(&history).verdict);
-    let history = transfers(operations);
+    divan::Divan::default().sample_count(5).config_with_args().main();
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn counter(bencher: Bencher<'_, '_>) {
+    let history = objects::counter(LOAD);
+    bencher.bench_local(|| scans::counter(&history, 0));
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn availability(bencher: Bencher<'_, '_>) {
+    let history = objects::counter(LOAD);
+    bencher.bench_local(|| scans::availability(&history, 1_000, AvailabilityDemand::default()));
+}
+
+/// Each read returns the whole set, so the cost depends on the total size of all reads.
+#[divan::bench(items_count = OPERATIONS)]
+fn set_full(bencher: Bencher<'_, '_>) {
+    let history = growing_set(OPERATIONS);
+    bencher.bench_local(|| scans::set_full(&history, StaleReads::Forbidden));
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn mutual_exclusion(bencher: Bencher<'_, '_>) {
+    let history = objects::lock(LOAD);
+    bencher.bench_local(|| scans::mutual_exclusion(&history, CrashedHolders::KeepIt));
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn queue(bencher: Bencher<'_, '_>) {
+    let history = queue_history(OPERATIONS);
+    bencher.bench_local(|| scans::queue(&history, QueueOrder::FirstInFirstOut));
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn message_log(bencher: Bencher<'_, '_>) {
+    let history = messages(OPERATIONS);
+    bencher.bench_local(|| scans::message_log(&history));
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn bank(bencher: Bencher<'_, '_>) {
+    let history = transfers(OPERATIONS);
     let rules = BankRules { total: 80, accounts: 8, may_be_negative: false };
-    measure("bank", operations, || bank(&history, rules).verdict);
-    let history = sequence(operations, |index| ("generate", index as u64 * 7919 % 1_000_000_007));
-    measure("unique-ids", operations, || unique_ids(&history).verdict);
-    weak_levels(operations / 10);
+    bencher.bench_local(|| scans::bank(&history, rules));
+}
+
+#[divan::bench(items_count = OPERATIONS)]
+fn unique_ids(bencher: Bencher<'_, '_>) {
+    let history = sequence(OPERATIONS, |index| ("generate", index as u64 * 7919 % 1_000_000_007));
+    bencher.bench_local(|| scans::unique_ids(&history));
+}
+
+#[divan::bench(items_count = STORE_LOAD.operations)]
+fn eventual_convergence(bencher: Bencher<'_, '_>) {
+    let history = objects::unique_puts(STORE_LOAD, 100);
+    let model = Kv::new(String::new());
+    bencher.bench_local(|| eventually_converges(&model, &history, 0));
+}
+
+#[divan::bench(args = ConsistencyLevel::ALL, items_count = STORE_LOAD.operations)]
+fn linearizable_store(bencher: Bencher<'_, '_>, level: ConsistencyLevel) {
+    let history = objects::unique_puts(STORE_LOAD, 100);
+    let model = Kv::new(String::new());
+    bencher.bench_local(|| consistent(level, &model, &history, Budget::default()));
+}
+
+#[divan::bench(args = ConsistencyLevel::ALL, items_count = REPLICA_OPERATIONS)]
+fn causal_memory_replicas(bencher: Bencher<'_, '_>, level: ConsistencyLevel) {
+    check_replicas(bencher, DeliveryPolicy::of(ConsistencyLevel::CausalMemory), level);
+}
+
+#[divan::bench(args = ConsistencyLevel::ALL, items_count = REPLICA_OPERATIONS)]
+fn causal_convergence_replicas(bencher: Bencher<'_, '_>, level: ConsistencyLevel) {
+    check_replicas(bencher, DeliveryPolicy::of(ConsistencyLevel::CausalConvergence), level);
+}
+
+/// Checks `level` on a history of 5 clients and 10 keys.
+fn check_replicas(bencher: Bencher<'_, '_>, policy: DeliveryPolicy, level: ConsistencyLevel) {
+    let history = replicated(policy, &mut Random(1), (REPLICA_OPERATIONS, 5, 10), true);
+    let model: Keyed<u64, Register<u64>> = Keyed::new(Register::new(0));
+    bencher.bench_local(|| consistent(level, &model, &history, Budget::default()));
 }
 
 /// A history in which 20 clients invoke operations round-robin.
@@ -93,10 +135,7 @@ fn sequence<O, R>(operations: usize, mut draw: impl FnMut(usize) -> (O, R)) -> H
 }
 
 /// A history of adds, with 20 reads in between.
-fn growing_set(
-    operations: usize,
-) -> History<seedbed_checkers::SetOp<u64>, seedbed_checkers::SetRet<u64>> {
-    use seedbed_checkers::{SetOp, SetRet};
+fn growing_set(operations: usize) -> History<SetOp<u64>, SetRet<u64>> {
     let mut members = Vec::new();
     sequence(operations, |index| {
         if (index + 1) % (operations / 20) == 0 {
@@ -108,11 +147,8 @@ fn growing_set(
 }
 
 /// Enqueues and dequeues that keep about 30 values in the queue.
-fn queue_history(
-    operations: usize,
-) -> History<seedbed_checkers::QueueOp<u64>, seedbed_checkers::TakeRet<u64>> {
-    use seedbed_checkers::{QueueOp, TakeRet};
-    let mut inside = std::collections::VecDeque::new();
+fn queue_history(operations: usize) -> History<QueueOp<u64>, TakeRet<u64>> {
+    let mut inside = VecDeque::new();
     sequence(operations, |index| {
         if index % 2 == 1 && inside.len() > 30 {
             return (QueueOp::Dequeue, TakeRet::Value(inside.pop_front().unwrap()));
@@ -152,29 +188,4 @@ fn transfers(operations: usize) -> History<BankOp<u32>, BankRet<u32>> {
         *balances.get_mut(&to).unwrap() += amount;
         (BankOp::Transfer { from, to, amount }, BankRet::Done)
     })
-}
-
-fn weak_levels(operations: usize) {
-    let load = Load { operations, clients: 20, crashes: 0, seed: 1 };
-    let history = objects::unique_puts(load, 100);
-    let model = Kv::new(String::new());
-    println!("a linearizable store, 20 clients, 100 keys, unique values:");
-    for level in ConsistencyLevel::ALL {
-        measure(level.name(), operations, || {
-            consistent(level, &model, &history, Budget::default())
-        });
-    }
-    measure("eventual-convergence", operations, || eventually_converges(&model, &history, 0));
-    let model: Keyed<u64, Register<u64>> = Keyed::new(Register::new(0));
-    let operations = operations / 10;
-    for kept in [ConsistencyLevel::CausalMemory, ConsistencyLevel::CausalConvergence] {
-        println!("replicas that guarantee {kept}, 5 clients, 10 keys:");
-        let size = (operations as u64, 5, 10);
-        let history = replicated(DeliveryPolicy::of(kept), &mut Random(1), size, true);
-        for level in ConsistencyLevel::ALL {
-            measure(level.name(), operations, || {
-                consistent(level, &model, &history, Budget::default())
-            });
-        }
-    }
 }

@@ -81,7 +81,7 @@ const HEAD: &str = "\
 
 This page lists the models, levels and formats of `seedbed judge`. For usage, see
 [judge.md](../judge.md). To regenerate the page, run
-`UPDATE_GOLDEN=1 cargo test -p seedbed-checkers --test all`.
+`cargo xtask bless`.
 ";
 
 const OPERATIONS: &str = "

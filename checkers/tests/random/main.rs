@@ -1,5 +1,5 @@
-//! Compares the checkers with brute force on random histories of every model. Compiling every
-//! checker for every model is slow, so `cargo test` skips this binary and `.ci/long` runs it.
+//! Compares the checkers with brute force on random histories of every model.
+//! `CHECKERS_TIMES` multiplies the number of cases:
 //!
 //! ```console
 //! $ CHECKERS_TIMES=20 cargo test --release -p seedbed-checkers --test random
