@@ -97,10 +97,6 @@ impl OperationId {
         usize::try_from(self.0).expect("an operation index fits in usize")
     }
 
-    pub(crate) fn number(self) -> u64 {
-        self.0
-    }
-
     pub(crate) fn at(index: usize) -> OperationId {
         OperationId(u64::try_from(index).expect("usize fits in u64"))
     }

@@ -49,8 +49,8 @@ fn dependencies_point_one_way() {
     const ON_PAXOS: &[&str] = &["seedbed-paxos", "seedbed-common", "seedbed-sim"];
     let allowed: [(&str, &[&str]); 19] = [
         ("sim/derive", &[]),
-        ("sim", &["seedbed-derive"]),
-        ("checkers", &[]),
+        ("sim", &["seedbed-derive", "seedbed-outcome"]),
+        ("checkers", &["seedbed-outcome"]),
         ("terms", &["seedbed-sim"]),
         ("protocols/common", SERVICES),
         ("protocols/baselines", PROTOCOLS),

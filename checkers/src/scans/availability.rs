@@ -82,7 +82,7 @@ pub fn availability<O: fmt::Display, R: fmt::Display>(
     let begins_ns = by_time.first().map_or(0, |first| first.invoked_ns);
     let mut total = Window { begins_ns, ..Window::default() };
     let mut windows: Vec<Window> = Vec::new();
-    for operation in by_time {
+    for operation in &by_time {
         let begins_ns = operation.invoked_ns - operation.invoked_ns % window_ns;
         if windows.last().is_none_or(|last| last.begins_ns != begins_ns) {
             windows.push(Window { begins_ns, ..Window::default() });

@@ -11,9 +11,13 @@ use crate::puppet::{Event, FINGERPRINTED, N1, N2, Puppet, World, at, ms, obey, w
 use crate::spy::spy;
 
 fn all() -> Watch {
-    [Watch::SENT, Watch::REPLIED, Watch::DELIVERED, Watch::DURABLE, Watch::BOOTED, Watch::CRASHED]
-        .into_iter()
-        .fold(Watch::HANDLED, Watch::and)
+    Watch::HANDLED
+        | Watch::SENT
+        | Watch::REPLIED
+        | Watch::DELIVERED
+        | Watch::DURABLE
+        | Watch::BOOTED
+        | Watch::CRASHED
 }
 
 fn describe(seen: &Observation<'_, Puppet>, world: &View<'_, Puppet>) -> String {
