@@ -4,7 +4,7 @@ use seedbed_checkers::transactions::{
     Completed, IsolationLevel, MicroOp, Options, Seen, TransactionHistory, TransactionOp, check,
 };
 use seedbed_checkers::{Explanation, Operation, Outcome, Process, Verdict};
-use seedbed_sim::{HistoryEvent, NodeId, Outcome, VecMap};
+use seedbed_sim::{HistoryEvent, NodeId, VecMap};
 
 use super::load::{OPENING_BALANCE, balance};
 use super::{Access, TransactionRequest, Transactions};
