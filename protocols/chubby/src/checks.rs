@@ -72,11 +72,13 @@ fn has_opened_session(node: &Chubby) -> bool {
 fn observe(tally: &mut LoadTally, seen: &Observation<'_, Chubby>, world: &View<'_, Chubby>) {
     tally.span = world.now() - tally.since;
     match *seen {
-        Observation::Received { to, message: ChubbyMessage::ToMaster { request, .. }, .. }
+        Observation::Received { to, message: ChubbyMessage::ToMaster(envelope), .. }
             if world.node(to).is_some_and(|node| node.master.is_some()) =>
         {
             tally.calls += 1;
-            tally.keep_alives += u64::from(matches!(request, SessionRequest::KeepAlive { .. }));
+            if let SessionRequest::KeepAlive { .. } = envelope.request {
+                tally.keep_alives += 1;
+            }
         }
         Observation::Handled { node, .. } if node.master.is_some() && has_opened_session(node) => {
             (tally.since, tally.calls, tally.keep_alives) = (world.now(), 0, 0);

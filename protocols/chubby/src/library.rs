@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use seedbed_common::parts::numbering::first_number;
 use seedbed_common::{Content, planted};
+use seedbed_raft::multi::{Envelope, RetryClock};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap};
 use serde::Serialize;
 
@@ -51,8 +52,10 @@ pub(super) struct ClientSession {
     pub(super) cache: VecMap<String, (Content, u64)>,
     /// The open operations. Only the first is sent.
     queue: Vec<(OpId, LocksOp)>,
-    /// The number of the first open operation, and when it was last sent.
-    call: (u64, Option<Duration>),
+    /// The number of the first open operation.
+    call_number: u64,
+    /// When that operation was last sent.
+    call_sent: Option<RetryClock>,
 }
 
 impl Library {
@@ -99,7 +102,7 @@ impl Library {
                 session.keep_alive(ctx, &self.link, false);
             }
             SessionReply::Result { number, ret, cacheable } => {
-                if number != session.call.0 || session.queue.is_empty() {
+                if number != session.call_number || session.queue.is_empty() {
                     return;
                 }
                 // An invalidation may have overtaken the result.
@@ -132,7 +135,7 @@ impl Library {
             if now >= session.repeat_at {
                 session.keep_alive(ctx, link, true);
             }
-            if session.call.1.is_some_and(|sent| now >= sent + retry) {
+            if session.call_sent.is_some_and(|sent| sent.is_due(ctx, retry)) {
                 session.send_call(ctx, link, true);
             }
         }
@@ -146,7 +149,7 @@ impl Library {
         ctx.note(|| format!("has lost the session {id}"));
         ctx.deliver(SessionEvent::Expired);
         for (place, (op, _)) in session.queue.into_iter().enumerate() {
-            let was_sent = place == 0 && session.call.1.is_some();
+            let was_sent = place == 0 && session.call_sent.is_some();
             ctx.answer(op, if was_sent { Answer::Unknown } else { Answer::Rejected });
         }
     }
@@ -168,15 +171,24 @@ impl CellLink {
         is_retry: bool,
     ) {
         let random = is_retry.then(|| ctx.rng().pick(&self.cell).copied()).flatten();
-        let message = ChubbyMessage::ToMaster { session, is_forwarded: false, request };
+        let message = ChubbyMessage::ToMaster(Envelope::new(session, request));
         ctx.send(random.unwrap_or(self.master), message);
     }
 }
 
 impl ClientSession {
     fn new(id: SessionId) -> ClientSession {
-        let (lease, is_in_jeopardy, repeat_at, seen, cache, queue, call) = Default::default();
-        ClientSession { id, lease, is_in_jeopardy, repeat_at, seen, cache, queue, call }
+        ClientSession {
+            id,
+            lease: Duration::ZERO,
+            is_in_jeopardy: false,
+            repeat_at: Duration::ZERO,
+            seen: NoticeId::default(),
+            cache: VecMap::new(),
+            queue: Vec::new(),
+            call_number: 0,
+            call_sent: None,
+        }
     }
 
     fn keep_alive(&mut self, ctx: &mut ChubbyCtx<'_>, link: &CellLink, is_retry: bool) {
@@ -226,7 +238,7 @@ impl ClientSession {
     /// Answers or sends the first open operation, while the lease is valid.
     fn advance(&mut self, ctx: &mut ChubbyCtx<'_>, link: &CellLink) {
         while let Some((_, op)) = self.queue.first()
-            && self.call.1.is_none()
+            && self.call_sent.is_none()
             && link.now(ctx) < self.lease
         {
             let cached = if let LocksOp::Read(name) = op { self.cache.get(name) } else { None };
@@ -242,17 +254,18 @@ impl ClientSession {
     }
 
     fn send_call(&mut self, ctx: &mut ChubbyCtx<'_>, link: &CellLink, is_retry: bool) {
-        self.call.1 = Some(ctx.monotonic_clock());
+        self.call_sent = Some(RetryClock::start(ctx));
         link.send(
             ctx,
             self.id,
-            SessionRequest::Call(self.call.0, self.queue[0].1.clone()),
+            SessionRequest::Call(self.call_number, self.queue[0].1.clone()),
             is_retry,
         );
     }
 
     fn finish(&mut self, ctx: &mut ChubbyCtx<'_>, ret: LocksRet) {
         ctx.reply(self.queue.remove(0).0, ret);
-        self.call = (self.call.0 + 1, None);
+        self.call_number += 1;
+        self.call_sent = None;
     }
 }

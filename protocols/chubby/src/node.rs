@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::hosts_for;
 use seedbed_common::planted;
-use seedbed_raft::multi::{GroupId, GroupTimer, Groups, group_host};
+use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_raft::{self as raft, RaftParams, Reads, Term};
 use seedbed_sim::{DiskResult, Message, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
@@ -28,12 +28,7 @@ const WRITES: &str = "writes";
 pub enum ChubbyMessage {
     Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request of a session. Another replica forwards it to the master once.
-    ToMaster {
-        session: SessionId,
-        is_forwarded: bool,
-        #[message(flatten)]
-        request: SessionRequest,
-    },
+    ToMaster(#[message(flatten)] Envelope<SessionId, SessionRequest>),
     ToLibrary(SessionId, #[message(flatten)] SessionReply),
     /// A write to the guarded store.
     Store(OpId, String, Token),
@@ -138,13 +133,10 @@ impl Node for Chubby {
                 self.groups.on_message(ctx, (group, from), message);
                 self.after_raft(ctx);
             }
-            ChubbyMessage::ToMaster { session, is_forwarded, request } => {
-                match self.groups.leader_of(0).filter(|_| !is_forwarded) {
-                    Some(master) => ctx.send(
-                        master,
-                        ChubbyMessage::ToMaster { session, is_forwarded: true, request },
-                    ),
-                    None => self.serve(ctx, |master, ctx| master.on_request(ctx, session, request)),
+            ChubbyMessage::ToMaster(envelope) => {
+                let kept = self.groups.forward(ctx, 0, envelope, ChubbyMessage::ToMaster);
+                if let Some(Envelope { address: session, request, .. }) = kept {
+                    self.serve(ctx, |master, ctx| master.on_request(ctx, session, request));
                 }
             }
             ChubbyMessage::ToLibrary(id, reply) => self.library.on_reply(ctx, from, id, reply),

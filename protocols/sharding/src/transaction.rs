@@ -30,6 +30,13 @@ impl fmt::Debug for TxId {
     }
 }
 
+/// The address of a request that a transaction sends to a group.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct TxAddress {
+    pub(crate) group: GroupId,
+    pub(crate) tx: TxId,
+}
+
 /// One group's part of a transaction.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Share {

@@ -7,14 +7,17 @@
 //! With three replicas, group 0 runs on the first three hosts, group 1 on the next three, and so on
 //! around the list of hosts.
 //!
+//! A request travels to the leader of its group in an [`Envelope`]. Its sender repeats it at each
+//! tick of a retry timer, for as long as its [`RetryClock`] allows.
+//!
 //! # Left out
 //!
 //! Groups keep their hosts. Each group sends its own heartbeats, even when it is idle.
 
 mod invariants;
+mod requests;
 
 use std::fmt::Debug;
-use std::time::Duration;
 
 use seedbed_common::parts::journal;
 use seedbed_common::services::log::{Command, Committed, LogOp};
@@ -29,12 +32,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Content, Index, Raft, RaftParams, Term};
 pub use invariants::raft_safety;
+pub use requests::{Envelope, REQUEST_TIMEOUT, RetryClock};
 
 /// The number of a group, from 0.
 pub type GroupId = u32;
-
-/// A host stops repeating a client's request after this time. The client has timed out by then.
-pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 options! {
     /// The number and placement of the groups.
@@ -338,30 +339,6 @@ impl<M: GroupMachine> Groups<M> {
     /// The groups for which [`Groups::led`] has a state.
     pub fn led_groups(&self) -> Vec<GroupId> {
         self.replicas.keys().copied().filter(|group| self.led(*group).is_some()).collect()
-    }
-
-    /// The leader to which a follower of the group forwards requests.
-    pub fn leader_of(&self, group: GroupId) -> Option<NodeId> {
-        self.replicas.get(&group)?.raft.leader()
-    }
-
-    /// The presumed leader of a group. After a timeout, `is_retry` tries a random replica.
-    pub fn route<N: Node>(
-        &self,
-        ctx: &mut Context<'_, N>,
-        group: GroupId,
-        is_retry: bool,
-    ) -> NodeId {
-        let is_here = self.replicas.get(&group).is_some_and(|replica| replica.raft.is_leader());
-        let known = is_here.then_some(ctx.me()).or(self.leader_of(group));
-        let hosts = self.params.hosts_of(group, ctx.members());
-        let random = is_retry.then(|| ctx.rng().pick(&hosts).copied()).flatten();
-        known.or(random).or(self.hints.get(&group).copied()).unwrap_or(hosts[0])
-    }
-
-    /// Remembers the host that has answered for a group.
-    pub fn note_leader(&mut self, group: GroupId, host: NodeId) {
-        self.hints.insert(group, host);
     }
 
     /// Forgets the previous step. Call it first in every handler.

@@ -1,19 +1,17 @@
 //! A host: it runs the sessions of its clients, and sends the messages of the groups it leads.
 
-use std::time::Duration;
-
 use seedbed_common::services::kv::Text;
 use seedbed_common::services::transactions::{
     Access, ReadValues, TransactionRequest, Transactions,
 };
 use seedbed_raft as raft;
-use seedbed_raft::multi::{GroupId, GroupTimer, Groups, REQUEST_TIMEOUT, group_host};
+use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, RetryClock, group_host};
 use seedbed_sim::{Context, Message, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use super::OutboxParams;
 use super::entity::{Activity, Entity, EntityEffect, EntityMessage};
-use crate::transaction::{KeyVersion, TxBuffer, TxId};
+use crate::transaction::{KeyVersion, TxAddress, TxBuffer, TxId};
 
 type OutboxCtx<'a> = Context<'a, Outbox>;
 
@@ -23,13 +21,7 @@ type OutboxCtx<'a> = Context<'a, Outbox>;
 pub enum OutboxMessage {
     Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request to a group. A follower forwards it to its leader once.
-    ToGroup {
-        group: GroupId,
-        tx: TxId,
-        is_forwarded: bool,
-        #[message(flatten)]
-        request: EntityRequest,
-    },
+    ToGroup(#[message(flatten)] Envelope<TxAddress, EntityRequest>),
     Versions(GroupId, TxId, VecMap<Text, KeyVersion>),
     Ended(GroupId, TxId, Activity),
 }
@@ -55,8 +47,8 @@ struct OrderCall {
     accesses: Vec<Access>,
     results: ReadValues,
     commits: bool,
-    /// When its messages were first sent, on the monotonic clock.
-    since: Duration,
+    /// When its messages were first sent.
+    sent: RetryClock,
 }
 
 /// A host: the sessions of some clients, and replicas of some entities.
@@ -105,7 +97,7 @@ impl Node for Outbox {
             accesses,
             results: vec![],
             commits,
-            since: ctx.monotonic_clock(),
+            sent: RetryClock::start(ctx),
         });
         self.advance(ctx, id.client, false);
     }
@@ -120,23 +112,7 @@ impl Node for Outbox {
                     effects.into_iter().for_each(|(_, effect)| self.on_applied(ctx, group, effect));
                 }
             }
-            OutboxMessage::ToGroup { group, tx, is_forwarded, request } => {
-                match (self.groups.leader_of(group).filter(|_| !is_forwarded), request) {
-                    (Some(leader), request) => {
-                        ctx.send(
-                            leader,
-                            OutboxMessage::ToGroup { group, tx, is_forwarded: true, request },
-                        );
-                    }
-                    (None, EntityRequest::Read(keys)) => self.serve_read(ctx, (group, tx), keys),
-                    (None, EntityRequest::Logged(sender, message)) => {
-                        if !is_forwarded && sender != group {
-                            self.groups.note_leader(sender, from);
-                        }
-                        self.groups.propose(ctx, group, &(tx, sender, message));
-                    }
-                }
-            }
+            OutboxMessage::ToGroup(envelope) => self.on_group_request(ctx, from, envelope),
             OutboxMessage::Versions(group, tx, versions) => {
                 self.groups.note_leader(group, from);
                 self.on_versions(ctx, tx, versions);
@@ -159,21 +135,12 @@ impl Node for Outbox {
         if let GroupTimer::Raft(group, timer) = timer {
             return self.groups.on_timer(ctx, group, timer);
         }
-        let period = self.params.retry.duration();
-        ctx.set_timer(timer, period);
-        let is_abandoned = |call: &OrderCall| ctx.monotonic_clock() - call.since >= REQUEST_TIMEOUT;
-        self.sessions.retain(|_, session| !session.call.as_ref().is_some_and(is_abandoned));
-        let is_late = |it: &&OrderSession| {
-            it.call.iter().any(|it| ctx.monotonic_clock() - it.since >= period)
-        };
-        let late: Vec<NodeId> =
-            self.sessions.values().filter(is_late).map(|it| it.tx.op.client).collect();
-        late.into_iter().for_each(|client| self.advance(ctx, client, true));
+        ctx.set_timer(timer, self.params.retry.duration());
+        self.retry_sessions(ctx);
         let ages = std::mem::take(&mut self.ages);
-        self.groups
-            .led_groups()
-            .into_iter()
-            .for_each(|group| self.repeat_messages(ctx, group, &ages));
+        for group in self.groups.led_groups() {
+            self.repeat_messages(ctx, group, &ages);
+        }
     }
 }
 
@@ -181,12 +148,52 @@ impl Outbox {
     fn ask(
         &self,
         ctx: &mut OutboxCtx<'_>,
-        (group, tx): (GroupId, TxId),
+        address: TxAddress,
         request: EntityRequest,
         is_retry: bool,
     ) {
-        let leader = self.groups.route(ctx, group, is_retry);
-        ctx.send(leader, OutboxMessage::ToGroup { group, tx, is_forwarded: false, request });
+        let message = OutboxMessage::ToGroup(Envelope::new(address, request));
+        self.groups.send(ctx, address.group, message, is_retry);
+    }
+
+    fn on_group_request(
+        &mut self,
+        ctx: &mut OutboxCtx<'_>,
+        from: NodeId,
+        envelope: Envelope<TxAddress, EntityRequest>,
+    ) {
+        let TxAddress { group, tx } = envelope.address;
+        let is_from_sender = !envelope.is_forwarded();
+        let kept = self.groups.forward(ctx, group, envelope, OutboxMessage::ToGroup);
+        let Some(envelope) = kept else { return };
+        match envelope.request {
+            EntityRequest::Read(keys) => self.serve_read(ctx, envelope.address, keys),
+            EntityRequest::Logged(sender, message) => {
+                // Only a leader sends the messages of its group.
+                if is_from_sender && sender != group {
+                    self.groups.note_leader(sender, from);
+                }
+                self.groups.propose(ctx, group, &(tx, sender, message));
+            }
+        }
+    }
+
+    /// Drops the sessions whose request has expired, and repeats the requests that are due.
+    fn retry_sessions(&mut self, ctx: &mut OutboxCtx<'_>) {
+        self.sessions.retain(|_, session| {
+            session.call.as_ref().is_none_or(|call| !call.sent.has_expired(ctx))
+        });
+        let mut due = Vec::new();
+        for (client, session) in &self.sessions {
+            if let Some(call) = &session.call
+                && call.sent.is_due(ctx, self.params.retry.duration())
+            {
+                due.push(*client);
+            }
+        }
+        for client in due {
+            self.advance(ctx, client, true);
+        }
     }
 
     fn session(&mut self, tx: TxId) -> Option<&mut OrderSession> {
@@ -203,12 +210,12 @@ impl Outbox {
             return;
         };
         if !is_retry {
-            call.since = ctx.monotonic_clock();
+            call.sent = RetryClock::start(ctx);
         }
         let missing = buffer.missing(&call.accesses, count);
         if !missing.is_empty() {
             for (group, keys) in missing {
-                self.ask(ctx, (group, tx), EntityRequest::Read(keys), is_retry);
+                self.ask(ctx, TxAddress { group, tx }, EntityRequest::Read(keys), is_retry);
             }
             return;
         }
@@ -217,7 +224,7 @@ impl Outbox {
             let shares = buffer.shares(count);
             let origin = shares.keys().copied().min().unwrap_or_default();
             let order = EntityRequest::Logged(origin, EntityMessage::Order(shares));
-            return self.ask(ctx, (origin, tx), order, is_retry);
+            return self.ask(ctx, TxAddress { group: origin, tx }, order, is_retry);
         }
         ctx.reply(call.id, call.results.split_off(0));
         if open.take().is_some_and(|call| call.commits) {
@@ -247,7 +254,7 @@ impl Outbox {
     fn serve_read(
         &self,
         ctx: &mut OutboxCtx<'_>,
-        (group, tx): (GroupId, TxId),
+        TxAddress { group, tx }: TxAddress,
         keys: VecSet<Text>,
     ) {
         let Some(entity) = self.groups.led(group) else { return };
@@ -262,7 +269,12 @@ impl Outbox {
         for (to, message) in messages {
             // A duplicate changes nothing, and shows that the first answer may have been lost.
             let is_retry = effect.activity.is_none();
-            self.ask(ctx, (to, tx), EntityRequest::Logged(group, message), is_retry);
+            self.ask(
+                ctx,
+                TxAddress { group: to, tx },
+                EntityRequest::Logged(group, message),
+                is_retry,
+            );
         }
     }
 
@@ -281,7 +293,12 @@ impl Outbox {
                 ctx.reached("timed-out");
                 self.groups.propose(ctx, group, &(tx, to, EntityMessage::Refused));
             } else if age > 0 {
-                self.ask(ctx, (to, tx), EntityRequest::Logged(group, message), true);
+                self.ask(
+                    ctx,
+                    TxAddress { group: to, tx },
+                    EntityRequest::Logged(group, message),
+                    true,
+                );
             }
         }
     }

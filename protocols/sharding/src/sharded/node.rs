@@ -3,7 +3,7 @@
 use seedbed_common::planted;
 use seedbed_common::services::kv::{Kv, KvOp, KvRet, ShardConfig};
 use seedbed_raft as raft;
-use seedbed_raft::multi::{GroupId, GroupTimer, Groups, group_host};
+use seedbed_raft::multi::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_sim::{Message, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
@@ -20,12 +20,7 @@ const BACKOFF_MAX: u32 = 8;
 pub enum ShardedMessage {
     Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request to a group. A follower forwards it to its leader once.
-    ToGroup {
-        group: GroupId,
-        is_forwarded: bool,
-        #[message(flatten)]
-        request: ShardRequest,
-    },
+    ToGroup(#[message(flatten)] Envelope<GroupId, ShardRequest>),
     /// The result of a call, or `None` if the group does not serve the shard.
     Result {
         group: GroupId,
@@ -93,14 +88,12 @@ impl Node for ShardedKv {
                     self.on_applied(ctx, group, effect);
                 }
             }
-            ShardedMessage::ToGroup { group, is_forwarded, request } => {
-                if let Some(leader) = self.groups.leader_of(group).filter(|_| !is_forwarded) {
-                    return ctx.send(
-                        leader,
-                        ShardedMessage::ToGroup { group, is_forwarded: true, request },
-                    );
+            ShardedMessage::ToGroup(envelope) => {
+                let group = envelope.address;
+                let kept = self.groups.forward(ctx, group, envelope, ShardedMessage::ToGroup);
+                if let Some(envelope) = kept {
+                    self.serve(ctx, group, envelope.request);
                 }
-                self.serve(ctx, group, request);
             }
             ShardedMessage::Result { group, id, shard, result } => {
                 self.groups.note_leader(group, from);
@@ -143,8 +136,8 @@ impl ShardedKv {
         request: ShardRequest,
         is_retry: bool,
     ) {
-        let leader = self.groups.route(ctx, group, is_retry);
-        ctx.send(leader, ShardedMessage::ToGroup { group, is_forwarded: false, request });
+        let message = ShardedMessage::ToGroup(Envelope::new(group, request));
+        self.groups.send(ctx, group, message, is_retry);
     }
 
     fn serve(&mut self, ctx: &mut ShardedCtx<'_>, group: GroupId, request: ShardRequest) {

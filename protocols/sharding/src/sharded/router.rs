@@ -1,9 +1,7 @@
 //! The router: it sends a client's operation to the owner of its shard, until it has a result.
 
-use std::time::Duration;
-
 use seedbed_common::services::kv::{Keys, KvOp, KvRet, ShardConfig, ShardOp};
-use seedbed_raft::multi::{REQUEST_TIMEOUT, place_of};
+use seedbed_raft::multi::{RetryClock, place_of};
 use seedbed_sim::{OpId, VecSet};
 use serde::Serialize;
 
@@ -21,16 +19,16 @@ pub(super) struct RoutedCall {
     settling: Option<u64>,
     /// The results of `read-all` so far.
     keys: Keys,
-    /// When the client last asked, on the monotonic clock.
-    asked: Duration,
-    /// When the router first sent the operation, on the monotonic clock.
-    since: Duration,
+    /// When the client last asked.
+    asked: RetryClock,
+    /// When the router first sent the operation.
+    sent: RetryClock,
 }
 
 impl ShardedKv {
     pub(super) fn begin_call(&mut self, ctx: &mut ShardedCtx<'_>, id: OpId, op: KvOp) {
         if let Some(call) = self.calls.get_mut(&id.client).filter(|it| it.id.number >= id.number) {
-            call.asked = ctx.monotonic_clock();
+            call.asked = RetryClock::start(ctx);
             return;
         }
         let keys = op.read_key().into_iter().chain(op.changes());
@@ -41,8 +39,9 @@ impl ShardedKv {
             _ if shards.len() == 1 => shards,
             _ => return ctx.reject(id),
         };
-        let (settling, keys, asked) = (None, Keys::default(), ctx.monotonic_clock());
-        let call = RoutedCall { id, op, waiting, settling, keys, asked, since: asked };
+        let now = RetryClock::start(ctx);
+        let keys = Keys::default();
+        let call = RoutedCall { id, op, waiting, settling: None, keys, asked: now, sent: now };
         self.send_call(ctx, &call, false);
         self.calls.insert(id.client, call);
     }
@@ -124,14 +123,14 @@ impl ShardedKv {
     }
 
     pub(super) fn retry_calls(&mut self, ctx: &mut ShardedCtx<'_>) {
-        self.calls.retain(|_, call| ctx.monotonic_clock() - call.asked < REQUEST_TIMEOUT);
+        self.calls.retain(|_, call| !call.asked.has_expired(ctx));
         self.resend(ctx, true);
     }
 
     fn resend(&mut self, ctx: &mut ShardedCtx<'_>, is_retry: bool) {
         let (calls, period) = (std::mem::take(&mut self.calls), self.params.retry.duration());
         for call in calls.values() {
-            if !is_retry || ctx.monotonic_clock() - call.since >= period {
+            if !is_retry || call.sent.is_due(ctx, period) {
                 self.send_call(ctx, call, is_retry);
             }
         }

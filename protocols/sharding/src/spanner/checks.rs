@@ -184,10 +184,10 @@ pub(super) fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanne
             order.newest = order.newest.max(Some((at, tx)));
             Ok(())
         }
-        Sent { from, message: &SpannerMessage::ToGroup { tx, ref request, .. }, .. } => {
+        Sent { from, message: SpannerMessage::ToGroup(envelope), .. } => {
             order.watch_clock(from, world);
-            let GroupRequest::SnapshotRead(_, at) = *request else { return Ok(()) };
-            order.check(tx, at, at.saturating_add_unsigned(staleness.0))
+            let GroupRequest::SnapshotRead(_, at) = envelope.request else { return Ok(()) };
+            order.check(envelope.address.tx, at, at.saturating_add_unsigned(staleness.0))
         }
         _ => Ok(()),
     })
@@ -253,12 +253,11 @@ fn observe(tally: &mut Tally, seen: &Observation<'_, Spanner>, world: &View<'_, 
                 crashed.get_or_insert(world.now());
             }
         }
-        Sent { message, .. } => {
-            tally.messages += usize::from(matches!(
-                message,
-                SpannerMessage::Ended { .. }
-                    | SpannerMessage::ToGroup { request: Prepare(_) | Vote(..) | Outcome(_), .. }
-            ));
+        Sent { message: SpannerMessage::Ended { .. }, .. } => tally.messages += 1,
+        Sent { message: SpannerMessage::ToGroup(envelope), .. } => {
+            if matches!(envelope.request, Prepare(_) | Vote(..) | Outcome(_)) {
+                tally.messages += 1;
+            }
         }
         _ => {}
     }

@@ -307,8 +307,8 @@ impl GroupLeader<'_> {
         vote: Option<Timestamp>,
         is_retry: bool,
     ) {
-        let to = self.host.groups.route(ctx, coordinator, is_retry);
-        ctx.send(to, GroupRequest::Vote(self.group, vote).to(coordinator, tx));
+        let message = GroupRequest::Vote(self.group, vote).to(coordinator, tx);
+        self.host.groups.send(ctx, coordinator, message, is_retry);
     }
 
     fn repeat_vote(&mut self, ctx: &mut SpannerCtx<'_>, tx: TxId, is_retry: bool) {

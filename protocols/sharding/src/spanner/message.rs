@@ -2,11 +2,11 @@
 
 use seedbed_common::services::kv::Text;
 use seedbed_raft as raft;
-use seedbed_raft::multi::GroupId;
+use seedbed_raft::multi::{Envelope, GroupId};
 use seedbed_sim::{Message, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
-pub(super) use crate::transaction::{KeyVersion, Share, Timestamp, TxId};
+pub(super) use crate::transaction::{KeyVersion, Share, Timestamp, TxAddress, TxId};
 
 /// The commit timestamp of a transaction, or its abort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,13 +21,7 @@ pub enum Decision {
 pub enum SpannerMessage {
     Raft(GroupId, #[message(embedded = "raft")] raft::Message),
     /// A request to a group. A follower forwards it to its leader once.
-    ToGroup {
-        group: GroupId,
-        tx: TxId,
-        is_forwarded: bool,
-        #[message(flatten)]
-        request: GroupRequest,
-    },
+    ToGroup(#[message(flatten)] Envelope<TxAddress, GroupRequest>),
     /// The reply to a read. `at` is the timestamp of a snapshot.
     Versions {
         group: GroupId,

@@ -5,12 +5,12 @@ use std::time::Duration;
 use seedbed_common::planted;
 use seedbed_common::services::transactions::{TransactionRequest, Transactions};
 use seedbed_raft as raft;
-use seedbed_raft::multi::{GroupId, Groups, group_host};
+use seedbed_raft::multi::{Envelope, GroupId, Groups, group_host};
 use seedbed_sim::{Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 
 use super::leader::Leadership;
-use super::message::{GroupRequest, Timestamp, TxId};
+use super::message::{GroupRequest, Timestamp, TxAddress, TxId};
 use super::session::Session;
 use super::snapshot::PendingSnapshot;
 use super::tablet::Tablet;
@@ -65,11 +65,13 @@ impl Node for Spanner {
                 self.groups.on_message(ctx, (group, from), message);
                 self.after_raft(ctx, group);
             }
-            SpannerMessage::ToGroup { group, tx, is_forwarded, request } => {
-                if let (GroupRequest::Vote(voter, _), false) = (&request, is_forwarded) {
-                    self.groups.note_leader(*voter, from);
+            SpannerMessage::ToGroup(envelope) => {
+                if let GroupRequest::Vote(voter, _) = envelope.request
+                    && !envelope.is_forwarded()
+                {
+                    self.groups.note_leader(voter, from);
                 }
-                self.on_group_request(ctx, (group, tx), is_forwarded, request);
+                self.on_group_request(ctx, envelope);
             }
             SpannerMessage::Versions { group, tx, versions, .. } => {
                 self.groups.note_leader(group, from);
@@ -131,22 +133,22 @@ impl Spanner {
     fn on_group_request(
         &mut self,
         ctx: &mut SpannerCtx<'_>,
-        (group, tx): (GroupId, TxId),
-        is_forwarded: bool,
-        request: GroupRequest,
+        envelope: Envelope<TxAddress, GroupRequest>,
     ) {
-        let Some(replica) = self.groups.replicas().get(&group) else { return };
-        let leader = replica.raft.leader().filter(|_| !is_forwarded);
-        match request {
+        let TxAddress { group, tx } = envelope.address;
+        if !self.groups.replicas().contains_key(&group) {
+            return;
+        }
+        match envelope.request {
             GroupRequest::SnapshotRead(keys, at) if self.serves_snapshots(group) => {
                 self.on_snapshot_read(ctx, (group, tx), keys, at);
             }
             request if self.leaders.contains_key(&group) => {
                 self.lead(ctx, group, |leader, ctx| leader.on_request(ctx, tx, request));
             }
-            request => {
-                let forwarded = SpannerMessage::ToGroup { group, tx, is_forwarded: true, request };
-                leader.into_iter().for_each(|leader| ctx.send(leader, forwarded.clone()));
+            _ => {
+                // If this host cannot forward the request either, the sender repeats it.
+                self.groups.forward(ctx, group, envelope, SpannerMessage::ToGroup);
             }
         }
     }
@@ -186,6 +188,6 @@ impl Spanner {
 
 impl GroupRequest {
     pub(super) fn to(self, group: GroupId, tx: TxId) -> SpannerMessage {
-        SpannerMessage::ToGroup { group, tx, is_forwarded: false, request: self }
+        SpannerMessage::ToGroup(Envelope::new(TxAddress { group, tx }, self))
     }
 }

@@ -1,11 +1,9 @@
 //! The session: it reads, buffers writes, and starts the commit.
 
-use std::time::Duration;
-
 use seedbed_common::planted;
 use seedbed_common::services::kv::Text;
 use seedbed_common::services::transactions::{Access, ReadValues, TransactionRequest};
-use seedbed_raft::multi::{GroupId, REQUEST_TIMEOUT};
+use seedbed_raft::multi::{GroupId, REQUEST_TIMEOUT, RetryClock};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -33,8 +31,8 @@ struct OpenCall {
     commits: bool,
     is_prepared: bool,
     unanswered: VecMap<GroupId, GroupRequest>,
-    /// When `unanswered` was first sent, on the monotonic clock.
-    since: Duration,
+    /// When `unanswered` was first sent.
+    sent: RetryClock,
 }
 
 impl Spanner {
@@ -62,7 +60,7 @@ impl Spanner {
             commits: matches!(op, Commit | Run(_)),
             is_prepared: false,
             unanswered: VecMap::new(),
-            since: ctx.monotonic_clock(),
+            sent: RetryClock::start(ctx),
         });
         self.advance(ctx, id.client);
     }
@@ -83,8 +81,7 @@ impl Spanner {
     fn abandon(&mut self, ctx: &mut SpannerCtx<'_>, client: NodeId) {
         let Some(Session { tx, locked, call, .. }) = self.sessions.remove(&client) else { return };
         for group in locked.into_iter().filter(|_| call.as_ref().is_none_or(|it| !it.is_prepared)) {
-            let leader = self.groups.route(ctx, group, false);
-            ctx.send(leader, GroupRequest::Release.to(group, tx));
+            self.groups.send(ctx, group, GroupRequest::Release.to(group, tx), false);
         }
     }
 
@@ -106,7 +103,7 @@ impl Spanner {
             ctx.reply(call.id, call.results);
             return self.sessions.extend((!call.commits).then_some((client, session)));
         }
-        call.since = ctx.monotonic_clock();
+        call.sent = RetryClock::start(ctx);
         self.send_round(ctx, session.tx, &call.unanswered, false);
         session.call = Some(call);
         self.sessions.insert(client, session);
@@ -194,13 +191,14 @@ impl Spanner {
         let mut sessions = std::mem::take(&mut self.sessions);
         sessions.retain(|_, session| {
             let Some(call) = &session.call else { return true };
-            let age = ctx.monotonic_clock() - call.since;
-            if age > REQUEST_TIMEOUT {
+            if call.sent.age(ctx) > REQUEST_TIMEOUT {
                 ctx.answer(call.id, Answer::Unknown);
-            } else if age >= self.params.retry.duration() {
+                return false;
+            }
+            if call.sent.is_due(ctx, self.params.retry.duration()) {
                 self.send_round(ctx, session.tx, &call.unanswered, true);
             }
-            age <= REQUEST_TIMEOUT
+            true
         });
         self.sessions = sessions;
     }

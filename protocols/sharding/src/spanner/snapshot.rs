@@ -39,8 +39,7 @@ impl Spanner {
             .insert((group, tx), PendingSnapshot { keys, at, asked: ctx.monotonic_clock() });
         self.serve_snapshots(ctx, group);
         if self.snapshots.contains_key(&(group, tx)) && !self.has_reached(group, at) {
-            let leader = self.groups.route(ctx, group, false);
-            ctx.send(leader, GroupRequest::Advance(at).to(group, tx));
+            self.groups.send(ctx, group, GroupRequest::Advance(at).to(group, tx), false);
         }
     }
 
