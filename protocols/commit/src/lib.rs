@@ -29,6 +29,7 @@
 //!   first host coordinates.
 
 mod bugs;
+mod coordinator;
 mod invariants;
 mod measures;
 pub mod paxos_commit;
@@ -44,7 +45,8 @@ use seedbed_common::{AnyProtocol, Measure, Protocol, RoleKind, Schema, Status, T
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
-use site::{COORDINATOR, Stage};
+use coordinator::COORDINATOR;
+use site::Stage;
 pub use site::{CommitProtocol, Meaning, Site, Timer};
 pub use transaction::{CommitMessage, Record, Transaction};
 

@@ -41,7 +41,8 @@ use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use crate::bugs::{self, Bug};
-use crate::site::{CommitProtocol, Ctx, Meaning, Site, Timer, coordinators, send, write};
+use crate::coordinator::{coordinators, order};
+use crate::site::{CommitProtocol, Ctx, Meaning, Site, Timer, send, write};
 use crate::transaction::{Record, Transaction};
 
 options! {
@@ -106,6 +107,8 @@ impl CommitProtocol for PaxosCommit {
         ("taken-over", "a leader has finished a transaction in a higher ballot"),
         ("preempted", "a leader has met a higher ballot"),
     ];
+    const COMMIT: PaxosCommitMessage = Commit;
+    const ABORT: PaxosCommitMessage = Abort;
 
     fn settings(params: &PaxosCommitParams) -> (Duration, Option<Bug>) {
         (params.timeout.duration(), params.bug)
@@ -214,10 +217,6 @@ fn implied(instances: &[Acceptor<bool>]) -> Option<Decision> {
     values().all(|value| value.is_some()).then_some(Decision::Commit)
 }
 
-fn order(decision: Decision) -> PaxosCommitMessage {
-    if decision == Decision::Commit { Commit } else { Abort }
-}
-
 impl Site<PaxosCommit> {
     fn instances(&mut self, of: &Transaction) -> &mut Vec<Acceptor<bool>> {
         let blank = || vec![Acceptor::default(); of.branches.len()];
@@ -277,7 +276,7 @@ impl Site<PaxosCommit> {
         of: &Transaction,
     ) -> DiskResult {
         if let Some(&decision) = self.protocol.decisions.get(&of.id) {
-            send(ctx, [from], of, order(decision));
+            send(ctx, [from], of, order::<PaxosCommit>(decision));
         } else if !self.protocol.ballots.contains_key(&of.id) {
             planted!(in self.bug, AbortsByDecree =>
                 { send(ctx, [from], of, Abort); return Ok(()) });
@@ -363,7 +362,7 @@ impl Site<PaxosCommit> {
         }
         if !is_first || !self.params.faster {
             let origin = Some(of.origin).filter(|it| *it == of.coordinator && *it != ctx.me());
-            send(ctx, of.participants().chain(origin), of, order(decision));
+            send(ctx, of.participants().chain(origin), of, order::<PaxosCommit>(decision));
         }
         self.learn(ctx, of, decision)
     }

@@ -14,12 +14,11 @@ use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecS
 use serde::Serialize;
 
 use crate::bugs::Bug;
+use crate::coordinator::coordinators;
 use crate::transaction::{Branch, CommitMessage, LOG, Phase, Record, Transaction};
 
 pub(crate) type Ctx<'a, P> = Context<'a, Site<P>>;
 
-/// The role of the hosts that coordinate. All other hosts are participants.
-pub(crate) const COORDINATOR: &str = "coordinator";
 /// The origin gives up after this many timeouts if it has not got all locks.
 const WORK_TIMEOUTS: u32 = 2;
 /// Other hosts wait longer than the origin for the commit to begin.
@@ -39,6 +38,10 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     const BUGS: &'static [seedbed_common::BugInfo];
     /// The milestones beside the shared ones, each with a description.
     const MILESTONES: &'static [(&'static str, &'static str)];
+    /// The message that orders a participant to commit.
+    const COMMIT: Self::Body;
+    /// The message that orders a participant to abort.
+    const ABORT: Self::Body;
 
     /// The options `timeout` and `bug`.
     fn settings(params: &Self::Params) -> (Duration, Option<Bug>);
@@ -210,13 +213,6 @@ impl<P: CommitProtocol> Node for Site<P> {
         };
         result.unwrap_or_else(|_| ctx.crash());
     }
-}
-
-/// The hosts with the role `coordinator`, or else the first host.
-pub(crate) fn coordinators<P: CommitProtocol>(ctx: &Ctx<'_, P>) -> Vec<NodeId> {
-    let mut hosts = ctx.members().to_vec();
-    hosts.retain(|host| ctx.role_of(*host) == COORDINATOR);
-    if hosts.is_empty() { ctx.members()[..1].to_vec() } else { hosts }
 }
 
 pub(crate) fn send<P: CommitProtocol>(

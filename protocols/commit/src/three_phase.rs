@@ -115,6 +115,8 @@ impl CommitProtocol for ThreePhase {
         ("backup-elected", "a participant has taken over from the coordinator"),
         ("total-failure", "all hosts have restarted without a decision"),
     ];
+    const COMMIT: ThreePhaseMessage = DoCommit;
+    const ABORT: ThreePhaseMessage = Abort;
 
     fn settings(params: &ThreePhaseParams) -> (Duration, Option<Bug>) {
         (params.timeout.duration(), params.bug)
@@ -261,8 +263,7 @@ impl Site<ThreePhase> {
             Purpose::Election | Purpose::Termination => StateRequest,
             Purpose::Acks => PreCommit,
         };
-        send(ctx, missing.iter().copied(), &transaction, request);
-        ctx.set_timer(Timer::Coordinator(transaction.id), self.timeout);
+        self.start_round(ctx, missing.iter().copied(), &transaction, request);
         let states = VecMap::new();
         self.protocol.polls.insert(transaction.id, Poll { transaction, purpose, missing, states });
     }
@@ -332,13 +333,7 @@ impl Site<ThreePhase> {
         ctx.note(|| format!("decides to {decision} {}", of.id));
         write(ctx, &Record::Decided(of.clone(), decision))?;
         ctx.sync();
-        send(
-            ctx,
-            of.participants(),
-            &of,
-            if decision == Decision::Commit { DoCommit } else { Abort },
-        );
-        self.reply(ctx, &of, decision);
+        self.announce(ctx, of.participants(), &of, decision);
         Ok(())
     }
 

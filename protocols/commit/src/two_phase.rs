@@ -43,6 +43,7 @@ use seedbed_sim::{DiskResult, Message, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use crate::bugs::{self, Bug};
+use crate::coordinator::order;
 use crate::site::{CommitProtocol, Ctx, IDLE_TIMEOUTS, Meaning, Site, Timer, send, write};
 use crate::transaction::{Record, Transaction};
 
@@ -128,6 +129,8 @@ impl CommitProtocol for TwoPhase {
         ("outcome-presumed", "a coordinator has answered for a transaction that it does not know"),
         ("outcome-from-peer", "a participant in doubt has learned the outcome from another one"),
     ];
+    const COMMIT: TwoPhaseMessage = Commit;
+    const ABORT: TwoPhaseMessage = Abort;
 
     fn settings(params: &TwoPhaseParams) -> (Duration, Option<Bug>) {
         (params.timeout.duration(), params.bug)
@@ -213,8 +216,8 @@ impl CommitProtocol for TwoPhase {
             return site.forget(ctx, id);
         }
         ctx.sync();
-        send(ctx, entry.missing.iter().copied(), &entry.transaction, order(decision));
-        ctx.set_timer(Timer::Coordinator(id), site.timeout);
+        let missing = entry.missing.iter().copied();
+        site.start_round(ctx, missing, &entry.transaction, order::<Self>(decision));
         Ok(())
     }
 
@@ -226,10 +229,6 @@ impl CommitProtocol for TwoPhase {
         };
         Some(Status { name: name.into(), epoch: None, kind: RoleKind::Leader })
     }
-}
-
-fn order(decision: Decision) -> TwoPhaseMessage {
-    if decision == Decision::Commit { Commit } else { Abort }
 }
 
 impl Site<TwoPhase> {
@@ -270,9 +269,10 @@ impl Site<TwoPhase> {
     fn collect_votes(&mut self, ctx: &mut Ctx<'_, TwoPhase>, done: &Transaction) {
         let Some(entry) = self.protocol.entries.get_mut(&done.id) else { return };
         if entry.state == EntryState::Working && entry.transaction.attempt == done.attempt {
-            (entry.transaction, entry.state) = (done.clone(), EntryState::Voting);
-            send(ctx, done.participants().filter(|host| *host != done.origin), done, Prepare);
-            ctx.set_timer(Timer::Coordinator(done.id), self.timeout);
+            entry.transaction = done.clone();
+            entry.state = EntryState::Voting;
+            let voters = done.participants().filter(|host| *host != done.origin);
+            self.start_round(ctx, voters, done, Prepare);
         }
     }
 
@@ -322,11 +322,10 @@ impl Site<TwoPhase> {
         if has_writers && is_logged {
             write(ctx, &Record::Decided(transaction.clone(), decision))?;
             planted!(in self.bug, CommitBeforeSync =>
-                send(ctx, writers(&transaction), &transaction, order(decision)));
+                send(ctx, writers(&transaction), &transaction, order::<TwoPhase>(decision)));
             ctx.sync();
         }
-        send(ctx, writers(&transaction), &transaction, order(decision));
-        self.reply(ctx, &transaction, decision);
+        self.announce(ctx, writers(&transaction), &transaction, decision);
         ctx.set_timer(Timer::Coordinator(id), self.timeout);
         self.track(transaction, decision);
         if !has_writers { self.forget(ctx, id) } else { Ok(()) }
