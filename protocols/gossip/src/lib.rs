@@ -2,6 +2,7 @@
 
 pub mod epidemic;
 pub mod plumtree;
+mod properties;
 
 pub use epidemic::Epidemic;
 pub use plumtree::Plumtree;

@@ -1,6 +1,7 @@
 //! Group membership and failure detection: SWIM and gossiped heartbeats.
 
 pub mod heartbeat;
+mod requests;
 pub mod swim;
 
 pub use heartbeat::Heartbeat;

@@ -60,6 +60,8 @@ use seedbed_common::parts::logarithm;
 use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 
+use crate::properties::{GossipNode, first_value, holds_despite, state_converged};
+
 /// Checks that no host delivers a value for which it has a death certificate (section 2).
 fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
     let about = "no host accepts a value that it knows was withdrawn";
@@ -72,6 +74,12 @@ fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
                 .item(value.to_string())
         })
     })
+}
+
+impl GossipNode for Epidemic {
+    fn values_digest(&self) -> Option<u64> {
+        self.knows_anything().then_some(self.digest)
+    }
 }
 
 impl Protocol for Epidemic {
@@ -89,20 +97,13 @@ impl Protocol for Epidemic {
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
-            Milestone::each_host("rumor-heard", "the host knows a value", |_, _, node: &Self| {
-                node.knows_anything()
-            }),
+            first_value("rumor-heard"),
             Milestone::everywhere(
                 "rumor-everywhere",
                 "every host that is up knows a value",
                 |_, _, node: &Self| node.knows_anything(),
             ),
-            Milestone::converged(
-                "state-converged",
-                "all hosts know the same non-empty set of values",
-                |host: &Self| host.knows_anything().then_some(host.digest),
-                |_, _| true,
-            ),
+            state_converged(),
         ]
     }
 
@@ -120,7 +121,7 @@ impl Protocol for Epidemic {
     }
 
     fn holds_beyond_tolerance(_: &EpidemicParams, fault_class: FaultClass, _: &str) -> bool {
-        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
+        holds_despite(fault_class)
     }
 
     /// Only anti-entropy guarantees convergence.

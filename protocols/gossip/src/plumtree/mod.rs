@@ -57,6 +57,14 @@ use seedbed_common::services::FINAL_READ_TIME;
 use seedbed_common::services::broadcast::delivered_once;
 use seedbed_common::{FaultClass, Measure, Protocol, Schema, Tolerance};
 
+use crate::properties::{GossipNode, first_value, holds_despite, state_converged};
+
+impl GossipNode for Plumtree {
+    fn values_digest(&self) -> Option<u64> {
+        self.knows_anything().then_some(self.digest)
+    }
+}
+
 impl Protocol for Plumtree {
     const NAME: &'static str = "plumtree";
     const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
@@ -71,17 +79,7 @@ impl Protocol for Plumtree {
     }
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::each_host("value-heard", "the host knows a value", |_, _, host: &Self| {
-                host.knows_anything()
-            }),
-            Milestone::converged(
-                "state-converged",
-                "all hosts know the same non-empty set of values",
-                |host: &Self| host.knows_anything().then_some(host.digest),
-                |_, _| true,
-            ),
-        ]
+        vec![first_value("value-heard"), state_converged()]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
@@ -98,7 +96,7 @@ impl Protocol for Plumtree {
     }
 
     fn holds_beyond_tolerance(_: &PlumtreeParams, fault_class: FaultClass, _: &str) -> bool {
-        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
+        holds_despite(fault_class)
     }
 
     /// The time to rebuild the overlay, plus one repair round per hop of the longest path.

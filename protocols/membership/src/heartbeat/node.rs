@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::bugs::Bug;
 use super::params::HeartbeatParams;
+use crate::requests::{self, GroupMember};
 use seedbed_common::parts::detector::ArrivalWindow;
 use seedbed_common::services::membership::{
-    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet, member_digest,
+    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, member_digest,
 };
 
 /// A group member that gossips heartbeats.
@@ -118,27 +119,34 @@ impl Node for Heartbeat {
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: MembershipOp) {
-        match op {
-            MembershipOp::Members if self.is_gone => {
-                ctx.reply(id, MembershipRet::Roll(MemberList::after_leaving(ctx.me())));
-            }
-            MembershipOp::Members => ctx.reply(id, MembershipRet::Roll(self.member_list(ctx.me()))),
-            MembershipOp::Leave => {
-                if !self.is_gone {
-                    self.leave(ctx);
-                }
-                ctx.reply(id, MembershipRet::Left);
-            }
-            MembershipOp::Join => {
-                if self.is_gone {
-                    // Reset the state, or all peers would time out immediately.
-                    let params = self.params.clone();
-                    *self = Heartbeat::start(ctx, &params, self.count + 1);
-                    self.deliver_own_status(ctx, MemberStatus::Alive);
-                }
-                ctx.reply(id, MembershipRet::Joined);
-            }
+        requests::serve(self, ctx, id, op);
+    }
+}
+
+impl GroupMember for Heartbeat {
+    fn has_left(&self) -> bool {
+        self.is_gone
+    }
+
+    fn member_list(&self, me: NodeId) -> MemberList {
+        let others = self.others.iter().map(|(member, other)| (*member, other.standing));
+        MemberList::new(me, others.chain([(me, MemberStatus::Alive)]))
+    }
+
+    /// Tells all known live members that this member is leaving, and stops the heartbeats.
+    fn leave(&mut self, ctx: &mut Context<'_, Self>) {
+        self.is_gone = true;
+        self.count += 1;
+        for other in self.live_peers() {
+            ctx.send(other, HeartbeatMessage::Answer(self.beats(ctx, other)));
         }
+        self.deliver_own_status(ctx, MemberStatus::Left);
+    }
+
+    /// Resets the state, or all peers would time out immediately.
+    fn rejoin(&mut self, ctx: &mut Context<'_, Self>) {
+        *self = Heartbeat::start(ctx, &self.params, self.count + 1);
+        self.deliver_own_status(ctx, MemberStatus::Alive);
     }
 }
 
@@ -155,15 +163,6 @@ impl Heartbeat {
         let digest = member_digest(ctx.me(), MemberStatus::Alive);
         let others = VecMap::new();
         Heartbeat { params: params.clone(), count, others, digest, is_gone: false }
-    }
-
-    /// Tells all known live members that this member is leaving, and stops the heartbeats.
-    fn leave(&mut self, ctx: &mut Context<'_, Self>) {
-        (self.is_gone, self.count) = (true, self.count + 1);
-        for other in self.live_peers() {
-            ctx.send(other, HeartbeatMessage::Answer(self.beats(ctx, other)));
-        }
-        self.deliver_own_status(ctx, MemberStatus::Left);
     }
 
     /// Announces the leave again if a peer still lists this member as alive or dead. The first
@@ -303,11 +302,5 @@ impl Heartbeat {
         if let Some(host) = ctx.rng().pick(&absent).copied() {
             ctx.send(host, HeartbeatMessage::Beats(self.beats(ctx, host)));
         }
-    }
-
-    /// The member list for clients.
-    fn member_list(&self, me: NodeId) -> MemberList {
-        let others = self.others.iter().map(|(member, other)| (*member, other.standing));
-        MemberList::new(me, others.chain([(me, MemberStatus::Alive)]))
     }
 }

@@ -12,9 +12,10 @@ use super::params::SwimParams;
 use super::suspicion::{Suspicions, TimeoutBounds};
 use super::tombstones::Tombstones;
 use super::updates::UpdateQueue;
+use crate::requests::{self, GroupMember};
 use seedbed_common::parts::logarithm;
 use seedbed_common::services::membership::{
-    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
+    MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp,
 };
 
 /// The limit of the local health multiplier (S in Lifeguard).
@@ -166,28 +167,48 @@ impl Node for Swim {
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: MembershipOp) {
-        match op {
-            MembershipOp::Members if self.is_gone => {
-                ctx.reply(id, MembershipRet::Roll(MemberList::after_leaving(ctx.me())));
-            }
-            MembershipOp::Members => ctx.reply(id, MembershipRet::Roll(self.member_list(ctx.me()))),
-            MembershipOp::Leave => {
-                if !self.is_gone {
-                    self.leave(ctx);
-                }
-                ctx.reply(id, MembershipRet::Left);
-            }
-            MembershipOp::Join => {
-                if self.is_gone {
-                    self.rejoin(ctx);
-                }
-                ctx.reply(id, MembershipRet::Joined);
-            }
-        }
+        requests::serve(self, ctx, id, op);
     }
 }
 
-/// Joining and leaving.
+impl GroupMember for Swim {
+    fn has_left(&self) -> bool {
+        self.is_gone
+    }
+
+    fn member_list(&self, me: NodeId) -> MemberList {
+        let claims = self.table.claims();
+        MemberList::new(me, claims.map(|(member, claim)| (member, claim.standing)))
+    }
+
+    /// Announces the leave to a few random peers, then stops sending.
+    fn leave(&mut self, ctx: &mut Context<'_, Self>) {
+        let me = ctx.me();
+        let claim = self.own_claim(me).with_status(MemberStatus::Left);
+        self.table.set(me, Some(claim));
+        self.news.add(me);
+        let count = self.retransmit_limit() as u32;
+        for other in self.probe_order.sample(count, &self.table, me, ctx.rng()) {
+            self.send(ctx, other, Body::Gossip);
+        }
+        self.is_gone = true;
+        let version = u64::from(claim.incarnation);
+        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Left, version });
+    }
+
+    /// Resets the state and rejoins with a higher incarnation, which overrides the leave.
+    fn rejoin(&mut self, ctx: &mut Context<'_, Self>) {
+        let me = ctx.me();
+        let claim = Claim::alive(self.own_claim(me).incarnation.saturating_add(1));
+        *self = Swim::new(&self.params, me);
+        self.table.set(me, Some(claim));
+        let version = u64::from(claim.incarnation);
+        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
+        self.start(ctx);
+    }
+}
+
+/// Joining.
 impl Swim {
     /// Creates a member with no known peers and queues an update about its join.
     fn new(params: &SwimParams, me: NodeId) -> Swim {
@@ -234,32 +255,6 @@ impl Swim {
 
     fn is_alone(&self) -> bool {
         self.table.present() <= 1
-    }
-
-    /// Announces the leave to a few random peers, then stops sending.
-    fn leave(&mut self, ctx: &mut Context<'_, Self>) {
-        let me = ctx.me();
-        let claim = self.own_claim(me).with_status(MemberStatus::Left);
-        self.table.set(me, Some(claim));
-        self.news.add(me);
-        let count = self.retransmit_limit() as u32;
-        for other in self.probe_order.sample(count, &self.table, me, ctx.rng()) {
-            self.send(ctx, other, Body::Gossip);
-        }
-        self.is_gone = true;
-        let version = u64::from(claim.incarnation);
-        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Left, version });
-    }
-
-    /// Resets the state and rejoins with a higher incarnation, which overrides the leave.
-    fn rejoin(&mut self, ctx: &mut Context<'_, Self>) {
-        let me = ctx.me();
-        let claim = Claim::alive(self.own_claim(me).incarnation.saturating_add(1));
-        *self = Swim::new(&self.params, me);
-        self.table.set(me, Some(claim));
-        let version = u64::from(claim.incarnation);
-        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
-        self.start(ctx);
     }
 
     /// Contacts a configured host that is not a live member. A member without peers joins by
@@ -645,11 +640,5 @@ impl Swim {
             // The group already knows these updates, so gossip only the join.
             self.news.keep_only(ctx.me());
         }
-    }
-
-    /// The member list for clients.
-    fn member_list(&self, me: NodeId) -> MemberList {
-        let claims = self.table.claims();
-        MemberList::new(me, claims.map(|(member, claim)| (member, claim.standing)))
     }
 }
