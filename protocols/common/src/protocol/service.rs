@@ -69,9 +69,8 @@ pub trait TestableService: Service + Sized {
     /// A one-line description.
     const ABOUT: &'static str = "";
 
-    /// The type-erased service, for the registry. If several crates use the service, override this
-    /// method with a copy of the default body. The service's checkers are then compiled only once,
-    /// in the defining crate.
+    /// The type-erased service, for the registry. Only `compile_once!` overrides it.
+    #[doc(hidden)]
     fn erased() -> &'static dyn AnyService {
         crate::protocol::erase::service::<Self>()
     }

@@ -10,12 +10,12 @@
 
 use std::fmt;
 
-use seedbed_interface::AnyService;
 use seedbed_sim::{
     InvariantError, InvariantResult, NodeId, OpId, Outcome, SimTime, Target, VecMap, ensure,
 };
 use serde::{Deserialize, Serialize};
 
+use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
     Call, CheckKind, ClientState, OperationMix, TestableService, WorkloadKind, service,
@@ -172,9 +172,7 @@ impl CommitLoadOptions {
 impl TestableService for AtomicCommit {
     const ABOUT: &'static str = "transactions that commit at all participants or at none";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         let about = "clients run transactions on random keys, at random hosts";

@@ -8,7 +8,6 @@
 
 use std::fmt;
 
-use seedbed_interface::AnyService;
 use seedbed_sim::{
     ClientView, Invariant, InvariantError, InvariantResult, Next, Node, NodeId, Observation,
     Outcome, Retry, Rng, Target, VecMap, Watch, Workload, ensure, invariant,
@@ -16,6 +15,7 @@ use seedbed_sim::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::protocol::erase::compile_once;
 use crate::units::Nanos;
 use crate::{
     Call, CheckKind, OptionsError, TestableService, WorkloadKind, WorkloadPlan, client_config,
@@ -86,9 +86,7 @@ impl Workload<Consensus> for Proposals {
 impl TestableService for Consensus {
     const ABOUT: &'static str = "agreement on one value per instance";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         let about = "clients compete in one instance after another";

@@ -5,10 +5,10 @@
 //! full sum. This matches challenge 4 of Gossip Glomers.
 
 use seedbed_checkers::{CounterOp, CounterRet, Explanation, Outcome, Verdict, scans};
-use seedbed_interface::AnyService;
 use seedbed_sim::{NodeId, OpId, Target, VecSet};
 use serde_json::Value;
 
+use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
     CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
@@ -24,9 +24,7 @@ impl TestableService for Counter {
     const ABOUT: &'static str =
         "a counter that accepts additions at any host and converges to their sum";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new(

@@ -6,11 +6,11 @@
 //! whether it did.
 
 use seedbed_checkers::{SetOp, SetRet};
-use seedbed_interface::AnyService;
 use seedbed_sim::{NodeId, Target};
 use serde_json::Value;
 
 use super::final_reads::{Finals, readings};
+use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
     CheckKind, HistoryMeasure, HistoryRecord, OperationMix, OptionsError, TestableService,
@@ -25,9 +25,7 @@ crate::service! {
 impl TestableService for Set {
     const ABOUT: &'static str = "an eventually consistent set of numbers";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new(

@@ -13,7 +13,6 @@ mod measures;
 use std::fmt;
 
 use seedbed_checkers::{SetOp, SetRet};
-use seedbed_interface::AnyService;
 use seedbed_sim::{Node, NodeId, Service, Target, VecSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -21,6 +20,7 @@ use serde_json::Value;
 pub use invariants::delivered_once;
 
 use super::final_reads::{Finals, readings};
+use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
     CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, TestableService,
@@ -68,9 +68,7 @@ impl Service for Broadcast {
 impl TestableService for Broadcast {
     const ABOUT: &'static str = "a value published at one host eventually reaches every host";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![WorkloadKind::new(

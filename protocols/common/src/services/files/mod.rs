@@ -20,13 +20,13 @@ mod workloads;
 
 use std::fmt;
 
-use seedbed_interface::AnyService;
 use seedbed_sim::{NodeId, Service, Target, View};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use costs::{StorageCosts, StoredPiece, cost_measures};
 
+use crate::protocol::erase::compile_once;
 use crate::{
     CheckKind, Content, HistoryMeasure, HistoryRecord, OptionsError, Protocol, TestableService,
     WorkloadKind,
@@ -206,9 +206,7 @@ impl Service for Files {
 impl TestableService for Files {
     const ABOUT: &'static str = "a file system shared by many hosts";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         workloads::all()

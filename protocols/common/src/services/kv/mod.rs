@@ -32,7 +32,6 @@ mod staleness;
 use std::fmt;
 
 use seedbed_checkers::HistoryError;
-use seedbed_interface::AnyService;
 use seedbed_sim::{NodeId, Retry, Service, Target, VecMap};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -43,6 +42,7 @@ pub use sessions::Sessions;
 pub use shards::{ShardConfig, ShardOp};
 
 use crate::parts::causality::CausalContext;
+use crate::protocol::erase::compile_once;
 use crate::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, TestableService, WorkloadKind,
 };
@@ -234,9 +234,7 @@ impl Service for Kv {
 impl TestableService for Kv {
     const ABOUT: &'static str = "a key/value store";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![

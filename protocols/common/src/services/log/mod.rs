@@ -21,11 +21,11 @@ use seedbed_checkers::{
     self as checkers, Explanation, HistoryError, LogHistory, LogOp as CheckedOp,
     LogRet as CheckedRet, log_consistent,
 };
-use seedbed_interface::AnyService;
 use seedbed_sim::{HistoryEvent, NodeId, Retry, Service, Target, VecMap};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::protocol::erase::compile_once;
 use crate::protocol::history::process_of;
 use crate::protocol::mix::eight_attempts;
 use crate::units::{Nanos, Probability, Rate, Size};
@@ -131,9 +131,7 @@ impl Service for Log {
 impl TestableService for Log {
     const ABOUT: &'static str = "a replicated log: an append returns the index of its command";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![

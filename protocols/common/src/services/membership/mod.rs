@@ -15,13 +15,13 @@ mod workloads;
 use std::fmt;
 
 use seedbed_checkers::{Explanation, Outcome, Verdict};
-use seedbed_interface::AnyService;
 use seedbed_sim::{Node, NodeId, Service, Target, VecSet, codec};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use invariants::no_resurrection;
 
+use crate::protocol::erase::compile_once;
 use crate::{
     CheckKind, HistoryRecord, Measure, OptionsError, TestableService, WorkloadKind, checkable,
 };
@@ -176,9 +176,7 @@ impl TestableService for Membership {
     const ABOUT: &'static str =
         "cluster membership: hosts join and leave, and each keeps a member list";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![workloads::readers(), workloads::churn()]

@@ -13,10 +13,10 @@ mod load;
 use std::fmt;
 
 use seedbed_checkers::HistoryError;
-use seedbed_interface::AnyService;
 use seedbed_sim::{Never, NodeId, Service, Target};
 use serde::{Deserialize, Serialize};
 
+use crate::protocol::erase::compile_once;
 use crate::services::kv::Text;
 use crate::{CheckKind, HistoryMeasure, HistoryRecord, TestableService, WorkloadKind};
 
@@ -87,9 +87,7 @@ impl Service for Transactions {
 impl TestableService for Transactions {
     const ABOUT: &'static str = "transactions that read and write registers";
 
-    fn erased() -> &'static dyn AnyService {
-        crate::protocol::erase::service::<Self>()
-    }
+    compile_once!();
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![load::workload()]
