@@ -215,7 +215,7 @@ impl Node for PrimaryBackup {
         };
         let answer = if op.is_read() {
             Answer::Done(store.keys.read(&op))
-        } else if let Some(answer) = store.sessions.answer_to(id) {
+        } else if let Some(answer) = store.sessions.cached_reply(id) {
             Answer::Done(answer.clone())
         } else if store.sessions.latest(id.client) >= Some(id.number) {
             return; // A late duplicate: the client has moved on.
@@ -337,14 +337,14 @@ impl Protocol for PrimaryBackup {
 
     fn status(&self) -> Status {
         // `heard` has an entry for every host but this one.
-        let (name, rank) = match self.store {
+        let (name, kind) = match self.store {
             None => ("recovering", RoleKind::Candidate),
             Some(_) if self.heard.contains_key(&self.epoch.primary.0) => {
                 ("backup", RoleKind::Follower)
             }
             Some(_) => ("primary", RoleKind::Leader),
         };
-        Status { name: name.into(), epoch: Some(self.epoch.number), kind: rank }
+        Status { name: name.into(), epoch: Some(self.epoch.number), kind }
     }
 
     fn selectors() -> Vec<Selector<Self>> {

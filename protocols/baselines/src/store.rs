@@ -20,7 +20,7 @@ impl Store {
         self.applied += 1;
         let answer = self.keys.apply(op);
         if remembers {
-            self.sessions.enter(id, 0, answer.clone());
+            self.sessions.record(id, 0, answer.clone());
         }
         answer
     }

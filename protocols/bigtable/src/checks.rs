@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::Measure;
-use seedbed_common::parts::tally::{Reading, tallied};
+use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_common::services::kv::Text;
 use seedbed_sim::{
     Invariant, InvariantError, NodeId, Observation, SimTime, VecMap, View, Watch, ensure,
@@ -163,31 +163,43 @@ impl ServiceTally {
 }
 
 pub(super) fn measures() -> Vec<Box<dyn Measure<Bigtable>>> {
-    let readings: [Reading<ServiceTally>; _] = [
-        (
+    let formulas: Vec<Formula<ServiceTally>> = vec![
+        Formula::new(
             "longest_unserved_ns",
             "the longest time from a server's failure to a tablet's load",
-            |it| it.recoveries.iter().max().map(|time| time.as_nanos() as f64),
+            |tally| tally.recoveries.iter().max().map(|time| time.as_nanos() as f64),
         ),
-        ("mean_unserved_ns", "the same time, as a mean over the recovered tablets", |it| {
-            let total = it.recoveries.iter().sum::<Duration>().as_nanos() as f64;
-            (!it.recoveries.is_empty()).then(|| total / it.recoveries.len() as f64)
-        }),
-        ("longest_move_ns", "the longest time for which a move has left a tablet unserved", |it| {
-            it.longest_move.map(|time| time.as_nanos() as f64)
-        }),
-        (
+        Formula::new(
+            "mean_unserved_ns",
+            "the same time, as a mean over the recovered tablets",
+            |tally| {
+                let total = tally.recoveries.iter().sum::<Duration>().as_nanos() as f64;
+                (!tally.recoveries.is_empty()).then(|| total / tally.recoveries.len() as f64)
+            },
+        ),
+        Formula::new(
+            "longest_move_ns",
+            "the longest time for which a move has left a tablet unserved",
+            |tally| tally.longest_move.map(|time| time.as_nanos() as f64),
+        ),
+        Formula::new(
             "lookup_round_trips",
             "the most round trips that an operation took to find its tablet",
-            |it| it.most_trips.map(f64::from),
+            |tally| tally.most_trips.map(f64::from),
         ),
-        ("block_reads", "the reads of SSTable blocks from GFS", |it| Some(it.block_reads as f64)),
-        ("per_server_per_s", "operations for each tablet server, once the load is steady", |it| {
-            // The first half includes the routers' lookups and timeouts.
-            let steady = &it.ended[it.ended.len() / 2..];
-            let span = Some(*steady.last()? - steady[0]).filter(|span| !span.is_zero())?;
-            Some((steady.len() - 1) as f64 / span.as_secs_f64() / it.servers.len() as f64)
+        Formula::new("block_reads", "the reads of SSTable blocks from GFS", |tally| {
+            Some(tally.block_reads as f64)
         }),
+        Formula::new(
+            "per_server_per_s",
+            "operations for each tablet server, once the load is steady",
+            |tally| {
+                // The first half includes the routers' lookups and timeouts.
+                let steady = &tally.ended[tally.ended.len() / 2..];
+                let span = Some(*steady.last()? - steady[0]).filter(|span| !span.is_zero())?;
+                Some((steady.len() - 1) as f64 / span.as_secs_f64() / tally.servers.len() as f64)
+            },
+        ),
     ];
-    tallied(Watch::HANDLED | Watch::CRASHED, ServiceTally::observe, &readings)
+    tallied(Watch::HANDLED | Watch::CRASHED, ServiceTally::observe, formulas)
 }

@@ -93,7 +93,7 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 
 type BigtableCtx<'a> = Context<'a, Bigtable>;
 
-/// The directories of the hosted protocols.
+/// The directories of the embedded protocols.
 const GFS: &str = "gfs";
 const CHUBBY: &str = "chubby";
 
@@ -164,10 +164,10 @@ impl BigtableParams {
         self.gfs.chunk.0 / 8
     }
 
-    fn hosted_gfs(&self, has_chunkservers: bool) -> GfsParams {
+    fn embedded_gfs(&self, has_chunkservers: bool) -> GfsParams {
         let chunkservers =
             Some(if has_chunkservers { CHUNKSERVER } else { seedbed_common::parts::roles::NODE });
-        GfsParams { chunkservers, ..Gfs::hosted(&self.gfs, GFS_MASTER) }
+        GfsParams { chunkservers, ..Gfs::embedded_params(&self.gfs, GFS_MASTER) }
     }
 }
 
@@ -250,7 +250,7 @@ impl Protocol for Bigtable {
         let content = Content::Blank(params.block.0);
         let blank = |number: u32| InputFile { name: number.to_string(), content: content.clone() };
         let files: Vec<_> = (0..params.tablets).map(blank).collect();
-        let options = params.hosted_gfs(hosts.iter().any(|host| host.role == CHUNKSERVER));
+        let options = params.embedded_gfs(hosts.iter().any(|host| host.role == CHUNKSERVER));
         let files = Gfs::place_inputs(&options, &files, hosts).into_iter();
         files.map(|(host, path, bytes)| (host, format!("{GFS}/{path}"), bytes)).collect()
     }

@@ -158,7 +158,7 @@ impl Node for Bigtable {
 
     fn boot(ctx: &mut BigtableCtx<'_>, params: &BigtableParams) -> Self {
         let has_chunkservers = ctx.members().iter().any(|it| ctx.role_of(*it) == CHUNKSERVER);
-        let gfs = params.hosted_gfs(has_chunkservers);
+        let gfs = params.embedded_gfs(has_chunkservers);
         ctx.set_timer(BigtableTimer::Retry, params.retry.duration());
         ctx.set_timer(BigtableTimer::Poll, params.poll.duration());
         let mut host = Bigtable {

@@ -117,7 +117,7 @@ impl Tablet {
         if let Some((id, ret)) =
             reply.filter(|it| self.sessions.latest(it.0.client) < Some(it.0.number))
         {
-            self.sessions.enter(id, 0, ret);
+            self.sessions.record(id, 0, ret);
         }
     }
 
@@ -159,7 +159,7 @@ impl Tablet {
             return (TabletReply::Done(Some(keys.read(op))), Vec::new());
         }
         if self.sessions.latest(id.client) >= Some(id.number) {
-            return (TabletReply::Done(self.sessions.answer_to(id).cloned()), Vec::new());
+            return (TabletReply::Done(self.sessions.cached_reply(id).cloned()), Vec::new());
         }
         let ret = keys.apply(op);
         let entry = |key: &Text| {

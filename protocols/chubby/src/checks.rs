@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::Measure;
-use seedbed_common::parts::tally::{Reading, tallied};
+use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_sim::{
     Invariant, InvariantError, Observation, SimTime, View, Watch, ensure, state_invariant,
 };
@@ -89,16 +89,20 @@ fn observe(tally: &mut LoadTally, seen: &Observation<'_, Chubby>, world: &View<'
 }
 
 pub(super) fn measures() -> Vec<Box<dyn Measure<Chubby>>> {
-    let readings: [Reading<LoadTally>; _] = [
-        ("calls_per_s", "requests to the master, since the last new session", |it| {
-            (!it.span.is_zero()).then(|| it.calls as f64 / it.span.as_secs_f64())
-        }),
-        ("keep_alive_share", "the share of `keep-alive` among these requests", |it| {
-            (it.calls > 0).then(|| it.keep_alives as f64 / it.calls as f64)
-        }),
-        ("sessions_lost", "the number of sessions that libraries have lost", |it| {
-            Some(it.sessions_lost as f64)
+    let formulas: Vec<Formula<LoadTally>> = vec![
+        Formula::new(
+            "calls_per_s",
+            "requests to the master, since the last new session",
+            |tally| (!tally.span.is_zero()).then(|| tally.calls as f64 / tally.span.as_secs_f64()),
+        ),
+        Formula::new(
+            "keep_alive_share",
+            "the share of `keep-alive` among these requests",
+            |tally| (tally.calls > 0).then(|| tally.keep_alives as f64 / tally.calls as f64),
+        ),
+        Formula::new("sessions_lost", "the number of sessions that libraries have lost", |tally| {
+            Some(tally.sessions_lost as f64)
         }),
     ];
-    tallied(Watch::RECEIVED | Watch::HANDLED | Watch::DELIVERED, observe, &readings)
+    tallied(Watch::RECEIVED | Watch::HANDLED | Watch::DELIVERED, observe, formulas)
 }

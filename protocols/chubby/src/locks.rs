@@ -9,7 +9,7 @@ use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, judge};
 use seedbed_common::units::{Nanos, Probability};
 use seedbed_common::{
     Call, CheckKind, Content, HistoryRecord, TestableService, WorkloadKind, WorkloadPlan, calls,
-    client_config, options, service, translated,
+    client_config, options, service, translate_history,
 };
 use seedbed_sim::{
     ClientView, InvariantError, InvariantResult, Next, NodeId, Outcome, Rng, Target, Workload,
@@ -267,5 +267,5 @@ fn linearizable(records: &[HistoryRecord<Locks>]) -> Verdict {
             "linearizable: cannot judge ephemeral files, or a refused `delete`".to_owned(),
         );
     }
-    judge::linearizable_kv(&translated(records, ask, answer), Budget::default())
+    judge::linearizable_kv(&translate_history(records, ask, answer), Budget::default())
 }

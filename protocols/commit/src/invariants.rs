@@ -1,7 +1,7 @@
 //! The invariants of atomic commitment (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::services::atomic_commit::{CommitEvent, CommitRet, Decision, Progress};
+use seedbed_common::services::atomic_commit::{CommitEvent, CommitRet, CommitStep, Decision};
 use seedbed_sim::Observation::{Crashed, Delivered, Replied, Sent};
 use seedbed_sim::{
     Answer, Invariant, InvariantError, NodeId, OpId, VecMap, VecSet, Watch, ensure, invariant,
@@ -82,10 +82,10 @@ fn locks_held<P: CommitProtocol>() -> Boxed<P> {
         let Delivered { host, item: &CommitEvent { id, key, progress } } = *seen else {
             return Ok(());
         };
-        if let Progress::Decided(_) = progress {
+        if let CommitStep::Decided(_) = progress {
             decided.insert((id, host));
         }
-        let holder = promised.get(&(host, key)).filter(|_| progress == Progress::Locked);
+        let holder = promised.get(&(host, key)).filter(|_| progress == CommitStep::Locked);
         let Some(&holder) = holder.filter(|holder| **holder != id) else { return Ok(()) };
         ensure(decided.contains(&(holder, host)), || {
             let text =
@@ -104,11 +104,11 @@ fn commit_needs_votes<P: CommitProtocol>() -> Boxed<P> {
             return Ok(());
         };
         let (needed, agreed) = voters.entry(id).or_insert((usize::MAX, VecSet::new()));
-        if let Progress::Prepared(participants) = progress {
+        if let CommitStep::Prepared(participants) = progress {
             *needed = participants;
             agreed.insert(host);
         }
-        ensure(progress != Progress::Decided(Decision::Commit) || agreed.len() == *needed, || {
+        ensure(progress != CommitStep::Decided(Decision::Commit) || agreed.len() == *needed, || {
             about_transaction(
                 id,
                 &[host],
@@ -124,9 +124,10 @@ fn agreement<P: CommitProtocol>() -> Boxed<P> {
     let about = "all participants and the client get the same outcome, and it never changes";
     invariant::<Site<P>>("agreement", about, Watch::DELIVERED | Watch::REPLIED, move |seen, _| {
         let (host, id, verb, decision) = match *seen {
-            Delivered { host, item: &CommitEvent { id, progress: Progress::Decided(it), .. } } => {
-                (host, id, "decided", it)
-            }
+            Delivered {
+                host,
+                item: &CommitEvent { id, progress: CommitStep::Decided(it), .. },
+            } => (host, id, "decided", it),
             Replied { host, op, answer: Answer::Done(CommitRet::Committed(_)) } => {
                 (host, op, "told the client", Decision::Commit)
             }

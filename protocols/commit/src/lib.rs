@@ -94,13 +94,13 @@ impl<P: CommitProtocol> Protocol for Site<P> {
 
     fn status(&self) -> Status {
         self.protocol.coordinating().unwrap_or_else(|| {
-            let (name, rank) = match self.active.iter().map(|it| it.stage).max() {
+            let (name, kind) = match self.active.iter().map(|it| it.stage).max() {
                 None | Some(Stage::Blocked) => ("idle", RoleKind::Follower),
                 Some(Stage::Working) => ("working", RoleKind::Follower),
                 Some(Stage::Prepared) => ("prepared", RoleKind::Candidate),
                 Some(Stage::PreCommitted) => ("pre-committed", RoleKind::Candidate),
             };
-            Status { name: name.into(), epoch: None, kind: rank }
+            Status { name: name.into(), epoch: None, kind }
         })
     }
 

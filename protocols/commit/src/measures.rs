@@ -1,7 +1,7 @@
 //! The cost of a commit, and the time for which locks are held.
 
-use seedbed_common::services::atomic_commit::{CommitEvent, Decision, Progress};
-use seedbed_common::{Measure, Totals};
+use seedbed_common::services::atomic_commit::{CommitEvent, CommitStep, Decision};
+use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Durable, Received, Sent};
 use seedbed_sim::{Message, NodeId, OpId, SimTime, VecMap, VecSet, View, Watch};
 
@@ -9,11 +9,11 @@ use crate::invariants::meaning;
 use crate::site::{CommitProtocol, Meaning, Site};
 
 /// A measure's name, its description, and its value at the end of a run.
-type Reading = (&'static str, &'static str, fn(&Tally, SimTime) -> Option<f64>);
+type CostFormula = (&'static str, &'static str, fn(&Tally, SimTime) -> Option<f64>);
 
 /// Gray and Lamport count until the participants know the outcome. Mohan et al. count everything.
 /// The split of synced writes is exact only if transactions do not overlap.
-const READINGS: [Reading; 8] = [
+const FORMULAS: [CostFormula; 8] = [
     ("commit_messages", "messages per commit until all participants know the outcome", |it, _| {
         it.per_commit(it.messages)
     }),
@@ -45,8 +45,8 @@ const READINGS: [Reading; 8] = [
 ];
 
 pub(crate) fn all<P: CommitProtocol>() -> Vec<Box<dyn Measure<Site<P>>>> {
-    let measure = |reading| Box::new(Cost(reading, Tally::default())) as Box<dyn Measure<Site<P>>>;
-    READINGS.into_iter().map(measure).collect()
+    let measure = |formula| Box::new(Cost(formula, Tally::default())) as Box<dyn Measure<Site<P>>>;
+    FORMULAS.into_iter().map(measure).collect()
 }
 
 #[derive(Default)]
@@ -100,16 +100,16 @@ impl Tally {
     ) {
         self.informed.remove(&host);
         match progress {
-            Progress::Blocked => _ = self.blocked.insert(id),
-            Progress::Locked => self.locks.entry((host, id)).or_insert((now, None)).1 = None,
-            Progress::Prepared(_) => {}
-            Progress::Released | Progress::Decided(_) => {
+            CommitStep::Blocked => _ = self.blocked.insert(id),
+            CommitStep::Locked => self.locks.entry((host, id)).or_insert((now, None)).1 = None,
+            CommitStep::Prepared(_) => {}
+            CommitStep::Released | CommitStep::Decided(_) => {
                 let lock = self.locks.remove(&(host, id));
                 let held = lock.map(|(since, crash)| crash.unwrap_or(now).nanos() - since.nanos());
                 self.longest_lock_ns = self.longest_lock_ns.max(held);
             }
         }
-        if let Progress::Decided(decision) = progress {
+        if let CommitStep::Decided(decision) = progress {
             self.informed.insert(host);
             self.committed.extend((decision == Decision::Commit).then_some(id));
             let depth = *self.depth(id, host);
@@ -118,7 +118,7 @@ impl Tally {
     }
 }
 
-struct Cost(Reading, Tally);
+struct Cost(CostFormula, Tally);
 
 impl<P: CommitProtocol> Measure<Site<P>> for Cost {
     fn name(&self) -> &'static str {
@@ -158,7 +158,7 @@ impl<P: CommitProtocol> Measure<Site<P>> for Cost {
         }
     }
 
-    fn value(&self, run: &Totals<'_>, _: &View<'_, Site<P>>) -> Option<f64> {
+    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Site<P>>) -> Option<f64> {
         (self.0.2)(&self.1, run.end)
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use seedbed_common::options::Options;
 use seedbed_common::parts::journal;
 use seedbed_common::services::atomic_commit::{
-    AtomicCommit, CommitEvent, CommitOp, CommitRet, Decision, Progress, Vote,
+    AtomicCommit, CommitEvent, CommitOp, CommitRet, CommitStep, Decision, Vote,
 };
 use seedbed_common::{Status, Tolerance, planted};
 use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, OpId, VecMap, VecSet};
@@ -230,7 +230,7 @@ pub(crate) fn write<P: CommitProtocol>(ctx: &mut Ctx<'_, P>, record: &Record) ->
     journal::append(&mut ctx.disk(), LOG, record)
 }
 
-fn report<P: CommitProtocol>(ctx: &mut Ctx<'_, P>, of: &Transaction, progress: Progress) {
+fn report<P: CommitProtocol>(ctx: &mut Ctx<'_, P>, of: &Transaction, progress: CommitStep) {
     ctx.deliver(CommitEvent { id: of.id, key: of.key, progress });
 }
 
@@ -257,7 +257,7 @@ impl<P: CommitProtocol> Site<P> {
         }
         for transaction in self.active.iter().map(|it| it.transaction.clone()).collect::<Vec<_>>() {
             ctx.reached("restarted-in-doubt");
-            report(ctx, &transaction, Progress::Locked);
+            report(ctx, &transaction, CommitStep::Locked);
             planted!(in self.bug, InDoubtForgotten => continue);
             ctx.set_timer(Timer::Participant(transaction.id), Duration::ZERO);
         }
@@ -303,7 +303,7 @@ impl<P: CommitProtocol> Site<P> {
         }
         planted!(in self.bug, AbortLeavesNoMarker => _ = self.outcomes.remove(&id));
         if self.is_locked(key) {
-            report(ctx, &transaction, Progress::Blocked);
+            report(ctx, &transaction, CommitStep::Blocked);
         }
         let stage = Stage::Blocked;
         self.active.push(Active { transaction, stage, is_recovered: false, timeouts: 0 });
@@ -331,7 +331,7 @@ impl<P: CommitProtocol> Site<P> {
         let branch = &mut transaction.branches[index];
         branch.read = self.counters.get(&key).copied().unwrap_or_default();
         (branch.attempt, *stage) = (ctx.incarnation(), Stage::Working);
-        report(ctx, transaction, Progress::Locked);
+        report(ctx, transaction, CommitStep::Locked);
         let (to, phase) = match transaction.branches.get(index + 1) {
             Some(next) => (next.host, Phase::Work),
             None => (transaction.origin, Phase::WorkDone),
@@ -363,14 +363,14 @@ impl<P: CommitProtocol> Site<P> {
             let has_lock = true);
         let (leaves, count) = (may_leave && vote == Vote::ReadOnly, transaction.branches.len());
         if leaves && stage <= Some(Stage::Working) {
-            has_lock.then(|| report(ctx, transaction, Progress::Prepared(count)));
+            has_lock.then(|| report(ctx, transaction, CommitStep::Prepared(count)));
             self.release(ctx, transaction);
             return Ok(Some(if has_lock { Vote::ReadOnly } else { Vote::No }));
         }
         if has_lock && vote != Vote::No {
             let (transaction, stage) = (transaction.clone(), Stage::Prepared);
             write(ctx, &Record::Prepared(transaction.clone()))?;
-            report(ctx, &transaction, Progress::Prepared(count));
+            report(ctx, &transaction, CommitStep::Prepared(count));
             self.active.retain(|it| it.transaction.id != id);
             self.active.push(Active { transaction, stage, is_recovered: false, timeouts: 0 });
             ctx.set_timer(Timer::Participant(id), self.timeout);
@@ -406,7 +406,7 @@ impl<P: CommitProtocol> Site<P> {
     fn release(&mut self, ctx: &mut Ctx<'_, P>, transaction: &Transaction) {
         self.active.retain(|it| it.transaction.id != transaction.id);
         self.released.insert(transaction.id);
-        report(ctx, transaction, Progress::Released);
+        report(ctx, transaction, CommitStep::Released);
         self.unlock(ctx, transaction);
     }
 
@@ -433,7 +433,7 @@ impl<P: CommitProtocol> Site<P> {
             return Ok(());
         }
         // Report first: the record can survive even if its write fails.
-        report(ctx, transaction, Progress::Decided(decision));
+        report(ctx, transaction, CommitStep::Decided(decision));
         if self.apply(ctx.me(), transaction.id, decision) {
             write(ctx, &Record::Finished(transaction.id, decision))?;
         }

@@ -240,13 +240,13 @@ impl CommitProtocol for ThreePhase {
     }
 
     fn coordinating(&self) -> Option<Status> {
-        let (name, rank) = match self.polls.values().next_back()?.purpose {
+        let (name, kind) = match self.polls.values().next_back()?.purpose {
             Purpose::Votes => ("coordinator in phase 1", RoleKind::Leader),
             Purpose::Election => ("candidate", RoleKind::Candidate),
             Purpose::Termination => ("backup coordinator", RoleKind::Leader),
             Purpose::Acks => ("coordinator in phase 2", RoleKind::Leader),
         };
-        Some(Status { name: name.into(), epoch: None, kind: rank })
+        Some(Status { name: name.into(), epoch: None, kind })
     }
 }
 

@@ -14,8 +14,8 @@ pub mod services;
 pub use options::Schema;
 pub use protocol::checks::{Call, calls};
 pub use protocol::erase::entry;
-pub use protocol::history::{checkable, translated};
-pub use protocol::measure::{Flow, Measure, Totals};
+pub use protocol::history::{checker_history, translate_history};
+pub use protocol::measure::{Flow, Measure, RunTotals};
 pub use protocol::mix::{ClientState, OperationMix, client_config};
 pub use protocol::service::{
     CheckKind, CleanupOps, HistoryMeasure, HistoryMeasureFn, HistoryRecord, TestableService,

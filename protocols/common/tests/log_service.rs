@@ -81,9 +81,9 @@ fn every_command_is_unique_and_as_long_as_asked() {
 #[test]
 fn the_final_operations_read_every_member() {
     let members = [NodeId::host(0), NodeId::host(2)];
-    let finals = Log::final_operations(&members);
+    let final_operations = Log::final_operations(&members);
     let expected = members.map(|host| (LogOp::Read, Target::Host(host)));
-    assert_eq!(finals, expected);
+    assert_eq!(final_operations, expected);
 }
 
 /// Builds a history in which an append succeeds at index 1, and a later read returns `log`.

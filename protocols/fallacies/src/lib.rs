@@ -16,7 +16,7 @@ pub mod forged_raft;
 pub mod oral_messages;
 pub mod transfers;
 
-use seedbed_common::{AnyProtocol, Measure, Totals, entry};
+use seedbed_common::{AnyProtocol, Measure, RunTotals, entry};
 use seedbed_sim::{Context, Node, NodeId, Observation, View, Watch};
 
 /// The imports that the protocols of this package share.
@@ -87,7 +87,7 @@ impl<N: Node> Measure<N> for FinalMeasure<N> {
         Watch::BOOTED
     }
     fn observe(&mut self, _: &Observation<'_, N>, _: &View<'_, N>) {}
-    fn value(&self, _: &Totals<'_>, world: &View<'_, N>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64> {
         (self.read)(world)
     }
 }

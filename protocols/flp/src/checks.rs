@@ -1,7 +1,7 @@
 //! The invariant and the measure that only protocols with rounds have.
 
-use seedbed_common::services::consensus::{Decided, about_instance};
-use seedbed_common::{Measure, Totals};
+use seedbed_common::services::consensus::{Decided, instance_violation};
+use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::Observation::{self, Delivered, Sent};
 use seedbed_sim::{Invariant, VecMap, View, Watch, ensure, invariant};
 
@@ -19,7 +19,7 @@ pub(crate) fn one_proposal_per_round<R: Rules>() -> Box<dyn Invariant<Rounds<R>>
         let (other, first) = *proposals.entry((instance, round)).or_insert((from, value));
         ensure(first == value, || {
             let text = format!("{from} proposed {value} and {other} {first} in round {round}");
-            about_instance(instance, &[from, other], text)
+            instance_violation(instance, &[from, other], text)
         })
     })
 }
@@ -49,7 +49,7 @@ impl<R: Rules> Measure<Rounds<R>> for FirstDecisions {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Rounds<R>>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Rounds<R>>) -> Option<f64> {
         (!self.0.is_empty()).then(|| self.0.values().sum::<u64>() as f64 / self.0.len() as f64)
     }
 }

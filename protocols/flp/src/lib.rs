@@ -172,13 +172,13 @@ impl<R: Rules> Protocol for Rounds<R> {
     fn status(&self) -> Status {
         let position =
             self.instances.values().next_back().map(|it| it.position).unwrap_or_default();
-        let (name, rank) = match position {
+        let (name, kind) = match position {
             _ if position.decision.is_some() => ("decided", RoleKind::Follower),
             _ if position.round == 0 => ("idle", RoleKind::Follower),
             _ if position.proposal.is_none() => ("reporter", RoleKind::Candidate),
             _ => ("proposer", RoleKind::Candidate),
         };
-        Status { name: name.into(), epoch: None, kind: rank }
+        Status { name: name.into(), epoch: None, kind }
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

@@ -22,7 +22,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::extents::{self, Extents};
 use seedbed_common::parts::journal;
-use seedbed_common::services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT, Listed};
+use seedbed_common::services::files::{
+    self, FileOp, FileRet, FileSystem, Files, INPUT, ListedFile,
+};
 use seedbed_common::units::Nanos;
 use seedbed_common::{Content, HostInfo, InitialFile, InputFile, Protocol, Schema, options};
 
@@ -277,7 +279,7 @@ impl FileServer {
             FileOp::List(prefix) => {
                 let begin = self.files.range(prefix.clone()..);
                 let listed = begin.take_while(|(name, _)| name.starts_with(prefix.as_str()));
-                let file = |name: &String| Listed { name: name.clone(), holders: Vec::new() };
+                let file = |name: &String| ListedFile { name: name.clone(), holders: Vec::new() };
                 FileRet::Listed(listed.map(|(name, _)| file(name)).collect())
             }
             FileOp::Seal(_) => unreachable!("rejected by `on_request`"),
@@ -366,7 +368,7 @@ impl FileSystem for Directory {
     const MAPREDUCE: (&'static str, &'static str) =
         ("mapreduce", "MapReduce over a plain directory that all hosts share");
 
-    fn see(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
+    fn collect_files(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
         let disk = world.disk(world.members()[0]);
         let read = |path: &str| {
             let (extents, _) = Extents::inspect(&disk, path)?;

@@ -270,11 +270,11 @@ impl FileSystem for Gfs {
     const MAPREDUCE: (&'static str, &'static str) =
         ("mapreduce-gfs", "MapReduce over the Google File System, on the same hosts");
 
-    fn hosted(params: &GfsParams, first: &'static str) -> GfsParams {
+    fn embedded_params(params: &GfsParams, first: &'static str) -> GfsParams {
         GfsParams { master: Some(first), ..params.clone() }
     }
 
-    fn see(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
+    fn collect_files(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
         let master = world.nodes().find_map(|(_, node)| node.master())?;
         let replicas = replicas(world);
         let content_of = |chunk: &ChunkId| -> Option<Content> {

@@ -53,9 +53,9 @@ fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck)
                 false => is_step && node.touched.contains(partition),
             };
             if is_due {
-                check(host, replica, world).map_err(|broken| {
+                check(host, replica, world).map_err(|error| {
                     Box::new(
-                        InvariantError::new(format!("{partition}: {}", broken.message))
+                        InvariantError::new(format!("{partition}: {}", error.message))
                             .hosts(&[host]),
                     )
                 })?;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    FaultClass, Measure, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
-    Totals,
+    FaultClass, Measure, OptionsError, Protocol, RoleKind, RunTotals, Schema, Selector, Status,
+    Tolerance,
 };
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_sim::{Invariant, Milestone, NodeId, Observation, SimTime, VecSet, View, Watch};
@@ -91,9 +91,9 @@ impl Protocol for Kafka {
     fn status(&self) -> Status {
         let Some(replica) = self.replicas.get(&FIRST) else { return Status::default() };
         let leads = replica.leadership.is_some();
-        let (name, rank) =
+        let (name, kind) =
             if leads { ("leader", RoleKind::Leader) } else { ("follower", RoleKind::Follower) };
-        Status { name: name.into(), epoch: Some(replica.state.leader_epoch.into()), kind: rank }
+        Status { name: name.into(), epoch: Some(replica.state.leader_epoch.into()), kind }
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {
@@ -217,7 +217,7 @@ impl Measure<Kafka> for AckedAlone {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Kafka>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Kafka>) -> Option<f64> {
         (self.all > 0).then(|| self.alone as f64 / self.all as f64)
     }
 }
@@ -252,7 +252,7 @@ impl Measure<Kafka> for Elections {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Kafka>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Kafka>) -> Option<f64> {
         self.span.map(|(first, last)| (last - first).as_nanos() as f64)
     }
 }

@@ -77,7 +77,7 @@ fn outputs<F: FileSystem, J: JobSet>(whole: OutputCheck) -> Boxed<F, J> {
                 _ => return Ok(()),
             }
             let see = |prefix: &str| {
-                world.project(FILES, MapReduce::files, |files| F::see(files, prefix))
+                world.project(FILES, MapReduce::files, |files| F::collect_files(files, prefix))
             };
             let Some(files) = see(OUTPUT) else { return Ok(()) };
             let files: VecMap<String, Content> = files.into_iter().collect();

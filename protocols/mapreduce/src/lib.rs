@@ -156,12 +156,12 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     }
 
     fn status(&self) -> Status {
-        let (name, rank) = match self.worker().map(Worker::has_attempts) {
+        let (name, kind) = match self.worker().map(Worker::has_attempts) {
             None => ("coordinator", RoleKind::Leader),
             Some(false) => ("idle", RoleKind::Follower),
             Some(true) => ("busy", RoleKind::Candidate),
         };
-        Status { name: name.into(), epoch: None, kind: rank }
+        Status { name: name.into(), epoch: None, kind }
     }
 
     fn roles() -> &'static [(&'static str, &'static str)] {
@@ -180,7 +180,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         inputs: &[InputFile],
         hosts: &[HostInfo<'_>],
     ) -> Vec<InitialFile> {
-        let options = F::hosted(&params.files, COORDINATOR);
+        let options = F::embedded_params(&params.files, COORDINATOR);
         let inner = F::place_inputs(&options, inputs, hosts).into_iter();
         inner.map(|(host, path, bytes)| (host, format!("{FILES}/{path}"), bytes)).collect()
     }

@@ -6,7 +6,7 @@ use super::jobs::JobSet;
 use super::node::MapReduce;
 use seedbed_common::services::files::FileSystem;
 use seedbed_common::services::jobs::{AttemptId, JobEvent, TaskKind};
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 
 pub(super) fn all<F: FileSystem, J: JobSet>() -> Vec<Box<dyn Measure<MapReduce<F, J>>>> {
     let kinds = [
@@ -113,7 +113,7 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, MapReduce<F, J>>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, MapReduce<F, J>>) -> Option<f64> {
         match self.metric {
             TaskMetric::Runs(_) => Some(self.begun as f64),
             TaskMetric::AtOnce(_) => Some(self.most as f64),

@@ -154,7 +154,7 @@ impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
     type Params = MapReduceParams<F::Params>;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Self::Params) -> Self {
-        let options = F::hosted(&params.files, COORDINATOR);
+        let options = F::embedded_params(&params.files, COORDINATOR);
         let (files, upward) = Embedded::boot(ctx, FILES, &options);
         let mut wants = FileRequests::default();
         let part = if ctx.role() == COORDINATOR {

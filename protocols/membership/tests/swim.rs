@@ -23,8 +23,8 @@ fn message_with(body: Body) -> SwimMessage {
     SwimMessage { body, incarnation: 0, about_you: None, news: Vec::new() }
 }
 
-fn news(member: NodeId, standing: MemberStatus, incarnation: u32) -> Update {
-    Update { member, claim: Claim { incarnation, standing }, by: THIRD }
+fn news(member: NodeId, status: MemberStatus, incarnation: u32) -> Update {
+    Update { member, claim: Claim { incarnation, status }, by: THIRD }
 }
 
 fn sent(effects: &[EffectOf<Swim>]) -> Vec<(NodeId, SwimMessage)> {
@@ -38,7 +38,7 @@ fn sent(effects: &[EffectOf<Swim>]) -> Vec<(NodeId, SwimMessage)> {
 /// The membership changes that were delivered, in order.
 fn delivered(effects: &[EffectOf<Swim>]) -> Vec<(NodeId, MemberStatus)> {
     let opinions = effects.iter().filter_map(|effect| match effect {
-        Effect::Deliver(MemberUpdate { member, standing, .. }) => Some((*member, *standing)),
+        Effect::Deliver(MemberUpdate { member, status, .. }) => Some((*member, *status)),
         _ => None,
     });
     opinions.collect()
@@ -128,8 +128,8 @@ fn a_suspect_refutes() {
 #[test]
 fn old_news_changes_nothing() {
     let (mut desk, _) = member(SwimParams::default());
-    let mut on_update = |standing, incarnation| {
-        let news = vec![news(THIRD, standing, incarnation)];
+    let mut on_update = |status, incarnation| {
+        let news = vec![news(THIRD, status, incarnation)];
         delivered(&desk.message(OTHER, SwimMessage { news, ..message_with(Body::Gossip) }))
     };
     assert_eq!(on_update(MemberStatus::Suspect, 1), [(THIRD, MemberStatus::Suspect)]);
@@ -179,7 +179,7 @@ fn lifeguard_backs_off_and_notifies_suspects() {
         for (to, message) in sent(&begun) {
             if matches!(message.body, Body::Ping { .. }) {
                 let is_told =
-                    message.about_you.is_some_and(|it| it.standing == MemberStatus::Suspect);
+                    message.about_you.is_some_and(|it| it.status == MemberStatus::Suspect);
                 assert_eq!(is_told, to == suspect);
                 pinged.push(to);
                 if let Body::Ping { sequence, .. } = message.body {

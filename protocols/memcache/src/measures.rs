@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::services::kv::Text;
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{NodeId, Observation, SimTime, VecMap, View, Watch};
 
 use crate::node::{Memcache, MemcacheMessage};
@@ -75,7 +75,7 @@ impl Measure<Memcache> for LoadMeasure {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Memcache>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Memcache>) -> Option<f64> {
         (self.value)(&self.load)
     }
 }

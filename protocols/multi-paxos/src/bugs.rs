@@ -112,7 +112,7 @@ pub(crate) const OF_STORE: &[seedbed_common::BugInfo] =
 
 pub(crate) fn recompute_reply(store: &mut Store, id: OpId, op: &KvOp) {
     if store.sessions.latest(id.client) == Some(id.number) {
-        store.sessions.enter(id, 0, store.keys.clone().apply(op));
+        store.sessions.record(id, 0, store.keys.clone().apply(op));
     }
 }
 

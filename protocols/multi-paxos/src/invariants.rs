@@ -121,9 +121,9 @@ fn state_from_log<M: StateMachine>(window: u64) -> Boxed<M> {
         ensure(digest == Some(node.replica.machine.digest()), || {
             let text = format!("the state of {host} differs from the log's result at slot {slot}");
             let hosts: Vec<NodeId> = [host].into_iter().chain(first.flatten()).collect();
-            let broken = InvariantError::new(text).hosts(&hosts).item(format!("slot {slot}"));
+            let error = InvariantError::new(text).hosts(&hosts).item(format!("slot {slot}"));
             let id = node.decisions.get(&slot).and_then(|command| command.id());
-            id.into_iter().fold(broken, InvariantError::item)
+            id.into_iter().fold(error, InvariantError::item)
         })
     })
 }

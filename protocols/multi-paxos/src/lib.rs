@@ -182,13 +182,13 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn status(&self) -> Status {
-        let (name, ballot, rank) = match &self.leadership {
+        let (name, ballot, kind) = match &self.leadership {
             Some(own) if own.is_adopted => ("leader", own.ballot, RoleKind::Leader),
             Some(own) => ("scout", own.ballot, RoleKind::Candidate),
             None if self.recovery.is_some() => ("recovering", self.promised, RoleKind::Follower),
             None => ("follower", self.promised, RoleKind::Follower),
         };
-        Status { name: name.into(), epoch: Some(ballot.round), kind: rank }
+        Status { name: name.into(), epoch: Some(ballot.round), kind }
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {

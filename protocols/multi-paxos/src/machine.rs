@@ -148,7 +148,7 @@ impl StateMachine for Store {
         if is_done || op.is_read() {
             return None;
         }
-        self.sessions.enter(*id, 0, self.keys.apply(op));
+        self.sessions.record(*id, 0, self.keys.apply(op));
         Some(Applied { index: slot, op: Some(op.clone()) })
     }
 
@@ -157,7 +157,7 @@ impl StateMachine for Store {
     }
 
     fn stored_result(&self, id: OpId) -> Option<KvRet> {
-        self.sessions.answer_to(id).cloned()
+        self.sessions.cached_reply(id).cloned()
     }
 
     fn skipped(&self, _: Slot, to: Slot) -> Vec<Applied> {

@@ -1,7 +1,7 @@
 //! The invariants of Paxos. They read messages and synced disks, never a node's memory.
 
 use seedbed_common::parts::journal::Tail;
-use seedbed_common::services::consensus::{Decided, about_instance, agreement};
+use seedbed_common::services::consensus::{Decided, agreement, instance_violation};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Sent};
 use seedbed_sim::{Invariant, NodeId, VecMap, View, Watch, ensure, invariant};
 
@@ -68,7 +68,7 @@ fn acceptor_durable() -> Boxed {
         };
         ensure(is_durable, || {
             let text = format!("{from} sent `{kind}` for ballot {ballot:?} before it was on disk");
-            about_instance(instance, &[from], text)
+            instance_violation(instance, &[from], text)
         })
     })
 }

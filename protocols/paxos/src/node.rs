@@ -223,12 +223,12 @@ impl Paxos {
 
     /// The phase of the proposer in the newest instance.
     pub(crate) fn proposer_status(&self) -> Status {
-        let (name, rank) = match self.proposers.values().last().map(|it| &it.phase) {
+        let (name, kind) = match self.proposers.values().last().map(|it| &it.phase) {
             Some(Phase::Preparing(_)) => ("proposer in phase 1", RoleKind::Candidate),
             Some(Phase::Accepting(_)) => ("proposer in phase 2", RoleKind::Leader),
             Some(Phase::Waiting) | None => ("acceptor", RoleKind::Follower),
         };
-        Status { name: name.into(), epoch: None, kind: rank }
+        Status { name: name.into(), epoch: None, kind }
     }
 }
 

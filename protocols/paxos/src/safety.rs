@@ -70,19 +70,19 @@ pub fn invariants<N: Synod>() -> Vec<Box<dyn Invariant<N>>> {
     let wrap = |(name, about, mut check): Rule| {
         invariant(name, about, watches, move |seen, world| {
             let Some(fact) = N::fact(seen, world) else { return Ok(()) };
-            check(&fact).map_err(|broken| locate(*broken, &fact, N::HAS_SLOTS))
+            check(&fact).map_err(|error| locate(*error, &fact, N::HAS_SLOTS))
         })
     };
     rules(N::HAS_SLOTS).into_iter().map(wrap).collect()
 }
 
-fn locate(broken: InvariantError, fact: &Fact<'_>, has_slots: bool) -> Box<InvariantError> {
-    let hosts = [&[fact.host][..], &broken.subject.hosts].concat();
+fn locate(error: InvariantError, fact: &Fact<'_>, has_slots: bool) -> Box<InvariantError> {
+    let hosts = [&[fact.host][..], &error.subject.hosts].concat();
     let place = format!("{} {}", if has_slots { "slot" } else { "instance" }, fact.instance);
     Box::new(match fact.claim {
-        Claim::Promised(_) if has_slots => broken.hosts(&hosts),
+        Claim::Promised(_) if has_slots => error.hosts(&hosts),
         _ => {
-            InvariantError::new(format!("in {place}, {}", broken.message)).hosts(&hosts).item(place)
+            InvariantError::new(format!("in {place}, {}", error.message)).hosts(&hosts).item(place)
         }
     })
 }

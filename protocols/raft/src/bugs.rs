@@ -513,7 +513,7 @@ pub(super) fn answer_by_index(follower: &mut Follower, ctx: &mut Ctx<'_>, commit
 }
 
 /// Reports a definite failure for requests that may still commit.
-pub(super) fn refuse_all(ctx: &mut Ctx<'_>, waiting: VecDeque<(Index, OpId)>) {
+pub(super) fn redirect_all(ctx: &mut Ctx<'_>, waiting: VecDeque<(Index, OpId)>) {
     for (_, id) in waiting {
         ctx.try_elsewhere(id, None);
     }

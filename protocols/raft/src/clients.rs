@@ -99,7 +99,7 @@ pub(super) struct FollowerRead {
 }
 
 impl Read {
-    pub(super) fn refuse(self, ctx: &mut Ctx<'_>) {
+    pub(super) fn redirect(self, ctx: &mut Ctx<'_>) {
         if let Reader::Client(id, _) = self.reader {
             ctx.try_elsewhere(id, None);
         }
@@ -296,8 +296,8 @@ impl Raft {
 }
 
 impl Follower {
-    /// Refuses the pending reads when the follower loses its leader.
-    pub(super) fn refuse_reads(self, ctx: &mut Ctx<'_>) {
+    /// Redirects the pending reads when the follower loses its leader.
+    pub(super) fn redirect_reads(self, ctx: &mut Ctx<'_>) {
         for read in self.reads {
             ctx.try_elsewhere(read.id, None);
         }

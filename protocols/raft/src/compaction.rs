@@ -41,7 +41,7 @@ pub struct Snapshot {
 pub enum Content {
     /// All applied entries.
     Applied(Vec<Entry>),
-    /// The encoded state of the hosting protocol.
+    /// The encoded state of the enclosing protocol.
     Embedded(#[serde(with = "seedbed_sim::codec::bytes")] Arc<[u8]>),
 }
 
@@ -52,7 +52,7 @@ impl Default for Content {
 }
 
 impl Snapshot {
-    /// The covered entries. Empty for a hosted snapshot.
+    /// The covered entries. Empty for an embedded snapshot.
     pub fn applied(&self) -> &[Entry] {
         match &self.content {
             Content::Applied(entries) => entries,
@@ -101,7 +101,7 @@ impl Raft {
     /// Takes a snapshot of the `log` service if one is due. Called at the end of a step, so that
     /// the step's replies do not wait for the sync.
     pub(super) fn take_snapshot_if_due(&mut self, ctx: &mut Ctx<'_>) {
-        if self.params.hosted || !self.is_snapshot_due() {
+        if self.params.embedded || !self.is_snapshot_due() {
             return;
         }
         let index = self.snapshot_end();
@@ -111,8 +111,8 @@ impl Raft {
         self.take_snapshot(ctx, index, Content::Applied(applied));
     }
 
-    /// Takes a snapshot for the hosting protocol. `state` must reflect all delivered entries.
-    pub fn take_hosted_snapshot(&mut self, ctx: &mut Ctx<'_>, state: Vec<u8>) {
+    /// Takes a snapshot for the enclosing protocol. `state` must reflect all delivered entries.
+    pub fn take_embedded_snapshot(&mut self, ctx: &mut Ctx<'_>, state: Vec<u8>) {
         self.take_snapshot(ctx, self.snapshot_end(), Content::Embedded(state.into()));
     }
 

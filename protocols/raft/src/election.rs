@@ -93,7 +93,7 @@ impl Raft {
     pub(super) fn become_candidate(&mut self, ctx: &mut Ctx<'_>, handover: bool) {
         let old = std::mem::replace(&mut self.role, Role::Candidate(Candidate::default()));
         if let Role::Follower(follower) = old {
-            follower.refuse_reads(ctx);
+            follower.redirect_reads(ctx);
         }
         self.term += 1;
         self.voted_for = Some(ctx.me());

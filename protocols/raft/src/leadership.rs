@@ -169,7 +169,7 @@ impl Raft {
     /// because a later leader may commit them.
     pub(super) fn finish_pending_requests(&mut self, ctx: &mut Ctx<'_>, deposed: Leader) {
         for read in deposed.reads {
-            read.refuse(ctx);
+            read.redirect(ctx);
         }
         if let Some(change) = deposed.change {
             change.abort(ctx);
@@ -179,7 +179,7 @@ impl Raft {
         }
         planted!(self, ProgressSurvivesLeadership => self.remembered = deposed.progress);
         planted!(self, WaitersByIndex => return bugs::keep_waiters(self, deposed.waiting));
-        planted!(self, DeposedOperationsFailed => return bugs::refuse_all(ctx, deposed.waiting));
+        planted!(self, DeposedOperationsFailed => return bugs::redirect_all(ctx, deposed.waiting));
         for (_, id) in deposed.waiting {
             ctx.answer(id, Answer::Unknown);
         }

@@ -117,7 +117,7 @@
 //!
 //! # Clients
 //!
-//! Followers refuse appends and name the leader. The leader answers when the entry is committed. A
+//! Followers redirect appends to the leader. The leader answers when the entry is committed. A
 //! deposed leader answers *unknown* instead of *failed*, because its successor may commit the
 //! entry.
 //!
@@ -203,12 +203,12 @@ impl Protocol for Raft {
     }
 
     fn status(&self) -> Status {
-        let (name, rank) = match self.role() {
+        let (name, kind) = match self.role() {
             Role::Follower(_) => ("follower", RoleKind::Follower),
             Role::Candidate(_) => ("candidate", RoleKind::Candidate),
             Role::Leader(_) => ("leader", RoleKind::Leader),
         };
-        Status { name: name.into(), epoch: Some(self.term()), kind: rank }
+        Status { name: name.into(), epoch: Some(self.term()), kind }
     }
 
     fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {

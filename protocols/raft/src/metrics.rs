@@ -1,7 +1,7 @@
 //! Raft's milestones and measures.
 
 use seedbed_common::parts::leader::{LeaderCrashes, leaderless_time, longest_outage};
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
 
 use super::log::{Index, Term};
@@ -146,7 +146,8 @@ impl Measure<Raft> for FirstElections {
     fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
         self.leadership.observe(seen, world.now());
         let Observation::Handled { node, .. } = seen else { return };
-        let Some((crashed, _)) = self.leadership.missed.filter(|(term, _)| node.term() > *term)
+        let Some((crashed, _)) =
+            self.leadership.open_outage.filter(|(term, _)| node.term() > *term)
         else {
             return;
         };
@@ -156,13 +157,13 @@ impl Measure<Raft> for FirstElections {
                 let first = self.term.take().unwrap_or(crashed + 1);
                 self.decided += 1;
                 self.split += u64::from(node.term() > first);
-                self.leadership.missed = None;
+                self.leadership.open_outage = None;
             }
             Role::Follower(_) => {}
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         (self.decided > 0).then(|| self.split as f64 / self.decided as f64)
     }
 }
@@ -191,7 +192,7 @@ impl Measure<Raft> for EntriesCommitted {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         Some(self.index as f64)
     }
 }
@@ -217,7 +218,7 @@ impl Measure<Raft> for MessagesPerEntry {
         self.0.observe(seen, world);
     }
 
-    fn value(&self, run: &Totals<'_>, _: &View<'_, Raft>) -> Option<f64> {
+    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         let sent: u64 = run.messages.by_kind.iter().sum();
         (self.0.index > 0).then(|| sent as f64 / self.0.index as f64)
     }

@@ -196,19 +196,19 @@ impl Node for Raft {
     /// Hashes the state that invariants read. Most heartbeats leave the hash unchanged.
     fn state_fingerprint(&self) -> Option<u64> {
         // Hash the term first. As a start value, its change could cancel one of the log's version.
-        let mut stamp = Digest::new();
-        stamp.fold(self.term);
-        stamp.fold2(self.log.version(), self.log.last_index());
-        stamp.fold2(self.commit, self.configs.latest_index());
+        let mut fingerprint = Digest::new();
+        fingerprint.fold(self.term);
+        fingerprint.fold2(self.log.version(), self.log.last_index());
+        fingerprint.fold2(self.commit, self.configs.latest_index());
         let vote = self.voted_for.map_or(0, |host| u64::from(host.number()) + 1);
-        stamp.fold2(self.snapshot.index, vote);
+        fingerprint.fold2(self.snapshot.index, vote);
         if let Role::Leader(leader) = &self.role {
-            stamp.fold2(1, leader.persisted);
+            fingerprint.fold2(1, leader.persisted);
             for progress in &leader.progress {
-                stamp.fold2(progress.next, progress.matched);
+                fingerprint.fold2(progress.next, progress.matched);
             }
         }
-        Some(stamp.value())
+        Some(fingerprint.value())
     }
 
     /// File contents are unknown after a failed sync (Rebello et al., USENIX ATC 2020), so the host
@@ -358,7 +358,7 @@ impl Raft {
         let next = Follower { leader, ..Follower::default() };
         planted!(self, WaitersByIndex => let next = bugs::inherit_waiters(self, next));
         match std::mem::replace(&mut self.role, Role::Follower(next)) {
-            Role::Follower(old) => old.refuse_reads(ctx),
+            Role::Follower(old) => old.redirect_reads(ctx),
             Role::Candidate(_) => {}
             Role::Leader(deposed) => {
                 ctx.reached(metrics::LEADER_DEPOSED);

@@ -86,7 +86,7 @@ options! {
         /// Whether another protocol embeds Raft and supplies the snapshots. That protocol sets this
         /// field.
         #[serde(skip)]
-        pub hosted: bool = false,
+        pub embedded: bool = false,
         /// The initial members, if they are not all hosts. The embedding protocol sets this field.
         #[serde(skip)]
         pub members: Option<Vec<NodeId>> = None,

@@ -270,10 +270,10 @@ impl Raft {
         }
     }
 
-    /// Delivers the entries that this incarnation has not delivered yet. A hosting protocol loads
+    /// Delivers the entries that this incarnation has not delivered yet. An enclosing protocol loads
     /// the snapshot itself, so it receives only the entries after the snapshot.
     pub(super) fn deliver_up_to(&mut self, ctx: &mut Ctx<'_>, index: Index) {
-        if self.params.hosted {
+        if self.params.embedded {
             self.delivered = self.delivered.max(self.snapshot.index);
         }
         while self.delivered < index {

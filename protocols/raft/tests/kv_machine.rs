@@ -51,7 +51,7 @@ fn the_first_answer_is_given_again() {
     let first = request(0, 1, 0, swap);
     let machine = after(vec![first.clone(), first.clone()]);
     let id = first.expect("a request").id;
-    assert_eq!(machine.sessions().answer_to(id), Some(&KvRet::Done));
+    assert_eq!(machine.sessions().cached_reply(id), Some(&KvRet::Done));
 }
 
 /// Replies expire by log time, but duplicates are still detected.
@@ -63,7 +63,7 @@ fn old_answers_are_forgotten_and_old_requests_are_not() {
     requests.push(first.clone());
     let machine = after(requests);
     let id = first.expect("a request").id;
-    assert_eq!(machine.sessions().answer_to(id), None);
+    assert_eq!(machine.sessions().cached_reply(id), None);
     assert_eq!(x(&machine).matches('a').count(), 1);
 }
 

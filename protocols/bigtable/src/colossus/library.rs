@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::services::files::{FileOp, FileRet, Listed};
+use seedbed_common::services::files::{FileOp, FileRet, ListedFile};
 use seedbed_common::services::kv::{KvOp, KvRet, Text};
 use seedbed_common::{Content, planted};
 use seedbed_raft::multi::REQUEST_TIMEOUT;
@@ -131,7 +131,7 @@ impl Colossus {
     fn list(&mut self, ctx: &mut ColossusCtx<'_>, job: FileJob) {
         let KvRet::All(rows) = &job.ret else { return };
         let names: VecSet<_> = rows.iter().map(|(key, _)| name_of(key)).collect();
-        let files = names.into_iter().map(|name| Listed { name, holders: Vec::new() });
+        let files = names.into_iter().map(|name| ListedFile { name, holders: Vec::new() });
         ctx.reply(job.id, FileRet::Listed(files.collect()));
     }
 

@@ -53,7 +53,7 @@ use node::{FRAGMENTS, Fragment, path_of};
 
 type ColossusCtx<'a> = Context<'a, Colossus>;
 
-/// The directory of the hosted Bigtable.
+/// The directory of the embedded Bigtable.
 const BIGTABLE: &str = "bigtable";
 const D_SERVER: &str = "d-server";
 

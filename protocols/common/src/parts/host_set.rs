@@ -11,19 +11,21 @@ pub struct HostSet {
 
 impl HostSet {
     /// Adds a host. Returns false if it was already in the set.
-    pub fn add(&mut self, host: NodeId) -> bool {
+    pub fn insert(&mut self, host: NodeId) -> bool {
         let (word, bit) = (host.index() / 64, 1 << (host.index() % 64));
         if self.words.len() <= word {
             self.words.resize(word + 1, 0);
         }
         let is_new = self.words[word] & bit == 0;
         self.words[word] |= bit;
-        self.count += usize::from(is_new);
+        if is_new {
+            self.count += 1;
+        }
         is_new
     }
 
     /// Whether the set contains `host`.
-    pub fn has(&self, host: NodeId) -> bool {
+    pub fn contains(&self, host: NodeId) -> bool {
         let word = self.words.get(host.index() / 64).copied().unwrap_or_default();
         word & (1 << (host.index() % 64)) != 0
     }

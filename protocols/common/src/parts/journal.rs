@@ -47,7 +47,7 @@ pub fn encode_into<T: Serialize>(record: &T, seed: u64, bytes: &mut Vec<u8>) -> 
 }
 
 /// Returns the payload and checksum of the first record in `bytes`, if it is valid.
-pub fn first(bytes: &[u8], seed: u64) -> Option<(&[u8], u64)> {
+pub fn first_payload(bytes: &[u8], seed: u64) -> Option<(&[u8], u64)> {
     let (len, checksum) = read_header(bytes)?;
     // Reject length 0, so that zeroed bytes are never a record. No value has an empty encoding.
     let payload = bytes.get(HEADER_BYTES..HEADER_BYTES.checked_add(len)?).filter(|_| len > 0)?;
@@ -99,7 +99,7 @@ pub fn open<T: DeserializeOwned>(disk: &mut DiskHandle<'_>, path: &str) -> DiskR
     let bytes = disk.read(path)?.into_owned();
     let (records, used) = read(&bytes);
     assert!(
-        used > 0 || first(&bytes, SEED).is_none(),
+        used > 0 || first_payload(&bytes, SEED).is_none(),
         "the records in `{path}` are intact, but not of the type `{}`",
         std::any::type_name::<T>()
     );
@@ -135,7 +135,7 @@ impl Tail {
 /// Decodes records up to the first invalid one. Also returns the number of bytes consumed.
 pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> (Vec<T>, usize) {
     let (mut records, mut used) = (Vec::new(), 0);
-    while let Some((payload, _)) = first(&bytes[used..], SEED)
+    while let Some((payload, _)) = first_payload(&bytes[used..], SEED)
         && let Ok(record) = codec::decode(payload)
     {
         records.push(record);
@@ -160,7 +160,7 @@ pub fn salvage<T: DeserializeOwned>(mut bytes: &[u8]) -> Vec<T> {
 pub(crate) fn last_offset(bytes: &[u8]) -> Option<usize> {
     let mut offset = 0;
     loop {
-        let end = offset + HEADER_BYTES + first(&bytes[offset..], SEED)?.0.len();
+        let end = offset + HEADER_BYTES + first_payload(&bytes[offset..], SEED)?.0.len();
         if end == bytes.len() {
             return Some(offset);
         }
@@ -170,6 +170,6 @@ pub(crate) fn last_offset(bytes: &[u8]) -> Option<usize> {
 
 /// Decodes the first record, and returns it with the bytes after it.
 pub fn split_first<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, &[u8])> {
-    let (payload, _) = first(bytes, SEED)?;
+    let (payload, _) = first_payload(bytes, SEED)?;
     Some((codec::decode(payload).ok()?, &bytes[HEADER_BYTES + payload.len()..]))
 }

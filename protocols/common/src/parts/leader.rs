@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use seedbed_sim::{NodeId, Observation, SimTime, View, Watch};
 
-use crate::{Measure, Protocol, RoleKind, Selector, Totals};
+use crate::{Measure, Protocol, RoleKind, RunTotals, Selector};
 
 /// The term of a node that considers itself leader.
 pub fn leading_term<P: Protocol>(node: &P) -> Option<u64> {
@@ -38,7 +38,7 @@ pub struct LeaderCrashes {
     /// The leader with the highest term.
     leader: Option<(u64, NodeId)>,
     /// The crashed leader's term and the time of the crash. Clear it when the cluster recovers.
-    pub missed: Option<(u64, SimTime)>,
+    pub open_outage: Option<(u64, SimTime)>,
 }
 
 impl LeaderCrashes {
@@ -57,7 +57,7 @@ impl LeaderCrashes {
         } else if let Observation::Crashed { host } = *seen
             && let Some((term, _)) = self.leader.take_if(|(_, leader)| *leader == host)
         {
-            self.missed.get_or_insert((term, now));
+            self.open_outage.get_or_insert((term, now));
         }
     }
 }
@@ -89,7 +89,7 @@ struct LongestOutage<P> {
 
 impl<P> LongestOutage<P> {
     fn longest(&self, until: SimTime) -> Option<u64> {
-        let open = self.crashes.missed.map(|(_, since)| (until - since).as_nanos() as u64);
+        let open = self.crashes.open_outage.map(|(_, since)| (until - since).as_nanos() as u64);
         self.longest_ns.max(open)
     }
 }
@@ -110,14 +110,14 @@ impl<P: Protocol> Measure<P> for LongestOutage<P> {
     fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) {
         self.crashes.observe(seen, world.now());
         if let Observation::Handled { node, .. } = seen
-            && self.crashes.missed.is_some_and(|(term, _)| (self.has_ended)(term, node))
+            && self.crashes.open_outage.is_some_and(|(term, _)| (self.has_ended)(term, node))
         {
             self.longest_ns = self.longest(world.now());
-            self.crashes.missed = None;
+            self.crashes.open_outage = None;
         }
     }
 
-    fn value(&self, run: &Totals<'_>, _: &View<'_, P>) -> Option<f64> {
+    fn value(&self, run: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
         self.longest(run.end).map(|time| time as f64)
     }
 }

@@ -2,37 +2,50 @@
 
 use seedbed_sim::{Node, Observation, View, Watch};
 
-use crate::{Measure, Totals};
+use crate::{Measure, RunTotals};
 
-/// The name and description of a measure, and the function that computes it from a tally.
-pub type Reading<T> = (&'static str, &'static str, fn(&T) -> Option<f64>);
+/// A measure as a function of a tally `T`.
+#[derive(Debug)]
+pub struct Formula<T> {
+    name: &'static str,
+    about: &'static str,
+    value: fn(&T) -> Option<f64>,
+}
 
-/// Measures that are computed from the same kind of tally. `observe` updates the tally.
+impl<T> Formula<T> {
+    /// Creates a formula. The arguments correspond to the methods of [`Measure`].
+    pub fn new(name: &'static str, about: &'static str, value: fn(&T) -> Option<f64>) -> Self {
+        Formula { name, about, value }
+    }
+}
+
+/// Creates one measure for each formula. `observe` updates the tally.
 pub fn tallied<N: Node, T: Default + 'static>(
     watches: Watch,
     observe: fn(&mut T, &Observation<'_, N>, &View<'_, N>),
-    readings: &[Reading<T>],
+    formulas: Vec<Formula<T>>,
 ) -> Vec<Box<dyn Measure<N>>> {
-    let measure = |&reading| -> Box<dyn Measure<N>> {
-        Box::new(Tallied { watches, observe, reading, tally: T::default() })
-    };
-    readings.iter().map(measure).collect()
+    let mut measures: Vec<Box<dyn Measure<N>>> = Vec::new();
+    for formula in formulas {
+        measures.push(Box::new(Tallied { watches, observe, formula, tally: T::default() }));
+    }
+    measures
 }
 
 struct Tallied<N: Node, T> {
     watches: Watch,
     observe: fn(&mut T, &Observation<'_, N>, &View<'_, N>),
-    reading: Reading<T>,
+    formula: Formula<T>,
     tally: T,
 }
 
 impl<N: Node, T> Measure<N> for Tallied<N, T> {
     fn name(&self) -> &'static str {
-        self.reading.0
+        self.formula.name
     }
 
     fn about(&self) -> &'static str {
-        self.reading.1
+        self.formula.about
     }
 
     fn watches(&self) -> Watch {
@@ -43,7 +56,7 @@ impl<N: Node, T> Measure<N> for Tallied<N, T> {
         (self.observe)(&mut self.tally, seen, world);
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
-        (self.reading.2)(&self.tally)
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
+        (self.formula.value)(&self.tally)
     }
 }

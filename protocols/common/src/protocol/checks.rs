@@ -10,7 +10,7 @@ use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
 use seedbed_sim::{HistoryEvent, InvariantResult, OpId, Outcome, Service, SimTime, codec};
 use serde::Serialize;
 
-use crate::{CheckKind, HistoryRecord, translated};
+use crate::{CheckKind, HistoryRecord, translate_history};
 
 const LINEARIZABLE: &str = "linearizable";
 
@@ -27,7 +27,7 @@ pub struct Call<S: Service> {
     pub invoked: SimTime,
     /// The time of the reply. It is `SimTime::MAX` if the outcome is `Info`.
     pub ended: SimTime,
-    /// Whether it is one of the [final operations](crate::TestableService::finals).
+    /// Whether it is one of the [final operations](crate::TestableService::final_operations).
     pub is_final: bool,
 }
 
@@ -110,9 +110,9 @@ impl<S: Service> CheckKind<S> {
     ) -> Self {
         CheckKind::new(name, about, move |records| {
             let calls = calls::<S>(records);
-            let Err(broken) = check(&calls) else { return require_success::<S>(name, records) };
-            let is_cited = |id: OpId| broken.subject.items.contains(&id.to_string());
-            failure::<S>(name, broken.message.clone(), records, &is_cited)
+            let Err(error) = check(&calls) else { return require_success::<S>(name, records) };
+            let is_cited = |id: OpId| error.subject.items.contains(&id.to_string());
+            failure::<S>(name, error.message.clone(), records, &is_cited)
         })
     }
 
@@ -171,7 +171,7 @@ fn require_success<S: Service>(name: &str, records: &[HistoryRecord<S>]) -> Verd
 }
 
 fn printable<S: Service>(records: &[HistoryRecord<S>]) -> History<Encoded<S::Op>, Encoded<S::Ret>> {
-    translated(records, |_, op| Some(Encoded::new(op)), Encoded::new)
+    translate_history(records, |_, op| Some(Encoded::new(op)), Encoded::new)
 }
 
 /// Gives a value the traits that the checkers need, so that authors need not implement them.

@@ -23,7 +23,7 @@ use seedbed_sim::{
 use serde_json::Value as Json;
 
 use crate::protocol::history::{availability_of, subject_of};
-use crate::{HistoryRecord, Measure, Protocol, Selector, TestableService, Totals};
+use crate::{HistoryRecord, Measure, Protocol, RunTotals, Selector, TestableService};
 
 /// The registry entry of a protocol.
 #[must_use]
@@ -278,7 +278,7 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
 
     fn measures(&self) -> Vec<(&'static str, f64)> {
         let (view, sim) = (self.sim.view(), &self.sim);
-        let totals = Totals { end: sim.now(), messages: sim.counts() };
+        let totals = RunTotals { end: sim.now(), messages: sim.counts() };
         let value = |taken: &SharedMeasure<P>| {
             let measure = taken.borrow();
             Some((measure.name(), measure.value(&totals, &view)?))
@@ -350,7 +350,7 @@ impl<S: TestableService> AnyService for Typed<S> {
     }
 
     fn history_measures(&self) -> Vec<NameAndAbout> {
-        S::history_measures().iter().map(|reading| (reading.name, reading.about)).collect()
+        S::history_measures().iter().map(|measure| (measure.name, measure.about)).collect()
     }
 
     fn read(
@@ -359,7 +359,7 @@ impl<S: TestableService> AnyService for Typed<S> {
         is_wanted: &dyn Fn(&str) -> bool,
     ) -> Vec<(&'static str, f64)> {
         let mut wanted = S::history_measures();
-        wanted.retain(|reading| is_wanted(reading.name));
+        wanted.retain(|measure| is_wanted(measure.name));
         if wanted.is_empty() {
             return Vec::new();
         }

@@ -11,8 +11,8 @@ use crate::HistoryRecord;
 const WINDOW_NS: u64 = 1_000_000_000;
 
 /// The history of a run's clients. Operations that had not ended count as `info`.
-pub fn checkable<S: Service>(records: &[HistoryRecord<S>]) -> History<S::Op, S::Ret> {
-    translated(records, |_, op| Some(op.clone()), S::Ret::clone)
+pub fn checker_history<S: Service>(records: &[HistoryRecord<S>]) -> History<S::Op, S::Ret> {
+    translate_history(records, |_, op| Some(op.clone()), S::Ret::clone)
 }
 
 /// The client operations that a checker cites as evidence.
@@ -29,10 +29,10 @@ pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> 
 /// Ignores final operations, because clients retry those until they succeed. Returns `None` if
 /// there are no operations.
 pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
-    let finals: VecSet<OpId> =
+    let final_ids: VecSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
-    let ask = |id, _: &Value| (!finals.contains(&id)).then_some("");
-    let history = translated(records, ask, |_| "");
+    let ask = |id, _: &Value| (!final_ids.contains(&id)).then_some("");
+    let history = translate_history(records, ask, |_| "");
     let report = availability(&history, WINDOW_NS, AvailabilityDemand::default()).report;
     let asked = report.total.invoked();
     (asked > 0).then(|| Availability {
@@ -42,7 +42,7 @@ pub(crate) fn availability_of(records: &ClientHistory) -> Option<Availability> {
 }
 
 /// Translates a history to another model. Drops the operations for which `ask` returns `None`.
-pub fn translated<Asked, Answered, O, R>(
+pub fn translate_history<Asked, Answered, O, R>(
     records: &[ClientRecord<Asked, Answered>],
     ask: impl Fn(OpId, &Asked) -> Option<O>,
     answer: impl Fn(&Answered) -> R,

@@ -8,7 +8,7 @@ use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
 /// events like an invariant. It runs only if the scenario names it in `measures` or `checks`.
 ///
 /// ```
-/// # use {seedbed_common::{Measure, Totals}, seedbed_sim::*};
+/// # use {seedbed_common::{Measure, RunTotals}, seedbed_sim::*};
 /// struct Syncs(u32);
 ///
 /// impl<N: Node> Measure<N> for Syncs {
@@ -20,7 +20,7 @@ use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
 ///         self.0 += 1;
 ///     }
 ///
-///     fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+///     fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
 ///         Some(self.0.into())
 ///     }
 /// }
@@ -39,7 +39,7 @@ pub trait Measure<N: Node> {
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>);
 
     /// The result at the end of the run, or `None` if there was nothing to measure.
-    fn value(&self, run: &Totals<'_>, world: &View<'_, N>) -> Option<f64>;
+    fn value(&self, run: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64>;
 }
 
 /// A byte counter for one activity, such as reading input. Plots show it as a rate over time. Each
@@ -59,7 +59,7 @@ impl<N> fmt::Debug for Flow<N> {
 
 /// The totals of a finished run.
 #[derive(Clone, Copy, Debug)]
-pub struct Totals<'a> {
+pub struct RunTotals<'a> {
     /// The time at which the run ended.
     pub end: SimTime,
     /// How many messages were sent.

@@ -251,7 +251,7 @@ impl<N: Node> Selector<N> {
         (self.resolve)(world)
     }
 
-    /// Adapts a hosted protocol's selector to the enclosing protocol. The arguments are those of
+    /// Adapts an embedded protocol's selector to the enclosing protocol. The arguments are those of
     /// [`seedbed_sim::lift`].
     pub fn lift<H: Embeds<N>>(self, directory: &'static str, project: fn(&H) -> &N) -> Selector<H> {
         let resolve = self.resolve;

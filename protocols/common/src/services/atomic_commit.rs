@@ -40,7 +40,7 @@ pub enum CommitOp {
         #[serde(default)]
         votes: Vec<Vote>,
     },
-    /// Asks for the outcome of an earlier transaction. A host that does not know it refuses.
+    /// Asks for the outcome of an earlier transaction. Only a host that knows it replies.
     Outcome(OpId),
     /// Succeeds if the host has no unfinished transaction.
     Idle,
@@ -100,12 +100,12 @@ pub struct CommitEvent {
     /// Its key.
     pub key: u32,
     /// The step.
-    pub progress: Progress,
+    pub progress: CommitStep,
 }
 
 /// The steps of a transaction at a participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Progress {
+pub enum CommitStep {
     /// It waits for the lock.
     Blocked,
     /// It holds the lock. A restarted participant reports its locks again.
@@ -123,12 +123,12 @@ impl fmt::Debug for CommitEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let CommitEvent { id, key, progress } = self;
         match progress {
-            Progress::Blocked => write!(f, "{id} as waiting for key {key}"),
-            Progress::Locked => write!(f, "{id} as holding key {key}"),
-            Progress::Prepared(_) => write!(f, "{id} as prepared"),
-            Progress::Released => write!(f, "{id} as released"),
-            Progress::Decided(Decision::Commit) => write!(f, "{id} as committed"),
-            Progress::Decided(Decision::Abort) => write!(f, "{id} as aborted"),
+            CommitStep::Blocked => write!(f, "{id} as waiting for key {key}"),
+            CommitStep::Locked => write!(f, "{id} as holding key {key}"),
+            CommitStep::Prepared(_) => write!(f, "{id} as prepared"),
+            CommitStep::Released => write!(f, "{id} as released"),
+            CommitStep::Decided(Decision::Commit) => write!(f, "{id} as committed"),
+            CommitStep::Decided(Decision::Abort) => write!(f, "{id} as aborted"),
         }
     }
 }

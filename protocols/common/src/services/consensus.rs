@@ -142,7 +142,7 @@ pub fn agreement<N: Node<Service = Consensus>>() -> Box<dyn Invariant<N>> {
         };
         let (other, first) = *decisions.entry(instance).or_insert((host, value));
         ensure(first == value, || {
-            about_instance(
+            instance_violation(
                 instance,
                 &[host, other],
                 format!("{host} decided {value}, but {other} decided {first}"),
@@ -152,7 +152,7 @@ pub fn agreement<N: Node<Service = Consensus>>() -> Box<dyn Invariant<N>> {
 }
 
 /// Describes a violation in one instance.
-pub fn about_instance(instance: u64, hosts: &[NodeId], message: String) -> InvariantError {
+pub fn instance_violation(instance: u64, hosts: &[NodeId], message: String) -> InvariantError {
     let instance = format!("instance {instance}");
     InvariantError::new(format!("in {instance}, {message}")).hosts(hosts).item(instance)
 }

@@ -12,7 +12,7 @@ use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
     CheckKind, HistoryRecord, OperationMix, OptionsError, TestableService, WorkloadKind,
-    WorkloadPlan, translated, workload_options,
+    WorkloadPlan, translate_history, workload_options,
 };
 
 crate::service! {
@@ -95,10 +95,12 @@ fn plan(options: CounterOptions) -> Result<WorkloadPlan<Counter>, OptionsError> 
 }
 
 /// The history of all additions and the final reads.
-fn finals(records: &[HistoryRecord<Counter>]) -> seedbed_checkers::History<CounterOp, CounterRet> {
+fn final_reads(
+    records: &[HistoryRecord<Counter>],
+) -> seedbed_checkers::History<CounterOp, CounterRet> {
     let last: VecSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
-    translated(
+    translate_history(
         records,
         |id, op| (matches!(op, CounterOp::Add(_)) || last.contains(&id)).then_some(*op),
         |ret| *ret,
@@ -106,7 +108,7 @@ fn finals(records: &[HistoryRecord<Counter>]) -> seedbed_checkers::History<Count
 }
 
 fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
-    let scan = scans::counter(&finals(records), 0);
+    let scan = scans::counter(&final_reads(records), 0);
     if scan.report.acknowledged == 0 || scan.report.reads == 0 {
         return Verdict::unknown("all-counted: needs an addition and a final read".to_owned());
     }
@@ -116,7 +118,7 @@ fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
 /// Checks that no read includes an addition that started after the read ended. A read may miss any
 /// addition.
 fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
-    let history = translated(records, |_, op| Some(*op), |ret| *ret);
+    let history = translate_history(records, |_, op| Some(*op), |ret| *ret);
     // For each invocation: its time, and the lowest and highest possible sums from then on.
     let mut bounds = vec![(0, 0_i128, 0_i128)];
     let mut has_read = false;
@@ -148,7 +150,7 @@ fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
 }
 
 fn replicas_equal(records: &[HistoryRecord<Counter>]) -> Verdict {
-    let history = finals(records);
+    let history = final_reads(records);
     let mut first = None;
     for (id, operation) in history.iter() {
         let (CounterOp::Read, Outcome::Ok(CounterRet::Value(sum))) =

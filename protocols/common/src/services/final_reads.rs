@@ -6,32 +6,32 @@ use seedbed_checkers::scans::{SetReport, StaleReads, set_full};
 use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet, Verdict};
 use seedbed_sim::OpId;
 
-use crate::{HistoryMeasure, HistoryRecord, TestableService, translated};
+use crate::{HistoryMeasure, HistoryRecord, TestableService, translate_history};
 
 /// Measures how long values take to appear in all reads (the stable latencies of Gossip Glomers).
-pub(super) fn readings<S: TestableService>(
-    finals: fn(&[HistoryRecord<S>]) -> Finals,
+pub(super) fn latency_measures<S: TestableService>(
+    final_reads: fn(&[HistoryRecord<S>]) -> FinalReads,
 ) -> Vec<HistoryMeasure<S>> {
-    let reading = |name, about, number: fn(&SetReport) -> u64| HistoryMeasure {
+    let measure = |name, about, number: fn(&SetReport) -> u64| HistoryMeasure {
         name,
         about,
         of: Box::new(move |records| {
-            let report = set_full(&finals(records).history, StaleReads::Allowed).report;
+            let report = set_full(&final_reads(records).history, StaleReads::Allowed).report;
             (report.stable > 0).then(|| number(&report) as f64)
         }),
     };
     vec![
-        reading(
+        measure(
             "stale_values",
             "the number of values that a read missed after they were known to exist",
             |report| report.stale,
         ),
-        reading(
+        measure(
             "stable_p50_ns",
             "the median time until a known value appears in all reads",
             |report| report.stable_latency.p50_ns,
         ),
-        reading(
+        measure(
             "stable_max_ns",
             "the longest time until a known value appears in all reads",
             |report| report.stable_latency.greatest_ns,
@@ -40,18 +40,19 @@ pub(super) fn readings<S: TestableService>(
 }
 
 /// A history of set operations, with the ids of its final operations.
-pub(super) struct Finals {
+pub(super) struct FinalReads {
     history: History<SetOp<u64>, SetRet<u64>>,
-    finals: Vec<OperationId>,
+    /// The final reads in `history`.
+    ids: Vec<OperationId>,
 }
 
-impl Finals {
+impl FinalReads {
     /// Translates a client history. The result of a removal must say whether the value was present.
     pub(super) fn of<S: TestableService>(
         records: &[HistoryRecord<S>],
         ask: impl Fn(&S::Op) -> SetOp<u64>,
         answer: impl Fn(&S::Ret) -> SetRet<u64>,
-    ) -> Finals {
+    ) -> FinalReads {
         let last: BTreeSet<OpId> =
             records.iter().filter(|record| record.last).map(|record| record.op).collect();
         let asked = std::cell::RefCell::new(Vec::new());
@@ -59,16 +60,16 @@ impl Finals {
             asked.borrow_mut().push(id);
             Some(ask(op))
         };
-        let history = translated(records, ask, answer);
+        let history = translate_history(records, ask, answer);
         let asked = asked.into_inner();
-        let finals = history.iter().zip(asked).filter(|(_, id)| last.contains(id));
-        let finals = finals.map(|((id, _), _)| id).collect();
-        Finals { history, finals }
+        let selected = history.iter().zip(asked).filter(|(_, id)| last.contains(id));
+        let ids = selected.map(|((id, _), _)| id).collect();
+        FinalReads { history, ids }
     }
 
     /// The successful final reads and their results.
     fn reads(&self) -> impl Iterator<Item = (OperationId, BTreeSet<u64>)> + '_ {
-        self.finals.iter().filter_map(|id| match &self.history.operation(*id).outcome {
+        self.ids.iter().filter_map(|id| match &self.history.operation(*id).outcome {
             Outcome::Ok(SetRet::Members(members)) => Some((*id, members.iter().copied().collect())),
             _ => None,
         })

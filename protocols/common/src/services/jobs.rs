@@ -20,7 +20,7 @@ use serde_json::Value;
 use crate::units::Size;
 use crate::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, TestableService, WorkloadKind,
-    WorkloadPlan, checkable, options, parse_options,
+    WorkloadPlan, checker_history, options, parse_options,
 };
 
 /// The programs that jobs can run.
@@ -277,7 +277,7 @@ impl<P: Programs> Workload<Jobs<P>> for Submitter {
 }
 
 fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
-    let history = checkable::<Jobs<P>>(records);
+    let history = checker_history::<Jobs<P>>(records);
     let mut any = false;
     for (id, operation) in history.iter() {
         if let JobOp::Run(spec) = &operation.op {

@@ -9,7 +9,7 @@ use seedbed_checkers::{SetOp, SetRet};
 use seedbed_sim::{NodeId, Target};
 use serde_json::Value;
 
-use super::final_reads::{Finals, readings};
+use super::final_reads::{FinalReads, latency_measures};
 use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
@@ -44,22 +44,22 @@ impl TestableService for Set {
             CheckKind::new(
                 "nothing-lost",
                 "every host ends up with all values that were added and not removed",
-                |records| finals(records).nothing_lost(),
+                |records| final_reads(records).nothing_lost(),
             ),
             CheckKind::new("nothing-revived", "no host ends up with a removed value", |records| {
-                finals(records).nothing_revived()
+                final_reads(records).nothing_revived()
             }),
             CheckKind::new("replicas-equal", "all hosts end up with the same values", |records| {
-                finals(records).replicas_equal()
+                final_reads(records).replicas_equal()
             }),
             CheckKind::new("reads-sound", "reads return only values that were added", |records| {
-                finals(records).nothing_invented()
+                final_reads(records).nothing_invented()
             }),
         ]
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
-        readings(finals)
+        latency_measures(final_reads)
     }
 
     fn parse_op(value: &Value) -> Result<SetOp<u64>, OptionsError> {
@@ -70,8 +70,8 @@ impl TestableService for Set {
     }
 }
 
-fn finals(records: &[HistoryRecord<Set>]) -> Finals {
-    Finals::of::<Set>(records, SetOp::clone, SetRet::clone)
+fn final_reads(records: &[HistoryRecord<Set>]) -> FinalReads {
+    FinalReads::of::<Set>(records, SetOp::clone, SetRet::clone)
 }
 
 workload_options! {

@@ -1,7 +1,7 @@
 //! The invariants, milestones and measures of both stores.
 
 use seedbed_common::services::kv::Text;
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::Observation::{self, Booted, Crashed, Handled, Received, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, Message, Milestone, NodeId, SimTime, VecMap,
@@ -220,7 +220,7 @@ impl<S: RingStore> Measure<S> for RingMeasure {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, world: &View<'_, S>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, S>) -> Option<f64> {
         let mut hosts = world.all_nodes().map(|(_, node)| node.storage());
         let share = |part: u64, all: usize| (all > 0).then(|| part as f64 / all as f64);
         match self.quantity {

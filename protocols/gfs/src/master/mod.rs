@@ -21,7 +21,7 @@ use super::message::{CallId, ChunkLocation, GfsMessage, Reply, Request, ServerHe
 use super::namespace::{Change, ChunkId, Namespace};
 use super::node::{Ctx, GfsTimer};
 use super::params::GfsParams;
-use seedbed_common::services::files::{FileOp, FileRet, Listed};
+use seedbed_common::services::files::{FileOp, FileRet, ListedFile};
 
 /// A master, or a shadow of one.
 #[derive(Debug, Serialize)]
@@ -263,12 +263,12 @@ impl Master {
         ChunkLocation { chunk, version, index, count, holders }
     }
 
-    fn list(&self, prefix: &str) -> Vec<Listed> {
+    fn list(&self, prefix: &str) -> Vec<ListedFile> {
         let files = self.names.starting_with(prefix);
         let listed = files.map(|(name, chunks)| {
             let state = chunks.first().and_then(|chunk| self.chunk_states.get(chunk));
             let holders = state.map(|it| it.holders.clone()).unwrap_or_default();
-            Listed { name: name.to_owned(), holders }
+            ListedFile { name: name.to_owned(), holders }
         });
         listed.collect()
     }

@@ -5,7 +5,7 @@ use seedbed_sim::{Observation, SimTime, View, Watch};
 use super::node::{Epidemic, REFUSED, RUMORS};
 use super::partners::distance;
 use seedbed_common::parts::host_set::HostSet;
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Epidemic>>> {
     let kinds =
@@ -75,13 +75,13 @@ impl Measure<Epidemic> for RumorMeasure {
             self.begun = world.now();
         }
         let is_member = || world.members().binary_search(host).is_ok();
-        if self.value == Some(**item) && is_member() && self.reached.add(*host) {
+        if self.value == Some(**item) && is_member() && self.reached.insert(*host) {
             self.last = world.now();
             self.sum_ns += (self.last - self.begun).as_nanos();
         }
     }
 
-    fn value(&self, run: &Totals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
+    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
         self.value?;
         let hosts = self.hosts as f64;
         Some(match self.metric {
@@ -129,7 +129,7 @@ impl Measure<Epidemic> for DistanceMeasure {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
         (self.messages > 0).then(|| self.steps as f64 / self.messages as f64)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use seedbed_sim::{Observation, View, Watch};
 
 use super::node::Plumtree;
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 
 /// Path lengths are sampled from at most this number of hosts.
 const SOURCES: usize = 200;
@@ -87,7 +87,7 @@ impl Measure<Plumtree> for Graph {
 
     fn observe(&mut self, _: &Observation<'_, Plumtree>, _: &View<'_, Plumtree>) {}
 
-    fn value(&self, _: &Totals<'_>, world: &View<'_, Plumtree>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, Plumtree>) -> Option<f64> {
         let graph = neighbours(world);
         match self {
             Graph::Clustering => clustering(&graph),

@@ -37,7 +37,7 @@ mod partition;
 use seedbed_common::services::kv::Text;
 use seedbed_common::services::transactions::{TransactionRequest, Transactions};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Measure, Protocol, Schema, Tolerance, Totals, options, planted};
+use seedbed_common::{Measure, Protocol, RunTotals, Schema, Tolerance, options, planted};
 use seedbed_sim::{
     Context, DiskResult, Invariant, Message, Milestone, Node, NodeId, Observation, OpId, VecMap,
     VecSet, View, Watch,
@@ -281,7 +281,7 @@ impl Measure<Ramp> for RoundTrips {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Ramp>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Ramp>) -> Option<f64> {
         let counts = self.rounds.chunk_by(|one, other| one.0 == other.0).map(<[_]>::len);
         let most = counts.clone().max()? as f64;
         Some(if self.is_mean { self.rounds.len() as f64 / counts.count() as f64 } else { most })

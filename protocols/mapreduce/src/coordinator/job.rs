@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::tasks::Tasks;
 use crate::compute::Split;
 use crate::message::Ended;
-use seedbed_common::services::files::Listed;
+use seedbed_common::services::files::ListedFile;
 use seedbed_common::services::jobs::{JobSpec, TaskKind};
 
 #[derive(Debug, Serialize)]
@@ -38,7 +38,7 @@ pub(super) enum JobStage {
     /// Queued behind earlier jobs.
     Waits,
     /// Looking up the input files and their lengths.
-    Looks(Vec<Listed>, Vec<Option<u64>>),
+    Looks(Vec<ListedFile>, Vec<Option<u64>>),
     /// Tasks are running.
     Runs,
     /// Finished, with these counters.
@@ -75,7 +75,7 @@ impl JobState {
     }
 
     /// Splits the input, creates the tasks and starts the job.
-    pub(super) fn create_tasks(&mut self, files: &[Listed], lengths: &[Option<u64>]) {
+    pub(super) fn create_tasks(&mut self, files: &[ListedFile], lengths: &[Option<u64>]) {
         for (file, length) in files.iter().zip(lengths) {
             let piece = self.spec.split.map_or(u64::MAX, |size| size.0);
             let mut start = 0_u64;

@@ -30,7 +30,7 @@ pub struct Heartbeat {
 #[derive(Debug, Serialize)]
 struct Peer {
     count: u64,
-    standing: MemberStatus,
+    status: MemberStatus,
     #[serde(skip)]
     arrivals: ArrivalWindow,
     /// When the member left or was declared dead.
@@ -129,7 +129,7 @@ impl GroupMember for Heartbeat {
     }
 
     fn member_list(&self, me: NodeId) -> MemberList {
-        let others = self.others.iter().map(|(member, other)| (*member, other.standing));
+        let others = self.others.iter().map(|(member, other)| (*member, other.status));
         MemberList::new(me, others.chain([(me, MemberStatus::Alive)]))
     }
 
@@ -177,12 +177,12 @@ impl Heartbeat {
         }
     }
 
-    fn deliver_own_status(&self, ctx: &mut Context<'_, Self>, standing: MemberStatus) {
-        ctx.deliver(MemberUpdate { member: ctx.me(), standing, version: self.count });
+    fn deliver_own_status(&self, ctx: &mut Context<'_, Self>, status: MemberStatus) {
+        ctx.deliver(MemberUpdate { member: ctx.me(), status, version: self.count });
     }
 
     pub(super) fn live_peers(&self) -> Vec<NodeId> {
-        let living = self.others.iter().filter(|(_, other)| other.standing.takes_part());
+        let living = self.others.iter().filter(|(_, other)| other.status.is_live());
         living.map(|(member, _)| *member).collect()
     }
 
@@ -193,16 +193,16 @@ impl Heartbeat {
         // Stop gossiping about a member that left long before its tombstone expires. Otherwise
         // peers would keep restoring each other's expired tombstones.
         let (now, told_for) = (ctx.monotonic_clock(), self.params.forget_after.duration() / 2);
-        let is_told = |member: NodeId, other: &Peer| match other.standing {
+        let is_told = |member: NodeId, other: &Peer| match other.status {
             _ if member == to => true,
             MemberStatus::Left => now < other.gone + told_for,
-            standing => standing.takes_part(),
+            status => status.is_live(),
         };
         let others = self.others.iter().filter(|(member, other)| is_told(**member, other));
         let others = others.map(|(member, other)| Beat {
             member: *member,
             count: other.count,
-            has_left: other.standing == MemberStatus::Left,
+            has_left: other.status == MemberStatus::Left,
         });
         [own].into_iter().chain(others).collect()
     }
@@ -222,26 +222,26 @@ impl Heartbeat {
             return;
         }
         let (now, usual) = (ctx.monotonic_clock(), self.params.period.duration() * 2);
-        let standing = if has_left { MemberStatus::Left } else { MemberStatus::Alive };
+        let status = if has_left { MemberStatus::Left } else { MemberStatus::Alive };
         let before = match self.others.get_mut(&member) {
             Some(other) if other.count >= count => return,
             Some(other) => {
                 other.count = count;
-                if other.standing.takes_part() {
+                if other.status.is_live() {
                     other.arrivals.on_heartbeat(now);
                 } else {
                     other.arrivals = ArrivalWindow::new(now, usual);
                 }
-                Some(std::mem::replace(&mut other.standing, standing))
+                Some(std::mem::replace(&mut other.status, status))
             }
             None => {
                 let arrivals = ArrivalWindow::new(now, usual);
-                self.others.insert(member, Peer { count, standing, arrivals, gone: now });
+                self.others.insert(member, Peer { count, status, arrivals, gone: now });
                 None
             }
         };
-        if before != Some(standing) {
-            self.record(ctx, member, before, standing, count);
+        if before != Some(status) {
+            self.record(ctx, member, before, status, count);
         }
     }
 
@@ -254,19 +254,19 @@ impl Heartbeat {
         };
         let mut changed = Vec::new();
         self.others.retain(|member, other| {
-            let before = other.standing;
-            if before.takes_part() && other.arrivals.has_timed_out(now, detector) {
-                other.standing = MemberStatus::Dead;
+            let before = other.status;
+            if before.is_live() && other.arrivals.has_timed_out(now, detector) {
+                other.status = MemberStatus::Dead;
                 other.gone = now;
                 changed.push((*member, before, MemberStatus::Dead, other.count));
-            } else if !before.takes_part() && now >= other.gone + forget_after {
+            } else if !before.is_live() && now >= other.gone + forget_after {
                 changed.push((*member, before, MemberStatus::Forgotten, other.count));
                 return false;
             }
             true
         });
-        for (member, before, standing, count) in changed {
-            self.record(ctx, member, Some(before), standing, count);
+        for (member, before, status, count) in changed {
+            self.record(ctx, member, Some(before), status, count);
         }
     }
 
@@ -275,27 +275,27 @@ impl Heartbeat {
         ctx: &mut Context<'_, Self>,
         member: NodeId,
         before: Option<MemberStatus>,
-        standing: MemberStatus,
+        status: MemberStatus,
         version: u64,
     ) {
-        let share = |standing: MemberStatus| match standing.takes_part() {
-            true => member_digest(member, standing),
+        let share = |status: MemberStatus| match status.is_live() {
+            true => member_digest(member, status),
             false => 0,
         };
-        self.digest ^= before.map_or(0, share) ^ share(standing);
-        if standing == MemberStatus::Left
+        self.digest ^= before.map_or(0, share) ^ share(status);
+        if status == MemberStatus::Left
             && let Some(other) = self.others.get_mut(&member)
         {
             other.gone = ctx.monotonic_clock();
         }
-        ctx.deliver(MemberUpdate { member, standing, version });
+        ctx.deliver(MemberUpdate { member, status, version });
     }
 
     /// Contacts a configured host that is not a live member. This is also how members join.
     /// Hosts that left are included, because they may have restarted since.
     fn reconnect(&self, ctx: &mut Context<'_, Self>) {
         let is_absent = |peer: &NodeId| match self.others.get(peer) {
-            Some(other) => !other.standing.takes_part(),
+            Some(other) => !other.status.is_live(),
             None => true,
         };
         let absent: Vec<NodeId> = ctx.peers().filter(is_absent).collect();

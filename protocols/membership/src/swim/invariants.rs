@@ -59,7 +59,7 @@ fn own_word() -> Box<dyn Invariant<Swim>> {
     invariant::<Swim>("own-word", about, Watch::SENT, move |seen, _| {
         let Observation::Sent { from, to, message } = *seen else { return Ok(()) };
         for Update { member, claim, .. } in updates(message, from, to) {
-            let (incarnation, leaves) = (claim.incarnation, claim.standing == MemberStatus::Left);
+            let (incarnation, leaves) = (claim.incarnation, claim.status == MemberStatus::Left);
             if member == from {
                 let said = if leaves { &mut left } else { &mut alive };
                 let greatest = said.get_or_insert_with(member, u32::default);
@@ -101,11 +101,11 @@ fn evidence_kept() -> Box<dyn Invariant<Swim>> {
             }
             // A host that leaves and rejoins starts with empty state.
             Observation::Delivered { host, item }
-                if item.member == host && item.standing == MemberStatus::Left =>
+                if item.member == host && item.status == MemberStatus::Left =>
             {
                 evidence.heard.remove(host);
             }
-            Observation::Delivered { host, item } if item.standing == MemberStatus::Forgotten => {
+            Observation::Delivered { host, item } if item.status == MemberStatus::Forgotten => {
                 evidence.heard_by(host).remove(item.member);
             }
             // A host that has left ignores messages.
@@ -201,8 +201,8 @@ fn news_ends(retransmit: u64) -> Box<dyn Invariant<Swim>> {
             Observation::Booted { host, .. } => {
                 told.remove(host);
             }
-            Observation::Delivered { host, item: &MemberUpdate { member, standing, .. } } => {
-                match standing {
+            Observation::Delivered { host, item: &MemberUpdate { member, status, .. } } => {
+                match status {
                     // A member that rejoins starts with empty state.
                     MemberStatus::Alive if member == host => {
                         told.remove(host);
@@ -229,16 +229,16 @@ fn verdict_after_suspicion(least: Duration) -> Box<dyn Invariant<Swim>> {
     let mut since: VecMap<(NodeId, u64), Duration> = VecMap::new();
     let about = "a member has time to refute a suspicion before it is declared dead";
     invariant::<Swim>("verdict-after-suspicion", about, Watch::DELIVERED, move |seen, world| {
-        let Observation::Delivered { host, item: &MemberUpdate { member, standing, version } } =
+        let Observation::Delivered { host, item: &MemberUpdate { member, status, version } } =
             *seen
         else {
             return Ok(());
         };
         let now = Duration::from_nanos(world.now().nanos());
-        if standing == MemberStatus::Suspect {
+        if status == MemberStatus::Suspect {
             since.entry((member, version)).or_insert(now);
         }
-        if standing != MemberStatus::Dead {
+        if status != MemberStatus::Dead {
             return Ok(());
         }
         // The declaring host uses its own clock, which may run fast.
@@ -289,7 +289,7 @@ fn accusation_after_help() -> Box<dyn Invariant<Swim>> {
             Observation::Handled { host, node } if node.table.present() <= 2 => {
                 alone.insert(host);
             }
-            Observation::Delivered { host, item } if item.standing == MemberStatus::Suspect => {
+            Observation::Delivered { host, item } if item.status == MemberStatus::Suspect => {
                 let Some(node) = world.node(host) else { return Ok(()) };
                 let member = item.member;
                 let is_own = node.witness(member) == Some(host);
@@ -324,7 +324,7 @@ fn suspicion_ends(
             }
             // A host that leaves and rejoins starts without suspicions.
             Observation::Delivered { host, item }
-                if item.member == host && item.standing == MemberStatus::Left =>
+                if item.member == host && item.status == MemberStatus::Left =>
             {
                 hosts.remove(host);
             }
@@ -332,7 +332,7 @@ fn suspicion_ends(
                 let longest = longest(world.host_count());
                 let it = hosts.get_or_insert_with(host, Deadlines::default);
                 it.ends.retain(|(_, member)| *member != item.member);
-                if item.standing == MemberStatus::Suspect {
+                if item.status == MemberStatus::Suspect {
                     it.last = world.monotonic_clock(host);
                     it.ends.insert((it.awake + longest, item.member));
                 }

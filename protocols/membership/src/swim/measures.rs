@@ -3,7 +3,7 @@
 use seedbed_sim::{NodeId, Observation, VecMap, View, Watch};
 
 use super::node::Swim;
-use seedbed_common::{Measure, Totals};
+use seedbed_common::{Measure, RunTotals};
 
 /// Counts failed probes of healthy members (the false positives of section 3.1). A probe counts
 /// even if the member later refutes the suspicion.
@@ -43,7 +43,7 @@ impl Measure<Swim> for FailedProbes {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, Swim>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Swim>) -> Option<f64> {
         Some(self.count as f64)
     }
 }

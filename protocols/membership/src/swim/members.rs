@@ -15,24 +15,24 @@ pub struct Claim {
     /// The member's incarnation. Only the member itself raises it, to refute a claim or to rejoin.
     pub incarnation: u32,
     /// The member's state in that incarnation.
-    pub standing: MemberStatus,
+    pub status: MemberStatus,
 }
 
 impl Claim {
     /// The claim that a member is alive in `incarnation`.
     pub fn alive(incarnation: u32) -> Claim {
-        Claim { incarnation, standing: MemberStatus::Alive }
+        Claim { incarnation, status: MemberStatus::Alive }
     }
 
     /// The same incarnation with a different state.
-    pub fn with_status(self, standing: MemberStatus) -> Claim {
-        Claim { standing, ..self }
+    pub fn with_status(self, status: MemberStatus) -> Claim {
+        Claim { status, ..self }
     }
 }
 
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} in incarnation {}", self.standing, self.incarnation)
+        write!(f, "{} in incarnation {}", self.status, self.incarnation)
     }
 }
 
@@ -77,7 +77,7 @@ impl MemberTable {
 
     /// Whether `member` is live.
     pub fn has(&self, member: NodeId) -> bool {
-        self.get(member).is_some_and(|claim| claim.standing.takes_part())
+        self.get(member).is_some_and(|claim| claim.status.is_live())
     }
 
     /// The number of live members.
@@ -96,16 +96,16 @@ impl MemberTable {
             None => self.claims.remove(member),
         };
         for claim in before.iter().chain(&claim) {
-            let share = member_digest(member, claim.standing);
-            if claim.standing == MemberStatus::Left {
+            let share = member_digest(member, claim.status);
+            if claim.status == MemberStatus::Left {
                 self.digest_of_left ^= share;
             } else {
                 self.digest_of_present ^= share;
             }
         }
-        let takes_part = |claim: &Claim| claim.standing.takes_part();
-        self.present += usize::from(claim.as_ref().is_some_and(takes_part));
-        self.present -= usize::from(before.as_ref().is_some_and(takes_part));
+        let is_live = |claim: &Claim| claim.status.is_live();
+        self.present += usize::from(claim.as_ref().is_some_and(is_live));
+        self.present -= usize::from(before.as_ref().is_some_and(is_live));
     }
 }
 
@@ -123,7 +123,7 @@ impl ProbeOrder {
     /// Creates an order over all live members except `me`.
     pub fn of(table: &MemberTable, me: NodeId) -> ProbeOrder {
         let others =
-            table.claims().filter(|(member, claim)| *member != me && claim.standing.takes_part());
+            table.claims().filter(|(member, claim)| *member != me && claim.status.is_live());
         let order: Vec<NodeId> = others.map(|(member, _)| member).collect();
         // The first list is shuffled when it is first needed.
         ProbeOrder { next: order.len(), order }
@@ -202,7 +202,7 @@ mod tests {
     /// `Alive` overrides only claims about earlier incarnations.
     #[test]
     fn claims_are_ordered_by_incarnation_then_status() {
-        let claim = |standing, incarnation| Claim { incarnation, standing };
+        let claim = |status, incarnation| Claim { incarnation, status };
         assert!(claim(MemberStatus::Suspect, 1) > claim(MemberStatus::Alive, 1));
         assert!(claim(MemberStatus::Alive, 2) > claim(MemberStatus::Suspect, 1));
         assert!(claim(MemberStatus::Dead, 1) > claim(MemberStatus::Suspect, 1));
@@ -234,7 +234,7 @@ mod tests {
         let members: Vec<NodeId> = (0..4).map(NodeId::host).collect();
         let mut table = MemberTable::of(&members);
         let all = table.digest();
-        let dead = Claim { incarnation: 0, standing: MemberStatus::Dead };
+        let dead = Claim { incarnation: 0, status: MemberStatus::Dead };
         table.set(members[1], Some(dead.with_status(MemberStatus::Suspect)));
         assert_eq!((table.present(), table.digest()), (4, all), "a suspect is live");
         table.set(members[1], Some(dead));

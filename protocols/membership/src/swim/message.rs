@@ -112,7 +112,7 @@ impl fmt::Debug for Update {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is {}", self.member, self.claim)?;
         // Print the origin only for a suspicion, because each new accuser confirms the suspicion.
-        match self.claim.standing == MemberStatus::Suspect {
+        match self.claim.status == MemberStatus::Suspect {
             true => write!(f, " by {}", self.by),
             false => Ok(()),
         }

@@ -87,7 +87,7 @@ impl Swim {
     }
 
     fn remembers_dead(&self) -> bool {
-        self.table.claims().any(|(_, claim)| claim.standing == MemberStatus::Dead)
+        self.table.claims().any(|(_, claim)| claim.status == MemberStatus::Dead)
     }
 }
 

@@ -178,7 +178,7 @@ impl GroupMember for Swim {
 
     fn member_list(&self, me: NodeId) -> MemberList {
         let claims = self.table.claims();
-        MemberList::new(me, claims.map(|(member, claim)| (member, claim.standing)))
+        MemberList::new(me, claims.map(|(member, claim)| (member, claim.status)))
     }
 
     /// Announces the leave to a few random peers, then stops sending.
@@ -193,7 +193,7 @@ impl GroupMember for Swim {
         }
         self.is_gone = true;
         let version = u64::from(claim.incarnation);
-        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Left, version });
+        ctx.deliver(MemberUpdate { member: me, status: MemberStatus::Left, version });
     }
 
     /// Resets the state and rejoins with a higher incarnation, which overrides the leave.
@@ -203,7 +203,7 @@ impl GroupMember for Swim {
         *self = Swim::new(&self.params, me);
         self.table.set(me, Some(claim));
         let version = u64::from(claim.incarnation);
-        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
+        ctx.deliver(MemberUpdate { member: me, status: MemberStatus::Alive, version });
         self.start(ctx);
     }
 }
@@ -264,7 +264,7 @@ impl Swim {
             return;
         }
         let has_left = |member: NodeId| {
-            self.table.get(member).is_some_and(|claim| claim.standing == MemberStatus::Left)
+            self.table.get(member).is_some_and(|claim| claim.status == MemberStatus::Left)
         };
         let absent: Vec<NodeId> =
             ctx.peers().filter(|peer| !self.table.has(*peer) && !has_left(*peer)).collect();
@@ -359,12 +359,12 @@ impl Swim {
     }
 
     fn accuse(&mut self, ctx: &mut Context<'_, Self>, member: NodeId) {
-        let Some(claim) = self.table.get(member).filter(|claim| claim.standing.takes_part()) else {
+        let Some(claim) = self.table.get(member).filter(|claim| claim.status.is_live()) else {
             return;
         };
         let is_sure = self.params.suspicion.is_none() || self.params.bug == Some(Bug::OneWitness);
-        let standing = if is_sure { MemberStatus::Dead } else { MemberStatus::Suspect };
-        self.on_update(ctx, Update { member, claim: claim.with_status(standing), by: ctx.me() });
+        let status = if is_sure { MemberStatus::Dead } else { MemberStatus::Suspect };
+        self.on_update(ctx, Update { member, claim: claim.with_status(status), by: ctx.me() });
     }
 }
 
@@ -396,7 +396,7 @@ impl Swim {
                 self.news.take(self.params.piggyback, self.retransmit_limit()).into_iter();
             members.filter_map(|member| self.update(to, member, me)).collect()
         };
-        let is_told = |claim: &Claim| match claim.standing {
+        let is_told = |claim: &Claim| match claim.status {
             MemberStatus::Dead | MemberStatus::Left => {
                 self.params.bug != Some(Bug::AccusationsNotTold)
             }
@@ -422,7 +422,7 @@ impl Swim {
             Some(known) if known > claim && !self.accepts_weaker(known, claim) => {}
             Some(_) | None => {
                 self.accept(ctx, member, claim);
-                if claim.standing == MemberStatus::Suspect {
+                if claim.status == MemberStatus::Suspect {
                     self.suspicions.confirm(
                         member,
                         by,
@@ -439,10 +439,10 @@ impl Swim {
     fn ignores(&self, known: Claim, claim: Claim) -> bool {
         match self.params.bug {
             Some(Bug::DeathHeardOnce) => {
-                known.standing == MemberStatus::Dead && claim.standing == MemberStatus::Dead
+                known.status == MemberStatus::Dead && claim.status == MemberStatus::Dead
             }
             Some(Bug::LeaveAfterDeathIgnored) => {
-                known.standing == MemberStatus::Dead && claim.standing == MemberStatus::Left
+                known.status == MemberStatus::Dead && claim.status == MemberStatus::Left
             }
             _ => false,
         }
@@ -452,14 +452,14 @@ impl Swim {
     fn accepts_weaker(&self, known: Claim, claim: Claim) -> bool {
         self.params.bug == Some(Bug::AliveWinsTies)
             && claim.incarnation == known.incarnation
-            && (known.standing, claim.standing) == (MemberStatus::Suspect, MemberStatus::Alive)
+            && (known.status, claim.status) == (MemberStatus::Suspect, MemberStatus::Alive)
     }
 
     /// Handles a claim that this member already knows. Gossips it again only if it is a suspicion
     /// from a new accuser.
     fn on_duplicate(&mut self, ctx: &mut Context<'_, Self>, update: Update) {
         let Update { member, claim, by } = update;
-        match claim.standing {
+        match claim.status {
             MemberStatus::Suspect => {
                 let (span, before) = (self.timeout_bounds(), self.suspicions.deadline(member));
                 if self.params.bug == Some(Bug::SuspicionRestarts) {
@@ -492,19 +492,19 @@ impl Swim {
     /// Stores a claim and queues it for gossip.
     fn accept(&mut self, ctx: &mut Context<'_, Self>, member: NodeId, mut claim: Claim) {
         let before = self.table.get(member);
-        let was_there = before.is_some_and(|before| before.standing.takes_part());
+        let was_there = before.is_some_and(|before| before.status.is_live());
         if self.params.bug == Some(Bug::JoinKeepsLeft)
-            && before.is_some_and(|before| before.standing == MemberStatus::Left)
+            && before.is_some_and(|before| before.status == MemberStatus::Left)
         {
-            claim.standing = MemberStatus::Left;
+            claim.status = MemberStatus::Left;
         }
         self.table.set(member, Some(claim));
-        if self.params.bug != Some(Bug::WordNotSpread) || claim.standing != MemberStatus::Alive {
+        if self.params.bug != Some(Bug::WordNotSpread) || claim.status != MemberStatus::Alive {
             self.news.add(member);
         }
         let version = u64::from(claim.incarnation);
-        ctx.deliver(MemberUpdate { member, standing: claim.standing, version });
-        match claim.standing {
+        ctx.deliver(MemberUpdate { member, status: claim.status, version });
+        match claim.status {
             MemberStatus::Alive | MemberStatus::Suspect
                 if self.params.bug == Some(Bug::SuspicionOutlives) => {}
             // A suspicion of an earlier incarnation no longer applies.
@@ -516,11 +516,11 @@ impl Swim {
                 self.tombstones.insert(member, ctx.monotonic_clock());
             }
         }
-        if claim.standing.takes_part() && !was_there {
+        if claim.status.is_live() && !was_there {
             self.tombstones.remove(member);
             self.probe_order.admit(member, ctx.rng());
         }
-        if self.params.bug == Some(Bug::NoTombstones) && claim.standing == MemberStatus::Dead {
+        if self.params.bug == Some(Bug::NoTombstones) && claim.status == MemberStatus::Dead {
             self.forget(ctx, member);
         }
     }
@@ -544,7 +544,7 @@ impl Swim {
             self.news.add(me);
         }
         let version = u64::from(claim.incarnation);
-        ctx.deliver(MemberUpdate { member: me, standing: MemberStatus::Alive, version });
+        ctx.deliver(MemberUpdate { member: me, status: MemberStatus::Alive, version });
     }
 }
 
@@ -566,7 +566,7 @@ impl Swim {
 
     fn expire_suspicions(&mut self, ctx: &mut Context<'_, Self>) {
         while let Some(member) = self.suspicions.take_due(ctx.monotonic_clock()) {
-            let claim = self.table.get(member).filter(|claim| claim.standing.takes_part());
+            let claim = self.table.get(member).filter(|claim| claim.status.is_live());
             if let Some(claim) = claim {
                 let (claim, by) = (claim.with_status(MemberStatus::Dead), ctx.me());
                 self.on_update(ctx, Update { member, claim, by });
@@ -588,7 +588,7 @@ impl Swim {
             self.tombstones.remove(member);
             self.news.drop(member);
             let version = u64::from(claim.incarnation);
-            ctx.deliver(MemberUpdate { member, standing: MemberStatus::Forgotten, version });
+            ctx.deliver(MemberUpdate { member, status: MemberStatus::Forgotten, version });
         }
     }
 
@@ -627,7 +627,7 @@ impl Swim {
         joins: bool,
     ) {
         for mut update in table {
-            if update.claim.standing == MemberStatus::Dead && self.table.has(update.member) {
+            if update.claim.status == MemberStatus::Dead && self.table.has(update.member) {
                 update = Update {
                     claim: update.claim.with_status(MemberStatus::Suspect),
                     by: from,

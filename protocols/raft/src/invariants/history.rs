@@ -60,14 +60,14 @@ impl HashedLog {
 
     /// Extends the log up to `index` with the entries of a snapshot.
     ///
-    /// The snapshot of a hosting protocol has no entries, so they come from the ledger instead.
+    /// The snapshot of an enclosing protocol has no entries, so they come from the ledger instead.
     /// That protocol checks its own snapshots. If the ledger also lacks an entry, the log gets a
     /// placeholder that matches no real entry.
     pub(super) fn fill(&mut self, snapshot: &Snapshot, ledger: &Ledger, index: Index) {
-        let is_hosted = matches!(snapshot.content, Content::Embedded(_));
+        let is_embedded = matches!(snapshot.content, Content::Embedded(_));
         while self.len() < index {
             let slot = self.entries.len();
-            match (snapshot.applied().get(slot), ledger.get(slot).filter(|_| is_hosted)) {
+            match (snapshot.applied().get(slot), ledger.get(slot).filter(|_| is_embedded)) {
                 (Some(entry), _) => self.push(entry),
                 (None, Some(committed)) => self.entries.push(committed.entry),
                 (None, None) => self.entries.push(HashedEntry { term: 0, hash: 0 }),

@@ -65,7 +65,7 @@ pub(super) fn lower_applied(machine: &Machine) -> Vec<u8> {
 pub(super) fn recompute_reply(machine: &mut Machine, id: OpId, op: &KvOp) {
     if machine.sessions.latest(id.client) == Some(id.number) {
         let answer = machine.keys.clone().apply(op);
-        machine.sessions.enter(id, machine.time_ns, answer);
+        machine.sessions.record(id, machine.time_ns, answer);
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) fn reply_early(server: &Kv, ctx: &mut Context<'_, Kv>, request: &Requ
     if server.raft.is_leader() {
         let mut copy = server.machine.clone();
         copy.apply(copy.applied() + 1, Some(request), u64::MAX);
-        if let Some(answer) = copy.sessions().answer_to(request.id) {
+        if let Some(answer) = copy.sessions().cached_reply(request.id) {
             ctx.reply(request.id, answer.clone());
         }
     }

@@ -69,7 +69,7 @@ impl Reference {
             self.states.push(codec::digest_of(&self.machine));
             self.requests.push(request);
             if let Some(id) = id
-                && let Some(answer) = self.machine.sessions().answer_to(id)
+                && let Some(answer) = self.machine.sessions().cached_reply(id)
             {
                 self.answers.entry(id).or_insert_with(|| codec::digest_of(answer));
             }
@@ -95,7 +95,7 @@ impl Reference {
         });
         let session = ids.iter().rev().find_map(|id| {
             let [has, wanted] = [found, &expected].map(|it| {
-                it.sessions.answer_to(*id).map_or("missing".to_owned(), |it| format!("{it:?}"))
+                it.sessions.cached_reply(*id).map_or("missing".to_owned(), |it| format!("{it:?}"))
             });
             (has != wanted)
                 .then(|| format!(": the stored reply to {id} is {has} instead of {wanted}"))

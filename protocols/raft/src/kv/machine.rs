@@ -88,7 +88,7 @@ impl Machine {
         planted!(in bug, OnlyLatestRecognised => let is_done = latest == Some(id.number));
         if !is_done {
             let answer = self.keys.apply(op);
-            self.sessions.enter(id, self.time_ns, answer);
+            self.sessions.record(id, self.time_ns, answer);
         }
         planted!(in bug, AnswerNotKept if is_done => bugs::recompute_reply(self, id, op));
         !is_done

@@ -8,7 +8,7 @@
 //!
 //! # Writes
 //!
-//! A client sends its request to the presumed leader. Other servers refuse it and name the leader.
+//! A client sends its request to the presumed leader. Other servers redirect it to the leader.
 //! The leader appends the request to the log. Once the entry is committed, every server applies it,
 //! and the leader replies with the result. A leader that steps down before the commit replies that
 //! the outcome is unknown.

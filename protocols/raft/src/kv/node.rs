@@ -56,7 +56,7 @@ impl Node for Kv {
     type Params = KvParams;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &KvParams) -> Self {
-        let options = raft::RaftParams { hosted: true, ..params.raft.clone() };
+        let options = raft::RaftParams { embedded: true, ..params.raft.clone() };
         let (raft, upward) = Embedded::boot(ctx, RAFT, &options);
         let params = params.clone();
         let mut server = Kv { params, raft, machine: Machine::default(), reads: VecMap::new() };
@@ -79,7 +79,7 @@ impl Node for Kv {
             self.reads.insert(id, op);
             return self.run_raft(ctx, |raft, ctx| raft.on_request(ctx, id, LogOp::Barrier));
         }
-        let stored = self.machine.sessions().answer_to(id);
+        let stored = self.machine.sessions().cached_reply(id);
         planted!(self, NoSessions => let stored = None);
         if let Some(answer) = stored {
             return ctx.reply(id, answer.clone());
@@ -94,9 +94,9 @@ impl Node for Kv {
     /// Hashes the state that invariants read. The applied index stands in for the state machine,
     /// which changes only when that index changes.
     fn state_fingerprint(&self) -> Option<u64> {
-        let mut stamp = Digest::from_value(self.raft.state_fingerprint()?);
-        stamp.fold(self.machine.applied());
-        Some(stamp.value())
+        let mut fingerprint = Digest::from_value(self.raft.state_fingerprint()?);
+        fingerprint.fold(self.machine.applied());
+        Some(fingerprint.value())
     }
 
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {
@@ -178,7 +178,7 @@ impl Kv {
             // The entry is applied. Its reply is missing only if the client has since sent a later
             // request.
             (Answer::Done(_) | Answer::DoneWithoutDedup(_), None) => {
-                match self.machine.sessions().answer_to(id) {
+                match self.machine.sessions().cached_reply(id) {
                     Some(answer) => Answer::Done(answer.clone()),
                     None => Answer::Unknown,
                 }

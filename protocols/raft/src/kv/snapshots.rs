@@ -18,7 +18,7 @@ impl Kv {
             let state = self.machine.encode();
             planted!(self, SessionsNotInSnapshot => let state = bugs::omit_sessions(&self.machine));
             planted!(self, AppliedIndexApart => let state = bugs::lower_applied(&self.machine));
-            self.run_raft(ctx, |raft, ctx| raft.take_hosted_snapshot(ctx, state));
+            self.run_raft(ctx, |raft, ctx| raft.take_embedded_snapshot(ctx, state));
         }
     }
 

@@ -13,8 +13,8 @@ struct GroupChecks {
     group: GroupId,
     directory: String,
     invariants: Vec<(Watch, Box<dyn Invariant<Raft>>)>,
-    /// The stamp of each replica at its last check. Most heartbeats do not change it.
-    stamps: VecMap<NodeId, Option<u64>>,
+    /// The fingerprint of each replica at its last check. Most heartbeats do not change it.
+    fingerprints: VecMap<NodeId, Option<u64>>,
 }
 
 #[derive(Default)]
@@ -49,7 +49,7 @@ impl RaftSafety {
             Handled { host, node } => {
                 for &group in &node.groups().active {
                     let node = &*node.groups().replicas[&group].raft;
-                    if self.of(group).stamps.insert(host, node.state_fingerprint())
+                    if self.of(group).fingerprints.insert(host, node.state_fingerprint())
                         != Some(node.state_fingerprint())
                     {
                         self.unsynced.entry(host).or_default().insert(group);
@@ -59,7 +59,7 @@ impl RaftSafety {
             }
             Crashed { host } => {
                 for group in self.placement.get(&host).cloned().unwrap_or_default() {
-                    self.of(group).stamps.remove(&host);
+                    self.of(group).fingerprints.remove(&host);
                     self.of(group).show(Watch::CRASHED, &Crashed { host }, world)?;
                 }
             }
@@ -93,7 +93,7 @@ impl GroupChecks {
     fn new(group: GroupId) -> GroupChecks {
         let invariants =
             crate::invariants::all().into_iter().map(|it| (it.watches(), it)).collect();
-        GroupChecks { group, directory: directory(group), invariants, stamps: VecMap::new() }
+        GroupChecks { group, directory: directory(group), invariants, fingerprints: VecMap::new() }
     }
 
     fn show<N: GroupHost>(
@@ -109,10 +109,10 @@ impl GroupChecks {
             &|node| node.groups().replicas.get(&group).map(|replica| &*replica.raft),
             |view| {
                 for (_, invariant) in watching {
-                    invariant.observe(seen, view).map_err(|mut broken: Box<InvariantError>| {
+                    invariant.observe(seen, view).map_err(|mut error: Box<InvariantError>| {
                         let name = invariant.name();
-                        broken.message = format!("group {group}, {name}: {}", broken.message);
-                        broken
+                        error.message = format!("group {group}, {name}: {}", error.message);
+                        error
                     })?;
                 }
                 Ok(())

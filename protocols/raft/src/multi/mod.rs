@@ -95,7 +95,7 @@ impl GroupParams {
         RaftParams {
             election_timeout,
             members,
-            hosted: true,
+            embedded: true,
             noop: true,
             reads: crate::Reads::Index,
             ..self.raft.clone()
@@ -233,9 +233,9 @@ pub fn selectors<N: GroupHost>() -> Vec<Selector<N>> {
 /// A host counts as a leader if it leads any group.
 pub fn status(node: &impl GroupHost) -> Status {
     let leads = node.groups().replicas.values().any(|replica| replica.leading_term().is_some());
-    let (name, rank) =
+    let (name, kind) =
         if leads { ("leader", RoleKind::Leader) } else { ("follower", RoleKind::Follower) };
-    Status { name: name.into(), epoch: None, kind: rank }
+    Status { name: name.into(), epoch: None, kind }
 }
 
 fn directory(group: GroupId) -> String {
@@ -298,7 +298,7 @@ impl<M: GroupMachine> Groups<M> {
         let mut groups = Groups::empty(GroupParams::default(), options);
         if hosts.contains(&ctx.me()) {
             let members = Some(hosts.to_vec());
-            groups.add(ctx, 0, &RaftParams { members, hosted: true, noop: true, ..raft });
+            groups.add(ctx, 0, &RaftParams { members, embedded: true, noop: true, ..raft });
         }
         groups
     }
@@ -411,7 +411,7 @@ impl<M: GroupMachine> Groups<M> {
         }
         if replica.raft.is_snapshot_due() {
             let state = codec::encode(&replica.machine);
-            replica.raft.run(ctx, |raft, ctx| raft.take_hosted_snapshot(ctx, state));
+            replica.raft.run(ctx, |raft, ctx| raft.take_embedded_snapshot(ctx, state));
         }
     }
 }

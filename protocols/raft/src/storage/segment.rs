@@ -255,7 +255,7 @@ pub(crate) fn next_record(bytes: &[u8], base: u64, last: Record) -> Option<(Entr
 /// Like [`next_record`], without decoding the entry.
 pub(crate) fn next_payload(bytes: &[u8], base: u64, last: Record) -> Option<(&[u8], Record)> {
     let rest = bytes.get(usize::try_from(last.end.checked_sub(base)?).ok()?..)?;
-    let (payload, checksum) = journal::first(rest, last.checksum)?;
+    let (payload, checksum) = journal::first_payload(rest, last.checksum)?;
     Some((payload, Record { end: last.end + (HEADER_BYTES + payload.len()) as u64, checksum }))
 }
 

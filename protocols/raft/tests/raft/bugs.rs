@@ -97,7 +97,7 @@ fn each_bug_breaks_the_property_that_its_row_names() {
     for bug in Bug::ALL.iter().filter(shown).copied() {
         let (plan, row) = (plan_for(bug).planting(bug), &BUGS[bug as usize]);
         let mut others = BTreeMap::new();
-        let caught = (0..SEEDS).find(|seed| match run(&plan, *seed).broken {
+        let caught = (0..SEEDS).find(|seed| match run(&plan, *seed).violation {
             Some((property, _)) if property == row.property => true,
             Some((property, _)) => {
                 *others.entry(property).or_insert(0) += 1;
@@ -129,10 +129,10 @@ fn the_same_conditions_are_safe_without_the_bug() {
     for (bug, seeds) in conditions {
         let plan = plan_for(bug);
         for seed in 0..seeds {
-            let broken = run(&plan, seed).broken;
+            let violation = run(&plan, seed).violation;
             // Liveness is not guaranteed with such short timeouts, or for reads without a no-op.
-            let safe = broken.as_ref().is_none_or(|(property, _)| property == CLIENTS_FINISHED);
-            assert!(safe, "{} at seed {seed}: {broken:?}", bug.name());
+            let safe = violation.as_ref().is_none_or(|(property, _)| property == CLIENTS_FINISHED);
+            assert!(safe, "{} at seed {seed}: {violation:?}", bug.name());
         }
     }
 }
@@ -156,7 +156,7 @@ fn every_clause_of_the_log_checker_can_be_broken() {
         plan.params.noop = bug != Bug::IndexFromZero;
         for seed in 0..60 {
             let clauses = run(&plan, seed).clauses;
-            missing.retain(|clause| !clauses.iter().any(|broken| broken == clause));
+            missing.retain(|clause| !clauses.iter().any(|violated| violated == clause));
         }
     }
     assert!(missing.is_empty(), "clauses that no bug violated: {missing:?}");

@@ -91,7 +91,7 @@ impl Plan {
 #[derive(Debug)]
 pub struct RunResult {
     /// The first violated property and its message.
-    pub broken: Option<(String, String)>,
+    pub violation: Option<(String, String)>,
     /// The violated clauses of the log checker.
     pub clauses: Vec<String>,
     pub ok: u64,
@@ -217,9 +217,10 @@ impl Run {
     fn heal(&mut self, plan: &Plan) {
         self.sim.heal();
         let hosts = self.sim.members().to_vec();
-        let mut finals: Vec<_> = self.cleanup.iter().flat_map(|cleanup| cleanup(&hosts)).collect();
-        finals.extend(Log::final_operations(&hosts));
-        self.sim.finish_clients(finals);
+        let mut final_operations: Vec<_> =
+            self.cleanup.iter().flat_map(|cleanup| cleanup(&hosts)).collect();
+        final_operations.extend(Log::final_operations(&hosts));
+        self.sim.finish_clients(final_operations);
         let mut bound = Raft::liveness_bound(&plan.params, plan.hosts as usize);
         // Pending operations must finish first, and clients detect lost messages only by timeout.
         bound += plan.client_timeout.duration() * (1 + plan.hosts);
@@ -236,7 +237,7 @@ impl Run {
     fn ending(self) -> RunResult {
         let violations = self.sim.violations();
         let clauses: Vec<_> = log_violations(&self.sim.history()).into_iter().collect();
-        let broken = match (violations.first(), clauses.first()) {
+        let violation = match (violations.first(), clauses.first()) {
             (Some(first), _) => Some((first.property.clone(), first.message.clone())),
             (None, Some(clause)) => Some(("log-consistent".to_owned(), clause.to_string())),
             (None, None) if self.unfinished => {
@@ -246,7 +247,7 @@ impl Run {
         };
         let reached = self.sim.milestones().filter(|(_, first, _)| first.is_some());
         RunResult {
-            broken,
+            violation,
             clauses: clauses.into_iter().map(|found| found.clause).collect(),
             ok: self.sim.operations().ok,
             digest: self.sim.digest(),

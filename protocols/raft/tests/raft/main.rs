@@ -4,7 +4,7 @@ mod bugs;
 mod cluster;
 mod desk;
 mod driver;
-mod hosted;
+mod embedded;
 mod paper;
 mod scripts;
 mod storage;

@@ -61,7 +61,7 @@ fn sweep(plan: &Plan, seeds: std::ops::Range<u64>) {
     let (mut ok, count) = (0, seeds.end - seeds.start);
     for seed in seeds {
         let ending = run_with(plan, seed, vec![Box::<WholeLogs>::default()]);
-        if let Some((property, message)) = ending.broken {
+        if let Some((property, message)) = ending.violation {
             panic!("seed {seed}: {property}: {message}");
         }
         ok += ending.ok;
@@ -124,8 +124,9 @@ fn entries_of_earlier_terms_are_safe_without_a_noop() {
     plan.params.batch_max = 1;
     for seed in 0..40 {
         let ending = run(&plan, seed);
-        let safe = ending.broken.as_ref().is_none_or(|(property, _)| property == CLIENTS_FINISHED);
-        assert!(safe, "seed {seed}: {:?}", ending.broken);
+        let safe =
+            ending.violation.as_ref().is_none_or(|(property, _)| property == CLIENTS_FINISHED);
+        assert!(safe, "seed {seed}: {:?}", ending.violation);
     }
 }
 

@@ -33,7 +33,7 @@ mod node;
 
 use std::time::Duration;
 
-use seedbed_common::parts::tally::tallied;
+use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_common::units::Nanos;
 use seedbed_common::{Measure, Protocol, Schema, Selector, Status, Tolerance, options};
 use seedbed_raft::multi::{self, GroupId, GroupParams, raft_safety};
@@ -198,5 +198,5 @@ fn half_visible() -> Vec<Box<dyn Measure<Outbox>>> {
         all.values().filter_map(span).max().map(|time| time.as_nanos() as f64)
     };
     let about = "the longest time from the first to the last confirmation of a transaction";
-    tallied(Watch::HANDLED, observe, &[("half_visible_ns", about, longest)])
+    tallied(Watch::HANDLED, observe, vec![Formula::new("half_visible_ns", about, longest)])
 }

@@ -173,7 +173,7 @@ impl ShardStore {
 /// Executes an operation unless it is a duplicate. An outdated duplicate has no result.
 fn once(sessions: &mut Sessions, id: OpId, execute: impl FnOnce() -> KvRet) -> Option<KvRet> {
     if sessions.latest(id.client) < Some(id.number) {
-        sessions.enter(id, 0, execute());
+        sessions.record(id, 0, execute());
     }
-    sessions.answer_to(id).cloned()
+    sessions.cached_reply(id).cloned()
 }

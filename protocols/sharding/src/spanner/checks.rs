@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use seedbed_common::Measure;
-use seedbed_common::parts::tally::{Reading, tallied};
+use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_common::services::kv::Text;
 use seedbed_common::units::Nanos;
 use seedbed_raft::multi::GroupId;
@@ -264,23 +264,35 @@ fn observe(tally: &mut Tally, seen: &Observation<'_, Spanner>, world: &View<'_, 
 }
 
 pub(super) fn measures() -> Vec<Box<dyn Measure<Spanner>>> {
-    let readings: [Reading<Tally>; _] = [
-        ("entries_per_commit", "prepare and decision entries for each commit", |it| {
-            it.per_commit(it.entries.values().sum::<u64>() as usize)
-        }),
-        ("messages_per_commit", "prepares, votes and outcomes for each commit", |it| {
-            it.per_commit(it.messages)
-        }),
-        ("longest_prepared_ns", "the longest time from a prepare to its outcome", |it| {
-            it.longest_prepared.map(|time| time.as_nanos() as f64)
-        }),
-        ("longest_outage_ns", "the longest time from a leader's crash to a new lease", |it| {
-            it.outages.iter().max().map(|time| time.as_nanos() as f64)
-        }),
-        ("mean_outage_ns", "the mean time from a leader's crash to a new lease", |it| {
-            let total = it.outages.iter().sum::<Duration>().as_nanos() as f64;
-            (!it.outages.is_empty()).then(|| total / it.outages.len() as f64)
-        }),
+    let formulas: Vec<Formula<Tally>> = vec![
+        Formula::new(
+            "entries_per_commit",
+            "prepare and decision entries for each commit",
+            |tally| tally.per_commit(tally.entries.values().sum::<u64>() as usize),
+        ),
+        Formula::new(
+            "messages_per_commit",
+            "prepares, votes and outcomes for each commit",
+            |tally| tally.per_commit(tally.messages),
+        ),
+        Formula::new(
+            "longest_prepared_ns",
+            "the longest time from a prepare to its outcome",
+            |tally| tally.longest_prepared.map(|time| time.as_nanos() as f64),
+        ),
+        Formula::new(
+            "longest_outage_ns",
+            "the longest time from a leader's crash to a new lease",
+            |tally| tally.outages.iter().max().map(|time| time.as_nanos() as f64),
+        ),
+        Formula::new(
+            "mean_outage_ns",
+            "the mean time from a leader's crash to a new lease",
+            |tally| {
+                let total = tally.outages.iter().sum::<Duration>().as_nanos() as f64;
+                (!tally.outages.is_empty()).then(|| total / tally.outages.len() as f64)
+            },
+        ),
     ];
-    tallied(Watch::HANDLED | Watch::SENT | Watch::CRASHED, observe, &readings)
+    tallied(Watch::HANDLED | Watch::SENT | Watch::CRASHED, observe, formulas)
 }

@@ -4,7 +4,7 @@ use seedbed_sim::{Node, Observation, SimTime, VecMap, View, Watch};
 
 use super::Broadcast;
 use crate::parts::host_set::HostSet;
-use crate::{Measure, Totals};
+use crate::{Measure, RunTotals};
 
 pub(super) fn all<N: Node<Service = Broadcast>>() -> Vec<Box<dyn Measure<N>>> {
     let kinds = [ReachMetric::Reliability, ReachMetric::Median, ReachMetric::Longest];
@@ -78,16 +78,16 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         let spread = self.values.entry(**item).or_insert_with(|| {
             let mut hosts = HostSet::default();
             for (host, _) in world.nodes() {
-                hosts.add(host);
+                hosts.insert(host);
             }
             ValueProgress { begun: now, last: now, hosts, reached: HostSet::default() }
         });
-        if spread.hosts.has(*host) && spread.reached.add(*host) {
+        if spread.hosts.contains(*host) && spread.reached.insert(*host) {
             spread.last = now;
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
         if self.values.is_empty() {
             return None;
         }

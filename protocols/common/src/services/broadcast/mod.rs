@@ -19,7 +19,7 @@ use serde_json::Value;
 
 pub use invariants::delivered_once;
 
-use super::final_reads::{Finals, readings};
+use super::final_reads::{FinalReads, latency_measures};
 use crate::protocol::erase::compile_once;
 use crate::units::Probability;
 use crate::{
@@ -85,17 +85,17 @@ impl TestableService for Broadcast {
     fn checks() -> Vec<CheckKind<Self>> {
         vec![
             CheckKind::new("reads-sound", "reads return only published values", |records| {
-                finals(records).nothing_invented()
+                final_reads(records).nothing_invented()
             }),
             CheckKind::new(
                 "nothing-lost",
                 "every host ends up with all values that were published and not withdrawn",
-                |records| finals(records).nothing_lost(),
+                |records| final_reads(records).nothing_lost(),
             ),
             CheckKind::new(
                 "nothing-revived",
                 "no host ends up with a withdrawn value",
-                |records| finals(records).nothing_revived(),
+                |records| final_reads(records).nothing_revived(),
             ),
         ]
     }
@@ -105,7 +105,7 @@ impl TestableService for Broadcast {
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
-        readings(finals)
+        latency_measures(final_reads)
     }
 
     fn parse_op(value: &Value) -> Result<BroadcastOp, OptionsError> {
@@ -175,7 +175,7 @@ impl fmt::Display for BroadcastRet {
 }
 
 /// Translates the history to set operations: publish is add, and withdraw is remove.
-fn finals(records: &[HistoryRecord<Broadcast>]) -> Finals {
+fn final_reads(records: &[HistoryRecord<Broadcast>]) -> FinalReads {
     let ask = |op: &BroadcastOp| match op {
         BroadcastOp::Publish(value) => SetOp::Add(*value),
         BroadcastOp::Withdraw(value) => SetOp::Remove(*value),
@@ -186,5 +186,5 @@ fn finals(records: &[HistoryRecord<Broadcast>]) -> Finals {
         BroadcastRet::Withdrawn => SetRet::Answer(true),
         BroadcastRet::Values(values) => SetRet::Members(values.iter().copied().collect()),
     };
-    Finals::of::<Broadcast>(records, ask, answer)
+    FinalReads::of::<Broadcast>(records, ask, answer)
 }

@@ -8,7 +8,7 @@ use seedbed_sim::OpId;
 
 use super::workloads::{LOG, NAMES, REGIONS};
 use super::{FileOp, FileRet, Files};
-use crate::{HistoryRecord, translated};
+use crate::{HistoryRecord, translate_history};
 
 struct TaggedOp {
     op: FileOp,
@@ -24,10 +24,11 @@ impl fmt::Display for TaggedOp {
 type FileHistory = History<TaggedOp, FileRet>;
 
 fn file_history(records: &[HistoryRecord<Files>]) -> FileHistory {
-    let finals: BTreeSet<OpId> =
+    let final_ids: BTreeSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
-    let ask = |id, op: &FileOp| Some(TaggedOp { op: op.clone(), is_final: finals.contains(&id) });
-    translated(records, ask, FileRet::clone)
+    let ask =
+        |id, op: &FileOp| Some(TaggedOp { op: op.clone(), is_final: final_ids.contains(&id) });
+    translate_history(records, ask, FileRet::clone)
 }
 
 /// The successful final reads of `file`, with the bytes that they returned.

@@ -4,7 +4,7 @@ use seedbed_sim::{Answer, Node, NodeId, Observation, VecMap, View, Watch};
 
 use super::{FileRet, Files};
 use crate::Measure;
-use crate::parts::tally::tallied;
+use crate::parts::tally::{Formula, tallied};
 
 /// A replica or fragment on a disk.
 #[derive(Clone, Copy, Debug)]
@@ -40,19 +40,21 @@ pub fn cost_measures<N: StorageCosts>() -> Vec<Box<dyn Measure<N>>> {
     tallied(
         Watch::SENT | Watch::CRASHED | Watch::REPLIED,
         CostTally::observe::<N>,
-        &[
-            (
+        vec![
+            Formula::new(
                 "stored_per_byte",
                 "bytes on disks for each byte of a file, at the last `list`",
-                |it| it.stored_per_byte,
+                |tally| tally.stored_per_byte,
             ),
-            ("read_per_lost_byte", "repair reads for each byte on the last crashed disk", |it| {
-                ratio(it.repair_reads, it.lost)
-            }),
-            (
+            Formula::new(
+                "read_per_lost_byte",
+                "repair reads for each byte on the last crashed disk",
+                |tally| ratio(tally.repair_reads, tally.lost),
+            ),
+            Formula::new(
                 "files_per_mib",
                 "files in the last `list` for each MiB of metadata in memory",
-                |it| it.files_per_mib,
+                |tally| tally.files_per_mib,
             ),
         ],
     )

@@ -49,20 +49,20 @@ pub trait FileSystem: Protocol<Service = Files> {
 
     /// Adapts the options for use inside another protocol. `first` names a role that exactly one
     /// host has in that protocol, such as the coordinator. GFS runs its master on that host.
-    fn hosted(params: &Self::Params, first: &'static str) -> Self::Params {
+    fn embedded_params(params: &Self::Params, first: &'static str) -> Self::Params {
         let _ = first;
         params.clone()
     }
 
     /// Collects the files whose names start with `prefix` from the state of all hosts. Returns
     /// `None` if they cannot be determined now.
-    fn see(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>>;
+    fn collect_files(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>>;
 }
 
 /// Implements [`Protocol::outputs`] for a file system. Returns the files under [`OUTPUT`] with that
 /// prefix removed, and skips blank files.
 pub fn outputs<F: FileSystem>(world: &View<'_, F>) -> Vec<(String, Vec<u8>)> {
-    let files = F::see(world, OUTPUT).unwrap_or_default().into_iter();
+    let files = F::collect_files(world, OUTPUT).unwrap_or_default().into_iter();
     let plain = |name: &str| name[OUTPUT.len()..].to_owned();
     files.filter_map(|(name, content)| Some((plain(&name), content.bytes()?.to_vec()))).collect()
 }
@@ -104,7 +104,7 @@ pub enum FileRet {
     /// The offset of the appended record.
     At(u64),
     /// The files, sorted by name.
-    Listed(Vec<Listed>),
+    Listed(Vec<ListedFile>),
     /// The file size in bytes.
     Length(u64),
     /// There is no such file.
@@ -115,7 +115,7 @@ pub enum FileRet {
 
 /// An entry of a file listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listed {
+pub struct ListedFile {
     /// The file name.
     pub name: String,
     /// The hosts that store the start of the file, if the file system tracks them.
@@ -213,7 +213,7 @@ impl TestableService for Files {
     }
 
     fn final_operations(_: &[NodeId]) -> Vec<(FileOp, Target)> {
-        workloads::finals()
+        workloads::final_operations()
     }
 
     fn checks() -> Vec<CheckKind<Self>> {

@@ -39,7 +39,7 @@ pub(super) fn all() -> Vec<WorkloadKind<Files>> {
 }
 
 /// The operations that every client runs after heal.
-pub(super) fn finals() -> Vec<(FileOp, Target)> {
+pub(super) fn final_operations() -> Vec<(FileOp, Target)> {
     let read = |name: &str| FileOp::Read(name.to_owned(), 0, u64::MAX);
     let ops = [read(LOG), read(REGIONS), FileOp::List(NAMES.to_owned())];
     ops.map(|op| (op, Target::Any)).to_vec()

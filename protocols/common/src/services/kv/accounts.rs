@@ -13,7 +13,7 @@ use crate::protocol::mix::eight_attempts;
 use crate::units::{Nanos, Rate};
 use crate::{
     CheckKind, HistoryRecord, OperationMix, OptionsError, WorkloadKind, WorkloadPlan,
-    client_config, options, translated,
+    client_config, options, translate_history,
 };
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
@@ -87,5 +87,5 @@ fn total_is_kept(records: &[HistoryRecord<Kv>]) -> Verdict {
         };
         BankRet::Balances(accounts.iter().map(balance).collect())
     };
-    bank(&translated(records, ask, answer), rules).verdict
+    bank(&translate_history(records, ask, answer), rules).verdict
 }

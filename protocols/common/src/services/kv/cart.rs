@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Kv, KvOp, KvRet, Text};
 use crate::protocol::mix::eight_attempts;
-use crate::services::final_reads::Finals;
+use crate::services::final_reads::FinalReads;
 use crate::services::set::Set;
 use crate::units::{Nanos, Probability, Rate};
 use crate::{
@@ -155,7 +155,7 @@ fn set_operation(op: &KvOp, seen: &BTreeSet<u64>) -> Option<SetOp<u64>> {
     }
 }
 
-fn as_set(records: &[HistoryRecord<Kv>]) -> Finals {
+fn as_set(records: &[HistoryRecord<Kv>]) -> FinalReads {
     let mut seen: BTreeMap<NodeId, BTreeSet<u64>> = BTreeMap::new();
     let mut open: BTreeMap<OpId, SetOp<u64>> = BTreeMap::new();
     let mut translated = Vec::new();
@@ -182,7 +182,7 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> Finals {
         };
         translated.push(ClientRecord { time, op: id, generation, last, event });
     }
-    Finals::of::<Set>(&translated, SetOp::clone, SetRet::clone)
+    FinalReads::of::<Set>(&translated, SetOp::clone, SetRet::clone)
 }
 
 pub(super) fn checks() -> [CheckKind<Kv>; 3] {

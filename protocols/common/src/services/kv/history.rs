@@ -13,7 +13,7 @@ use seedbed_sim::{HistoryEvent, InvariantError, OpId, ensure};
 use super::staleness::compound_keys;
 use super::{Kv, KvOp, KvRet, Text};
 use crate::protocol::history::process_of;
-use crate::{CheckKind, HistoryMeasure, HistoryRecord, checkable};
+use crate::{CheckKind, HistoryMeasure, HistoryRecord, checker_history};
 
 /// The first number for synthetic processes. The conversion splits a `ReadAll` into one get per
 /// key, and assigns each get to such a process.
@@ -67,9 +67,9 @@ pub(super) fn weak_levels() -> Vec<CheckKind<Kv>> {
 /// The final reads agree. On keys with only `get` and `put`, they must also return a written value.
 fn converged(records: &[HistoryRecord<Kv>], mut keys: KeyUsage) -> Verdict {
     let agreement = CheckKind::<Kv>::from_calls(EVENTUAL_CONVERGENCE, "", |calls| {
-        let mut finals = calls.iter().filter(|call| call.is_final && call.ret().is_some());
-        let Some(first) = finals.next() else { return Ok(()) };
-        finals.try_for_each(|call| {
+        let mut final_reads = calls.iter().filter(|call| call.is_final && call.ret().is_some());
+        let Some(first) = final_reads.next() else { return Ok(()) };
+        final_reads.try_for_each(|call| {
             let differs =
                 || InvariantError::from("two final reads differ").item(first.id).item(call.id);
             ensure(call.ret() == first.ret(), differs)
@@ -132,7 +132,7 @@ pub(super) fn text(records: &[HistoryRecord<Kv>]) -> Result<String, HistoryError
     match (is_modelled, keys.plain.is_empty(), keys.versioned.is_empty()) {
         (true, _, true) => of_keys(records, &keys, ReadAllSplit::Concurrent).to_json_lines(),
         (true, true, false) => of_versions(records, &keys).to_json_lines(),
-        (_, _, _) => checkable::<Kv>(records).to_json_lines(),
+        (_, _, _) => checker_history::<Kv>(records).to_json_lines(),
     }
 }
 

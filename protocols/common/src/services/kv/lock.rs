@@ -16,7 +16,7 @@ use crate::protocol::mix::eight_attempts;
 use crate::units::Nanos;
 use crate::{
     CheckKind, HistoryRecord, OptionsError, WorkloadKind, WorkloadPlan, client_config, options,
-    translated,
+    translate_history,
 };
 
 const LOCK: &str = "lock";
@@ -200,7 +200,7 @@ fn one_holder(records: &[HistoryRecord<Kv>]) -> Verdict {
         KvRet::Refused | KvRet::NoKey => LockRet::Refused,
         _ => LockRet::Done,
     };
-    let history = translated(records, ask, answer);
+    let history = translate_history(records, ask, answer);
     if history.operations().is_empty() {
         return Verdict::unknown("mutual-exclusion: no client requested the lock".to_owned());
     }

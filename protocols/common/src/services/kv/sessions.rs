@@ -30,12 +30,12 @@ impl Sessions {
     }
 
     /// The cached reply, if `id` is the client's latest operation and the reply has not expired.
-    pub fn answer_to(&self, id: OpId) -> Option<&KvRet> {
+    pub fn cached_reply(&self, id: OpId) -> Option<&KvRet> {
         self.0.get(&id.client).filter(|session| session.number == id.number)?.answer.as_ref()
     }
 
     /// Records an applied operation and caches its reply.
-    pub fn enter(&mut self, id: OpId, at_ns: u64, answer: KvRet) {
+    pub fn record(&mut self, id: OpId, at_ns: u64, answer: KvRet) {
         let session = Session { number: id.number, at_ns, answer: Some(answer) };
         self.0.insert(id.client, session);
     }

@@ -34,21 +34,21 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
             }
             // A host that has left remembers nothing when it comes back.
             Observation::Delivered { host, item }
-                if item.member == host && item.standing == MemberStatus::Left =>
+                if item.member == host && item.status == MemberStatus::Left =>
             {
                 tombstones.remove(host);
             }
-            Observation::Delivered { host, item: &MemberUpdate { member, standing, version } } => {
+            Observation::Delivered { host, item: &MemberUpdate { member, status, version } } => {
                 let tombstones = tombstones.get_or_insert_with(host, HostMap::default);
-                if !standing.takes_part() {
+                if !status.is_live() {
                     let tombstone = tombstones.get_or_insert_with(member, Tombstone::default);
                     tombstone.version = version.max(tombstone.version);
-                    tombstone.is_forgotten = standing == MemberStatus::Forgotten;
+                    tombstone.is_forgotten = status == MemberStatus::Forgotten;
                 } else if let Some(tombstone) = tombstones.remove(member) {
                     let may_return = tombstone.is_forgotten && world.node(member).is_some();
                     ensure(version > tombstone.version || may_return, || {
                         let message = format!(
-                            "{host} changed {member} from dead to {standing} without a newer \
+                            "{host} changed {member} from dead to {status} without a newer \
                              version from {member}"
                         );
                         InvariantError::new(message).hosts(&[host, member])

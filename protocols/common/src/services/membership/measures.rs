@@ -3,7 +3,7 @@
 use seedbed_sim::{Node, NodeId, Observation, SimTime, VecMap, VecSet, View, Watch};
 
 use super::{MemberStatus, MemberUpdate, Membership};
-use crate::{Measure, Totals};
+use crate::{Measure, RunTotals};
 
 pub(super) fn all<N: Node<Service = Membership>>() -> Vec<Box<dyn Measure<N>>> {
     let kinds = [
@@ -60,23 +60,23 @@ impl DetectionMeasure {
     }
 
     fn on_update<N: Node>(&mut self, observer: NodeId, update: &MemberUpdate, world: &View<'_, N>) {
-        let MemberUpdate { member, standing, .. } = *update;
-        match standing {
+        let MemberUpdate { member, status, .. } = *update;
+        match status {
             MemberStatus::Left => self.left.insert(member),
             MemberStatus::Alive => self.left.remove(&member),
             MemberStatus::Suspect | MemberStatus::Dead | MemberStatus::Forgotten => false,
         };
         if let Some(crash) = self.down.get_mut(&member) {
-            crash.learn(self.metric, observer, standing, world, &mut self.took_ns);
+            crash.learn(self.metric, observer, status, world, &mut self.took_ns);
         } else if world.node(member).is_some()
             && !self.left.contains(&member)
             && !world.was_disturbed(member)
         {
             let counts = match self.metric {
-                DetectionMetric::FalseSuspicions => standing == MemberStatus::Suspect,
-                DetectionMetric::FalseDeaths => standing == MemberStatus::Dead,
+                DetectionMetric::FalseSuspicions => status == MemberStatus::Suspect,
+                DetectionMetric::FalseDeaths => status == MemberStatus::Dead,
                 DetectionMetric::FalseDeathsAtHealthy => {
-                    standing == MemberStatus::Dead && !world.was_disturbed(observer)
+                    status == MemberStatus::Dead && !world.was_disturbed(observer)
                 }
                 _ => false,
             };
@@ -90,16 +90,16 @@ impl Crash {
         &mut self,
         metric: DetectionMetric,
         observer: NodeId,
-        standing: MemberStatus,
+        status: MemberStatus,
         world: &View<'_, N>,
         took_ns: &mut Vec<u64>,
     ) {
-        match standing {
+        match status {
             MemberStatus::Dead => self.known_to.insert(observer),
             MemberStatus::Alive => self.known_to.remove(&observer),
             MemberStatus::Suspect | MemberStatus::Left | MemberStatus::Forgotten => false,
         };
-        if standing == MemberStatus::Dead
+        if status == MemberStatus::Dead
             && metric == DetectionMetric::Dissemination
             && self.known_to.len() == 1
         {
@@ -107,9 +107,9 @@ impl Crash {
         }
         let happens = match metric {
             DetectionMetric::FirstSuspicion => {
-                matches!(standing, MemberStatus::Suspect | MemberStatus::Dead)
+                matches!(status, MemberStatus::Suspect | MemberStatus::Dead)
             }
-            DetectionMetric::FirstDetection => standing == MemberStatus::Dead,
+            DetectionMetric::FirstDetection => status == MemberStatus::Dead,
             DetectionMetric::FullDetection | DetectionMetric::Dissemination => {
                 world.nodes().all(|(host, _)| self.known_to.contains(&host))
             }
@@ -174,7 +174,7 @@ impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
         }
     }
 
-    fn value(&self, _: &Totals<'_>, _: &View<'_, N>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
         match self.metric {
             DetectionMetric::FalseSuspicions
             | DetectionMetric::FalseDeaths

@@ -23,7 +23,7 @@ pub use invariants::no_resurrection;
 
 use crate::protocol::erase::compile_once;
 use crate::{
-    CheckKind, HistoryRecord, Measure, OptionsError, TestableService, WorkloadKind, checkable,
+    CheckKind, HistoryRecord, Measure, OptionsError, TestableService, WorkloadKind, checker_history,
 };
 
 /// The `membership` service.
@@ -74,8 +74,8 @@ impl MemberList {
         members: impl IntoIterator<Item = (NodeId, MemberStatus)>,
     ) -> MemberList {
         let mut roll = MemberList { of: Some(of), ..MemberList::default() };
-        for (member, standing) in members {
-            match standing {
+        for (member, status) in members {
+            match status {
                 MemberStatus::Alive | MemberStatus::Suspect => roll.alive.insert(member),
                 MemberStatus::Dead => roll.dead.insert(member),
                 MemberStatus::Left => roll.left.insert(member),
@@ -91,7 +91,7 @@ impl MemberList {
     }
 
     /// Whether the owner of this list is still a member.
-    fn takes_part(&self) -> bool {
+    fn is_live(&self) -> bool {
         self.of.is_none_or(|host| !self.left.contains(&host))
     }
 }
@@ -102,7 +102,7 @@ pub struct MemberUpdate {
     /// The member concerned.
     pub member: NodeId,
     /// The new status.
-    pub standing: MemberStatus,
+    pub status: MemberStatus,
     /// The value of the member's own counter, such as its SWIM incarnation. A higher version is
     /// newer.
     pub version: u64,
@@ -111,7 +111,7 @@ pub struct MemberUpdate {
 /// The format in traces: `n2 as dead (version 3)`.
 impl fmt::Debug for MemberUpdate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} as {} (version {})", self.member, self.standing, self.version)
+        write!(f, "{} as {} (version {})", self.member, self.status, self.version)
     }
 }
 
@@ -133,15 +133,15 @@ pub enum MemberStatus {
 
 impl MemberStatus {
     /// Whether the member is alive or only suspected.
-    pub fn takes_part(self) -> bool {
+    pub fn is_live(self) -> bool {
         matches!(self, MemberStatus::Alive | MemberStatus::Suspect)
     }
 }
 
 /// One member's contribution to the digest of a member list. The digest is the XOR of all
 /// contributions. Only members that are active or have left contribute.
-pub fn member_digest(member: NodeId, standing: MemberStatus) -> u64 {
-    let sort: u8 = match standing {
+pub fn member_digest(member: NodeId, status: MemberStatus) -> u64 {
+    let sort: u8 = match status {
         MemberStatus::Alive | MemberStatus::Suspect => 1,
         MemberStatus::Left => 2,
         MemberStatus::Dead | MemberStatus::Forgotten => return 0,
@@ -236,9 +236,9 @@ impl fmt::Display for MembershipRet {
 
 /// Checks the member lists returned by the final reads.
 fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
-    let finals: Vec<HistoryRecord<Membership>> =
+    let final_reads: Vec<HistoryRecord<Membership>> =
         records.iter().filter(|record| record.last).cloned().collect();
-    let history = checkable::<Membership>(&finals);
+    let history = checker_history::<Membership>(&final_reads);
     let rolls: Vec<_> = history
         .iter()
         .filter_map(|(id, operation)| match &operation.outcome {
@@ -246,15 +246,15 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
             _ => None,
         })
         .collect();
-    let of = |takes_part: bool| -> VecSet<NodeId> {
-        let rolls = rolls.iter().filter(|(_, roll)| roll.takes_part() == takes_part);
+    let of = |is_live: bool| -> VecSet<NodeId> {
+        let rolls = rolls.iter().filter(|(_, roll)| roll.is_live() == is_live);
         rolls.filter_map(|(_, roll)| roll.of).collect()
     };
     let (there, gone) = (of(true), of(false));
     if there.is_empty() {
         return Verdict::unknown("rolls-agree: no final read of an active member completed".into());
     }
-    for (id, roll) in rolls.iter().filter(|(_, roll)| roll.takes_part()) {
+    for (id, roll) in rolls.iter().filter(|(_, roll)| roll.is_live()) {
         let names = |hosts: Vec<&NodeId>| {
             hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
         };

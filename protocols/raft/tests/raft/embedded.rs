@@ -98,7 +98,7 @@ fn run_for(sim: &mut Sim<Shell>, milliseconds: u64) {
 }
 
 #[test]
-fn a_hosted_raft_elects_commits_and_recovers() {
+fn an_embedded_raft_elects_commits_and_recovers() {
     let mut sim = cluster(RaftParams::default());
     run_for(&mut sim, 2000);
     let first = leader(&sim).expect("a leader");
@@ -124,7 +124,7 @@ fn a_hosted_raft_elects_commits_and_recovers() {
 
 /// Inside another protocol, Raft's invariants still see Raft's messages, disk and deliveries.
 #[test]
-fn bugs_of_a_hosted_raft_are_caught() {
+fn bugs_of_an_embedded_raft_are_caught() {
     for (bug, property) in
         [(Bug::AckBeforeSync, "persist-before-send"), (Bug::CommitByHalf, "electable")]
     {
