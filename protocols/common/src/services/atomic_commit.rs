@@ -1,12 +1,53 @@
 //! The `atomic-commit` service: a transaction takes effect at all participants or at none.
 //!
-//! Each participant has one counter per key. A transaction locks one key at every participant and
-//! reads its counter. If it commits, each participant that voted `yes` adds 1 to that counter.
+//! The protocol decides which hosts are participants. Each has one counter per key, which starts
+//! at 0. A transaction locks one key at every participant and reads its counter. If it commits,
+//! each participant that voted `yes` adds 1 to that counter.
 //!
-//! A script writes `{"begin": {"votes": ["yes", "no"]}}`, `{"begin": {"key": 2}}` or `"idle"`.
+//! # Operations
 //!
-//! After heal, every client waits until every host is idle. So every transaction must end, and
-//! every lock must be released.
+//! | [`CommitOp`] | [`CommitRet`] | in scripts |
+//! |---|---|---|
+//! | `Begin` | `Committed` or `Aborted` | `{"begin": {"key": 2, "votes": ["yes", "no"]}}` |
+//! | `Outcome` | `Committed`, without counters, or `Aborted` | |
+//! | `Idle` | `Idle` | `"idle"` |
+//!
+//! `Begin` dictates the [`Vote`] of each participant. Its result `Committed` lists the counter
+//! that each participant has read, in host order.
+//!
+//! A host calls `ctx.try_elsewhere` for an `Outcome` that it does not know, and for `Idle` while
+//! it has an unfinished transaction.
+//!
+//! # Delivered items
+//!
+//! A participant delivers a [`CommitEvent`] at each [`CommitStep`] of a transaction. The history
+//! check does not need these items. The invariants of the built-in protocols read them.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`. After such a
+//! `Begin`, the client asks for its `Outcome`.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `transactions` | `Begin` on random keys at random hosts, and `Outcome` after a timeout |
+//!
+//! # Final operations
+//!
+//! Every client sends `Idle` to every host. Every transaction must therefore end, and every lock
+//! must be released.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `serializable` | Commits read the counters in one order that respects real time. |
+//!
+//! # Offered by
+//!
+//! `two-phase-commit`, `three-phase-commit` and `paxos-commit`.
 
 use std::fmt;
 

@@ -1,10 +1,45 @@
 //! The `consensus` service: hosts agree on one value per *instance*.
 //!
-//! A client proposes a value, and the reply is the decided value. Instances are independent, so one
-//! run can test many decisions. A script writes `7` to propose 7 in instance 1, or
-//! `{"instance": 2, "value": 7}`.
+//! Instances are independent, so one run can test many decisions.
 //!
-//! After heal, every client proposes in the unused instance 0 at every host.
+//! # Operations
+//!
+//! | operation | result | in scripts |
+//! |---|---|---|
+//! | [`Propose`] | the instance's decided value | `{"instance": 2, "value": 7}` |
+//!
+//! In scripts, a plain `7` proposes 7 in instance 1. Every host must accept proposals, also in an
+//! instance that is already decided.
+//!
+//! # Delivered items
+//!
+//! A host delivers a [`Decided`] when it decides. It may deliver it again after a restart. Add
+//! [`agreement`] to the protocol's invariants to compare these items.
+//!
+//! # Retries
+//!
+//! A client repeats an unanswered proposal with the same id, perhaps at another host. A node
+//! need not deduplicate, because a second proposal cannot change a decision.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `proposals` | All clients compete in instance 1, then in instance 2, and so on. |
+//!
+//! # Final operations
+//!
+//! Every client proposes 1 in the unused instance 0, at every host.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `consensus` | All replies of an instance have one value, which a client has proposed. |
+//!
+//! # Offered by
+//!
+//! `paxos`, `ben-or` and `rotating-coordinator`.
 
 use std::fmt;
 

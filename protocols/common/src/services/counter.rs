@@ -1,10 +1,54 @@
 //! The `counter` service: an eventually consistent counter.
 //!
-//! Hosts may reply from local state, so reads can be stale and need not be monotonic. Acknowledged
-//! additions are never lost: after [`crate::Protocol::convergence_bound`], every host returns the
-//! full sum. This matches challenge 4 of Gossip Glomers.
+//! Hosts may reply from local state, so reads can be stale and need not be monotonic.
+//! Acknowledged additions are never lost. This matches challenge 4 of Gossip Glomers.
+//!
+//! # Operations
+//!
+//! | [`CounterOp`] | [`CounterRet`] | in scripts |
+//! |---|---|---|
+//! | `Add` | `Done` | `5`, `-2` |
+//! | `Read` | `Value` | `"read"` |
+//!
+//! The counter starts at 0. A grow-only counter rejects negative amounts.
+//!
+//! # Delivered items
+//!
+//! A host delivers its new value after each change. Traces show these items, but no check needs
+//! them.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`. Such an addition
+//! may or may not count.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `adds` | `Add` of 1 to 5 at random hosts; optionally negative amounts and `Read` |
+//!
+//! # Final operations
+//!
+//! Every client sends `Read` to every host. Set the protocol's
+//! [`convergence_bound`](crate::Protocol::convergence_bound) to the time that every host needs
+//! to learn the full sum.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `all-counted` | Every host ends up with the sum of all additions. |
+//! | `replicas-equal` | All hosts end up with the same sum. |
+//! | `reads-sound` | Every read lies between the sums of the decrements and increments so far. |
+//!
+//! # Offered by
+//!
+//! `g-counter` and `pn-counter`.
 
-use seedbed_checkers::{CounterOp, CounterRet, Explanation, Outcome, Verdict, scans};
+#[doc(inline)]
+pub use seedbed_checkers::{CounterOp, CounterRet};
+use seedbed_checkers::{Explanation, Outcome, Verdict, scans};
 use seedbed_sim::{NodeId, OpId, Target, VecSet};
 use serde_json::Value;
 

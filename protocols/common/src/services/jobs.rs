@@ -1,8 +1,49 @@
 //! The `jobs` service: clients submit batch jobs and wait for them to finish.
 //!
-//! A job reads files under [`super::files::INPUT`] and writes files under [`super::files::OUTPUT`].
-//! It runs once even if its client retries, and finishes when all of its output exists. After heal,
-//! every client waits for all jobs to finish.
+//! A protocol offers [`Jobs<P>`], where `P` lists its [`Programs`]. A job reads files under
+//! [`INPUT`](super::files::INPUT) and writes files under [`JobSpec::folder`].
+//!
+//! # Operations
+//!
+//! | [`JobOp`] | [`JobRet`] | in scripts |
+//! |---|---|---|
+//! | `Run` | `Over`, once all of the job's output exists | a [`JobSpec`]: `{"run": "grep"}` |
+//! | `Wait` | `Idle`, once all submitted jobs have finished | `"wait"` |
+//!
+//! Clients ask the presumed leader. Other hosts name it with `ctx.try_elsewhere`.
+//!
+//! # Delivered items
+//!
+//! A host delivers a [`JobEvent`] when one of its task attempts starts, finishes or becomes part
+//! of the output. The history check does not need these items. The invariants and measures of
+//! MapReduce read them.
+//!
+//! # Retries
+//!
+//! A client repeats an unanswered operation with the same id, also while its job is running. The
+//! id identifies the job, which must run only once.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `job` | one `Run`; the options are those of [`JobSpec`] |
+//!
+//! # Final operations
+//!
+//! Every client sends `Wait` to the presumed leader.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `jobs-over` | Every job is reported to its client as finished. |
+//!
+//! The check does not look at the output. A protocol checks that with an invariant of its own.
+//!
+//! # Offered by
+//!
+//! `mapreduce` and `mapreduce-gfs`.
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -1,11 +1,55 @@
 //! The `set` service: an eventually consistent set of numbers.
 //!
-//! Hosts may reply from local state, but acknowledged updates are never lost. After
-//! [`crate::Protocol::convergence_bound`], every host has exactly the values that were added and
-//! not removed. A removal takes effect only if the contacted host has the value; the reply says
-//! whether it did.
+//! Hosts may reply from local state, but acknowledged updates are never lost.
+//!
+//! # Operations
+//!
+//! | [`SetOp`] | [`SetRet`] | in scripts |
+//! |---|---|---|
+//! | `Add` | `Done` | `{"add": 1}` |
+//! | `Remove` | `Answer`: whether this host had the value | `{"remove": 1}` |
+//! | `Contains` | `Answer`: whether this host has the value | `{"contains": 1}` |
+//! | `Read` | `Members`, in any order | `"read"` |
+//!
+//! A removal takes effect only if the contacted host has the value. A grow-only set rejects
+//! `Remove`.
+//!
+//! # Delivered items
+//!
+//! A host delivers the new size of its set after each change. Traces show these items, but no
+//! check needs them.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `elements` | `Add` of unique values at random hosts; optionally `Remove` of the client's own |
+//!
+//! # Final operations
+//!
+//! Every client sends `Read` to every host. Set the protocol's
+//! [`convergence_bound`](crate::Protocol::convergence_bound) to the time that every host needs
+//! to learn all updates.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `nothing-lost` | Every host ends up with all values that were added and not removed. |
+//! | `nothing-revived` | No host ends up with a removed value. |
+//! | `replicas-equal` | All hosts end up with the same values. |
+//! | `reads-sound` | Reads return only values that were added. |
+//!
+//! # Offered by
+//!
+//! `g-set` and `or-set`.
 
-use seedbed_checkers::{SetOp, SetRet};
+#[doc(inline)]
+pub use seedbed_checkers::{SetOp, SetRet};
 use seedbed_sim::{NodeId, Target};
 use serde_json::Value;
 

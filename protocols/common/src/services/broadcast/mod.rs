@@ -1,11 +1,50 @@
 //! The `broadcast` service: a value published at one host eventually reaches every host.
 //!
-//! The guarantees are:
-//! - Every acknowledged value eventually reaches every host, and hosts hold only published values.
-//!   Maelstrom's broadcast workload checks the same.
-//! - A withdrawn value eventually disappears from every host. Not all protocols support this.
+//! Maelstrom's broadcast workload checks the same.
 //!
-//! The final reads start after the protocol's [`crate::Protocol::convergence_bound`].
+//! # Operations
+//!
+//! | [`BroadcastOp`] | [`BroadcastRet`] | in scripts |
+//! |---|---|---|
+//! | `Publish` | `Published`: the value will reach every host | `7` |
+//! | `Withdraw` | `Withdrawn`: the value will disappear from every host | `{"withdraw": 7}` |
+//! | `Read` | `Values`: all that this host has now | `"read"` |
+//!
+//! Every host must accept operations. A protocol that cannot withdraw values rejects `Withdraw`.
+//!
+//! # Delivered items
+//!
+//! A host delivers each value when it first learns it, also if a client has published it there.
+//! The service's measures, such as `reliability`, read these items. Add [`delivered_once`] to the
+//! protocol's invariants to forbid duplicates.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `broadcast` | `Publish` of unique values at random hosts; optionally `Read` and `Withdraw` |
+//!
+//! # Final operations
+//!
+//! Every client sends `Read` to every host. Set the protocol's
+//! [`convergence_bound`](crate::Protocol::convergence_bound) to the time that values need to
+//! reach all hosts.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `nothing-lost` | Every host ends up with all values that were published and not withdrawn. |
+//! | `nothing-revived` | No host ends up with a withdrawn value. |
+//! | `reads-sound` | Reads return only published values. |
+//!
+//! # Offered by
+//!
+//! `epidemic` and `plumtree`.
 
 mod invariants;
 mod measures;

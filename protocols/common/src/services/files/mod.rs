@@ -1,17 +1,65 @@
 //! The `files` service: a file system shared by many hosts.
 //!
-//! Files have flat names (`out/part-3`) and hold bytes. To make retries safe, two guarantees are
-//! weaker than on a local disk (Ghemawat et al., "The Google File System", SOSP 2003, section 2.7):
+//! Files have flat names (`out/part-3`) and hold bytes. Acknowledged changes are durable, and
+//! every client sees them after the heal. Requests come from clients or from an enclosing
+//! protocol. MapReduce runs on any protocol that also implements [`FileSystem`].
 //!
-//! - A record is appended atomically *at least once*. The file may also contain duplicates, partial
-//!   records and zero padding.
-//! - Creating an existing file and removing a missing file both succeed. A rename also succeeds if
-//!   the source is missing and the target exists. Clients must therefore not reuse names.
+//! # Operations
 //!
-//! Acknowledged changes are durable, and every client sees them after heal.
+//! | [`FileOp`] | [`FileRet`] | in scripts |
+//! |---|---|---|
+//! | `Create` | `Done` | `{"create": "a"}` |
+//! | `Read` | `Content` or `NoFile` | `{"read": {"file": "a", "offset": 0, "bytes": 9}}` |
+//! | `Write` | `Done` or `Sealed` | `{"write": {"file": "a", "offset": 0, "content": "x"}}` |
+//! | `Append` | `At` or `Sealed` | `{"append": {"to": "a", "record": "x"}}` |
+//! | `Rename` | `Done` or `NoFile` | `{"rename": {"from": "a", "to": "b"}}` |
+//! | `Snapshot` | `Done` or `NoFile` | `{"snapshot": {"from": "a", "to": "b"}}` |
+//! | `Remove` | `Done` | `{"remove": "a"}` |
+//! | `List` | `Listed` | `{"list": "out/"}` |
+//! | `Length` | `Length` or `NoFile` | `{"length": "a"}` |
+//! | `Seal` | `Done` | `{"seal": "a"}` |
 //!
-//! Requests come from clients or from an enclosing protocol ([`seedbed_sim::Embedded`]). MapReduce
-//! runs on any protocol that offers this service.
+//! # Delivered items
+//!
+//! None.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`.
+//!
+//! A file system may retry internally, however. To make that safe, two guarantees are weaker than
+//! on a local disk (Ghemawat et al., "The Google File System", SOSP 2003, section 2.7):
+//!
+//! - A record is appended atomically *at least once*. The file may also contain duplicates,
+//!   partial records and zero padding.
+//! - Creating an existing file and removing a missing file both succeed. A rename also succeeds
+//!   if the source is missing and the target exists. Clients must therefore not reuse names.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `appends` | `Append` to the shared file `log`, and optionally `Read` |
+//! | `writes` | `Write` to the client's own region of the file `regions` |
+//! | `names` | `Create`, `Snapshot`, `Rename` and `Remove` under `names/` |
+//! | `streams` | `Read`, `Write` or `Append` at full speed; no check judges the data |
+//!
+//! # Final operations
+//!
+//! Every client reads the files `log` and `regions`, and lists `names/`, each at any host.
+//!
+//! # Checks
+//!
+//! | name | workload | demands |
+//! |---|---|---|
+//! | `appends-kept` | `appends` | Final reads find every acknowledged record at its offset. |
+//! | `records-sound` | `appends` | Reads return only records that were appended. |
+//! | `writes-kept` | `writes` | Final reads find the last write in every region. |
+//! | `names-kept` | `names` | The final listing has exactly the files that should exist. |
+//!
+//! # Offered by
+//!
+//! `gfs`, `colossus` and `directory`.
 
 mod checks;
 mod costs;

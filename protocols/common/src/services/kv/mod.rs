@@ -1,21 +1,101 @@
 //! The `kv` service: a map from strings to strings.
 //!
-//! Each consistency model is a check of its own, from `linearizable` down to
-//! `eventual-convergence`. The check `promised` selects those that the protocol claims. A client
-//! may retry with the same [`seedbed_sim::OpId`] until it gets a reply.
+//! [`Keys::apply`] executes any operation on a local map, and [`Sessions`] deduplicates retries.
+//! A store with both needs to add only replication.
 //!
-//! A store may keep concurrent values of a key as *siblings*. `Read` returns all of them, with a
-//! context. A `Write` with that context replaces exactly those siblings.
+//! # Operations
 //!
-//! A missing key reads as the empty string, whether it was deleted or never written.
+//! | [`KvOp`] | [`KvRet`] | in scripts |
+//! |---|---|---|
+//! | `Get` | `Value` | `{"get": "x"}` |
+//! | `Put` | `Done` | `{"put": ["x", "1"]}` |
+//! | `Append` | `Done` | `{"append": ["x", "1"]}` |
+//! | `Delete` | `Done` | `{"delete": "x"}` |
+//! | `CompareAndSet` | `Done` or `Refused` | `{"compare_and_set": ["x", "1", "2"]}` |
+//! | `ReadAll` | `All` or `AllSiblings` | `"read-all"` |
+//! | `Scan` | `All` | `{"scan": ["a", "z"]}` |
+//! | `Transfer` | `Done` | `{"transfer": ["x", "y", 5]}` |
+//! | `PutMany` | `Done` | `{"put_many": ["x", "1", "y", "2"]}` |
+//! | `GetVersioned` | `Versioned` or `NoKey` | `{"get_versioned": "x"}` |
+//! | `PutVersioned` | `Done`, `Refused` or `NoKey` | `{"put_versioned": ["x", "1", 0]}` |
+//! | `Read` | `Siblings` | `{"read": "x"}` |
+//! | `Write` | `Done` | `{"write": ["x", "1"]}` |
+//! | `With` | that of the inner operation | `{"with": ["quorum", {"get": "x"}]}` |
+//! | `Configure` | see [`ShardOp`] | `{"configure": {"join": [1]}}` |
 //!
-//! Every write increments the key's *version*, and a put can be conditional on it. If several
-//! clients put with the same version, only one succeeds, so the server needs no sessions. But if a
-//! retried put is rejected, the client cannot know whether its first attempt succeeded. Such an
-//! operation ends as `info` (`ErrMaybe` in MIT 6.5840, lab 2 of 2025).
+//! - A missing key reads as the empty string, whether it was deleted or never written.
+//! - Every write increments the key's *version*, and a put can be conditional on it. If several
+//!   clients put with the same version, only one succeeds.
+//! - A store may keep concurrent values of a key as *siblings*. `Read` returns all of them, with
+//!   a context. A `Write` with that context replaces exactly those siblings.
 //!
-//! After heal, every client reads all keys at every host. Each reply must reflect all previously
-//! acknowledged writes.
+//! # Delivered items
+//!
+//! A store that orders all operations delivers an [`Applied`] at each host for each operation
+//! that the host applies, in index order. The script step `committed` waits for these items.
+//! Other stores deliver nothing.
+//!
+//! # Retries
+//!
+//! A client repeats an unanswered operation with the same id, perhaps at another host. The
+//! operation must take effect at most once, and a repetition must get the first result.
+//!
+//! A store without sessions can answer with
+//! [`DoneWithoutDedup`](seedbed_sim::Answer::DoneWithoutDedup). If an earlier attempt may have
+//! taken effect, the operation then ends as `info` (`ErrMaybe` in MIT 6.5840, lab 2 of 2025).
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `kv` | by default `Get`, `Put`, `Append` and `CompareAndSet`, with unique values |
+//! | `bank` | `Transfer` and `ReadAll` |
+//! | `lock` | a lock made of `CompareAndSet` or `PutVersioned` |
+//! | `cart` | changes of one shared set, by default with `Read` and `Write` |
+//! | `write-then-read` | a write at the first host, then a read at the second |
+//! | `reshard` | `Configure` |
+//!
+//! # Final operations
+//!
+//! Every client sends `ReadAll` to every host. Each reply must reflect all writes that were
+//! acknowledged before.
+//!
+//! # Checks
+//!
+//! The service promises no consistency model. Each model is a check of its own.
+//!
+//! | name | demands |
+//! |---|---|
+//! | `linearizable` | Each key behaves like a single copy that executes one operation at a time. |
+//! | `sequential` | One total order of all operations respects the order of each process. |
+//! | `causal-memory` | Each process sees an order of the writes that respects causality. |
+//! | `causal-convergence` | All processes see the same causal order of writes. |
+//! | `causal` | No read returns a value that was overwritten in its causal past. |
+//! | `pram` | Each process sees the writes of any other process in program order. |
+//! | `sessions` | The session guarantees hold for `Get`, `Put` and `Delete`. |
+//! | `read-your-writes` | A process sees its own writes. |
+//! | `monotonic-reads` | A process never reads an older value after a newer one. |
+//! | `monotonic-writes` | The writes of each process become visible in program order. |
+//! | `writes-follow-reads` | A write is ordered after the writes that its process had read. |
+//! | `eventual-convergence` | Reads after the last write of their key agree. |
+//! | `no-stale-reads` | No `Get` misses a newer `Put` that was acknowledged before it began. |
+//!
+//! The other checks each belong to one workload.
+//!
+//! | name | workload | demands |
+//! |---|---|---|
+//! | `bank` | `bank` | Every read of all accounts finds the same total. |
+//! | `mutual-exclusion` | `lock` | No two clients hold the lock at the same time. |
+//! | `nothing-lost` | `cart` | The final cart has every acknowledged addition. |
+//! | `nothing-revived` | `cart` | The final cart has no removed number. |
+//! | `reads-sound` | `cart` | The final cart has no number whose addition failed. |
+//!
+//! # Offered by
+//!
+//! - With consensus: `kv` (on Raft), `multi-paxos`, `sharded-kv` and `bigtable`.
+//! - With quorums: `dynamo` and `cassandra`.
+//! - Others: `primary-backup`, `last-writer-wins`, `lww-map`, `lww-register`, `shared-memory` and
+//!   `memcache`.
 
 mod accounts;
 mod cart;

@@ -1,16 +1,52 @@
 //! The `log` service: a sequence of commands that hosts agree on.
 //!
-//! A client appends a command and receives its commit index, counted from 1. The service does not
-//! deduplicate, so clients never retry an append whose outcome is unknown. Such an append ends as
-//! `info` and may or may not appear in the log.
+//! # Operations
 //!
-//! An operator can change the membership or transfer leadership. Protocols without these features
-//! reject the request.
+//! | [`LogOp`] | [`LogRet`] | in scripts |
+//! |---|---|---|
+//! | `Append` | `Index`, from 1, once the command is committed | `7`, `"text"` |
+//! | `Read` | `Log`: the committed entries from index 1 | `"read"` |
+//! | `Members` | `Done`, once the change is complete | `{"members": ["n1"], "learners": ["n2"]}` |
+//! | `Lead` | `Done`, once the transfer is complete | `{"lead": "n2"}` |
+//! | `Barrier` | `Done`, once the host has all earlier commits | |
 //!
-//! A read returns one host's committed log. The result must include every entry committed before
-//! the read began. A host that cannot guarantee this must reject the read. After heal, every client
-//! reads every host, retrying until it succeeds. These final reads must contain all acknowledged
-//! appends.
+//! A read must include every entry that was committed before the read began. A host that cannot
+//! guarantee this must not reply with a log.
+//!
+//! A protocol without membership changes or leadership transfer rejects `Members` and `Lead`.
+//! Only an enclosing protocol sends `Barrier`. After a leader has appended a command, it calls
+//! `ctx.accepted(id, index)`, so that the script step `submit` learns the index.
+//!
+//! # Delivered items
+//!
+//! Each host delivers a [`Committed`] for every committed entry, in index order. After a restart,
+//! it starts again at index 1. The script step `committed` waits for these items.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`. Such an append
+//! may or may not appear in the log. A node therefore need not deduplicate.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `log` | `Append` of unique commands at the presumed leader, and optionally `Read` at any host |
+//! | `operator` | `Members` and `Lead`. After the heal, every host becomes a voter again. |
+//!
+//! # Final operations
+//!
+//! Every client sends `Read` to every host, so followers must serve reads too.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `log-consistent` | Acknowledged appends keep their index, and respect real-time order. |
+//!
+//! # Offered by
+//!
+//! `raft`, `multi-paxos-log` and `forged-raft`.
 
 mod operator;
 

@@ -1,12 +1,53 @@
-//! The `membership` service: tracks which hosts are in the cluster.
-//!
-//! Each member keeps a member list. Clients can read a host's list, or ask a host to leave
-//! gracefully or to rejoin.
+//! The `membership` service: each host keeps a list of the cluster's members.
 //!
 //! The guarantees are weak. A slow host is indistinguishable from a crashed one, so it may be
 //! marked dead for a while. Eventually, however, crashes are detected, false positives are
-//! corrected and all lists agree. The check `rolls-agree` compares the lists after
-//! [`crate::Protocol::convergence_bound`].
+//! corrected and all lists agree.
+//!
+//! # Operations
+//!
+//! | [`MembershipOp`] | [`MembershipRet`] | in scripts |
+//! |---|---|---|
+//! | `Members` | `Roll`, with this host's [`MemberList`] | `"members"` |
+//! | `Leave` | `Left` | `"leave"` |
+//! | `Join` | `Joined` | `"join"` |
+//!
+//! Each operation concerns the host that receives it. A host that has left still answers clients.
+//! Its list is then [`MemberList::after_leaving`]. A `Join` at a member and a `Leave` at a host
+//! that has left both succeed, and change nothing.
+//!
+//! # Delivered items
+//!
+//! A host delivers a [`MemberUpdate`] whenever the status of a member changes in its list. This
+//! includes its own leave and rejoin. The service's measures, such as `first_detection_ns`, read
+//! these items. So does [`no_resurrection`], which a protocol can add to its invariants.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `readers` | `Members` at random hosts |
+//! | `churn` | `Leave` at a random host, and later `Join`. After the heal, `Join` at every host. |
+//!
+//! # Final operations
+//!
+//! Every client sends `Members` to every host. Set the protocol's
+//! [`convergence_bound`](crate::Protocol::convergence_bound) to the time that the lists need
+//! to agree.
+//!
+//! # Checks
+//!
+//! | name | demands |
+//! |---|---|
+//! | `rolls-agree` | The final lists match the active members, and mark no departed host dead. |
+//!
+//! # Offered by
+//!
+//! `swim` and `heartbeat`.
 
 mod invariants;
 mod measures;

@@ -1,11 +1,64 @@
 //! The `transactions` service: groups of reads and writes on registers.
 //!
-//! A transaction is a session with one host: `Begin`, reads and writes, then `Commit` or `Abort`.
-//! A later step may depend on an earlier read. `Run` is the short form, with all steps in one
-//! request. A client abandons its transaction if a step does not succeed.
+//! # Operations
 //!
-//! The service promises no isolation level. Each level is a check of its own, and the check
-//! `promised` selects those that the protocol claims. The checks need unique values for each key.
+//! A transaction is a session with one host: `Begin`, any number of `Do`, then `Commit` or
+//! `Abort`. A later step may depend on an earlier read. `Run` is the short form, with all steps
+//! in one request.
+//!
+//! | [`TransactionRequest`] | [`ReadValues`] | in scripts |
+//! |---|---|---|
+//! | `Begin` | empty | `"begin"` |
+//! | `Do` | one value for each read | `{"do": [{"read": "x"}, {"write": ["x", 1]}]}` |
+//! | `Commit` | empty, once the transaction has committed | `"commit"` |
+//! | `Abort` | empty | `"abort"` |
+//! | `Run` | one value for each read, once it has committed | `{"run": [{"read": "x"}]}` |
+//!
+//! To abort a transaction, a node rejects the request. It also rejects a request of a session
+//! that it has lost in a crash. A client abandons its transaction if a step does not succeed, so
+//! a `Begin` may arrive while the client's previous transaction is still open.
+//!
+//! # Delivered items
+//!
+//! None.
+//!
+//! # Retries
+//!
+//! Clients do not repeat an operation that times out. It ends as `info`. If it was a
+//! `Commit` or a `Run`, the transaction may or may not have committed.
+//!
+//! # Workloads
+//!
+//! | name | operations |
+//! |---|---|
+//! | `transactions` | transactions of one `shape`, such as `bank`; every written value is unique |
+//!
+//! # Final operations
+//!
+//! Every client sends every host a `Run` that reads `k1` and `k2`.
+//!
+//! # Checks
+//!
+//! The service promises no isolation level. Each level is a check of its own. The checks need
+//! unique values for each key.
+//!
+//! | name | demands |
+//! |---|---|
+//! | `read-uncommitted` | Transactions overwrite each other in one order. |
+//! | `read-committed` | No transaction reads an aborted or intermediate write. |
+//! | `monotonic-atomic-view` | After one write of a transaction, reads see its others. |
+//! | `read-atomic` | A transaction sees all writes of another one, or none. |
+//! | `cursor-stability` | Read committed holds, and no update is lost. |
+//! | `snapshot-isolation` | Reads see a snapshot, and no two concurrent writes of a key commit. |
+//! | `serializable` | The transactions appear to run one at a time. |
+//! | `strict-serializable` | They appear to do so in an order that respects real time. |
+//! | `item-cut` | A transaction that reads a key twice gets the same value. |
+//! | `read-your-writes` | A client never reads its own older write after a newer one. |
+//! | `total-kept` | Every audit of the shape `bank` finds the opening total. |
+//!
+//! # Offered by
+//!
+//! `spanner`, `outbox`, `hat` and `ramp`.
 
 mod history;
 mod load;
