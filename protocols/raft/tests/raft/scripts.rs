@@ -1,5 +1,5 @@
 //! Golden tests. Each file in `scripts/` holds commands and the transcript that they must produce.
-//! `UPDATE_GOLDEN=1` rewrites the transcripts; review the diff.
+//! `cargo xtask bless` rewrites the transcripts; review the diff.
 //!
 //! A file starts with `#` comments that state its purpose. Commands follow, one per line. Setup and
 //! output:
@@ -41,7 +41,6 @@
 //! takes 10 ms and every sync 1 ms. The default heartbeat interval is 100 ms.
 
 use std::fmt::Write as _;
-use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 use super::cluster::Cluster;
@@ -92,43 +91,17 @@ fn play(script: &str) -> String {
     text
 }
 
-/// Runs a script file and describes the first mismatch, if any.
-fn complaint(path: &Path) -> Option<String> {
-    let script = std::fs::read_to_string(path).expect("a script");
-    let Ok(played) = catch_unwind(|| play(&script)) else {
-        return Some("panicked: see above".to_owned());
-    };
-    if script == played {
-        return None;
-    }
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(path, played).expect("the script can be written");
-        return None;
-    }
-    let mut lines = (1..).zip(script.lines().zip(played.lines()));
-    let difference = lines.find(|(_, (old, new))| old != new);
-    Some(match difference {
-        Some((number, (old, new))) => format!("line {number} was\n{old}\nand is\n{new}"),
-        None => "the number of lines changed".to_owned(),
-    })
-}
-
 #[test]
 fn every_script_matches_its_transcript() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/raft/scripts");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/raft/scripts");
     let files = std::fs::read_dir(folder).expect("a folder of scripts");
     let mut paths: Vec<PathBuf> = files.map(|file| file.expect("a file").path()).collect();
     paths.sort();
     assert!(!paths.is_empty());
-    let mut complaints = String::new();
     for path in paths {
-        if let Some(complaint) = complaint(&path) {
-            let name = path.file_name().unwrap_or_default().display();
-            writeln!(complaints, "{name}: {complaint}").expect("writing to a string");
-        }
+        // If the script panics, the test's output ends with its name.
+        println!("playing {}", path.display());
+        let script = std::fs::read_to_string(&path).expect("a script");
+        snapbox::assert_data_eq!(play(&script), snapbox::Data::read_from(&path, None).raw());
     }
-    assert!(
-        complaints.is_empty(),
-        "transcripts differ; UPDATE_GOLDEN=1 rewrites them:\n{complaints}"
-    );
 }
