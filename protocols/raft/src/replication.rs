@@ -270,8 +270,8 @@ impl Raft {
         }
     }
 
-    /// Delivers the entries that this incarnation has not delivered yet. An enclosing protocol loads
-    /// the snapshot itself, so it receives only the entries after the snapshot.
+    /// Delivers the entries that this incarnation has not delivered yet. An enclosing protocol
+    /// loads the snapshot itself, so it receives only the entries after the snapshot.
     pub(super) fn deliver_up_to(&mut self, ctx: &mut Ctx<'_>, index: Index) {
         if self.params.embedded {
             self.delivered = self.delivered.max(self.snapshot.index);

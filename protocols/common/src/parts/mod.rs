@@ -2,7 +2,7 @@
 //!
 //! | subject | modules |
 //! |---|---|
-//! | storage | [`journal`] (a write-ahead log), [`sstable`] (sorted files), [`lsm`] (a durable map) |
+//! | storage | [`journal`] (write-ahead log), [`sstable`] (sorted files), [`lsm`] (durable map) |
 //! | order and time | [`causality`] (version vectors), [`lease`], [`numbering`] |
 //! | hosts | [`detector`] (failure detection), [`roles`], [`host_map`], [`host_set`] |
 //! | selectors and measures | [`leader`], [`tally`] |

@@ -88,8 +88,9 @@ impl<S: Service> CheckKind<S> {
     /// A checker that reads all operations, in order of invocation. The verdict is unknown if none
     /// of them succeeded.
     ///
-    /// Name the offending operations with [`InvariantError::item`](seedbed_sim::InvariantError::item). The
-    /// explanation of the failure then starts from those operations.
+    /// Name the offending operations with
+    /// [`InvariantError::item`](seedbed_sim::InvariantError::item). The explanation of the failure
+    /// then starts from those operations.
     ///
     /// ```
     /// # use seedbed_checkers::CounterRet;
@@ -98,7 +99,8 @@ impl<S: Service> CheckKind<S> {
     /// CheckKind::<Counter>::from_calls("never-negative", "no read is below 0", |calls| {
     ///     for call in calls {
     ///         let Some(&CounterRet::Value(sum)) = call.ret() else { continue };
-    ///         ensure(sum >= 0, || InvariantError::new(format!("a read returned {sum}")).item(call.id))?;
+    ///         let negative = || InvariantError::new(format!("a read returned {sum}"));
+    ///         ensure(sum >= 0, || negative().item(call.id))?;
     ///     }
     ///     Ok(())
     /// });

@@ -25,8 +25,8 @@
 //! # Reads
 //!
 //! A server answers a read from local state. It must first apply all entries committed before the
-//! read arrived. Raft's barrier ([`seedbed_common::services::log::LogOp::Barrier`]) ensures this with a
-//! heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
+//! read arrived. Raft's barrier ([`seedbed_common::services::log::LogOp::Barrier`]) ensures this
+//! with a heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
 //!
 //! # Snapshots
 //!

@@ -1,8 +1,8 @@
 //! The log on disk: segment files, each named after its first index.
 //!
 //! A segment starts with the term of the preceding entry and a checksum seed. One record per entry
-//! follows ([`seedbed_common::parts::journal`]). Checksums are chained across records and segments, so a
-//! record is valid only after its original predecessors.
+//! follows ([`seedbed_common::parts::journal`]). Checksums are chained across records and segments,
+//! so a record is valid only after its original predecessors.
 //!
 //! The node never overwrites a byte. After a truncation, the log continues in a new segment. That
 //! segment's seed is the checksum of the last remaining record. If a crash undoes the truncation,

@@ -1,8 +1,9 @@
 //! A sharded key/value store (MIT 6.5840, lab 5).
 //!
-//! Each key belongs to one *shard*, and each shard to one [group](seedbed_raft::multi). Group 0 is the
-//! *configuration service*. It keeps a numbered list of assignments, and rebalances the shards with
-//! the fewest moves when groups join or leave. The host that a client contacts routes its request.
+//! Each key belongs to one *shard*, and each shard to one [group](seedbed_raft::multi). Group 0 is
+//! the *configuration service*. It keeps a numbered list of assignments, and rebalances the shards
+//! with the fewest moves when groups join or leave. The host that a client contacts routes its
+//! request.
 //!
 //! # Moving a shard
 //!

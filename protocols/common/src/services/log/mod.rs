@@ -31,7 +31,7 @@
 //!
 //! | name | operations |
 //! |---|---|
-//! | `log` | `Append` of unique commands at the presumed leader, and optionally `Read` at any host |
+//! | `log` | `Append` of unique commands at the presumed leader; optionally `Read` at any host |
 //! | `operator` | `Members` and `Lead`. After the heal, every host becomes a voter again. |
 //!
 //! # Final operations
