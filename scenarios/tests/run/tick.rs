@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_common::{
     CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector, TestableService,
-    Tolerance, WorkloadKind, WorkloadPlan, checkable, parse_options,
+    Tolerance, WorkloadKind, WorkloadPlan, checker_history, parse_options,
 };
 use seedbed_sim::{
     ClientConfig, ClientView, Context, Invariant, Message, Milestone, Next, Node, NodeId, OpId,
@@ -118,7 +118,7 @@ impl TestableService for Numbers {
 }
 
 fn few(records: &[HistoryRecord<Numbers>]) -> seedbed_checkers::Verdict {
-    let history = checkable::<Numbers>(records);
+    let history = checker_history::<Numbers>(records);
     let ok = history.operations().iter().filter(|it| it.ended_ns.is_some()).count();
     if ok < 10 {
         return seedbed_checkers::Verdict::Pass;
