@@ -20,16 +20,17 @@ pub struct PlotFiles {
     pub is_empty: bool,
 }
 
-/// Writes a figure into an existing folder. The PNG file requires the `png` feature.
+/// Writes a figure into an existing folder.
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
 pub fn plot(folder: &Path, figure: &Figure) -> io::Result<PlotFiles> {
     let drawn = figure.without_flat_line();
-    let mut files = vec![write(folder, &figure.name, "svg", draw::to_svg(&drawn).as_bytes())?];
-    #[cfg(feature = "png")]
-    files.push(write(folder, &figure.name, "png", &draw::to_png(&drawn))?);
-    files.push(write(folder, &figure.name, "csv", to_csv(figure).as_bytes())?);
+    let files = vec![
+        write(folder, &figure.name, "svg", draw::to_svg(&drawn).as_bytes())?,
+        write(folder, &figure.name, "png", &draw::to_png(&drawn))?,
+        write(folder, &figure.name, "csv", to_csv(figure).as_bytes())?,
+    ];
     let (name, title) = (figure.name.clone(), figure.title.clone());
     Ok(PlotFiles { name, title, files, is_empty: drawn.is_empty() })
 }
@@ -42,7 +43,6 @@ pub fn plot_panels(folder: &Path, name: &str, panels: &[Figure]) -> io::Result<P
     let title = "All plots of the study in one picture".to_owned();
     let files = vec![
         write(folder, name, "svg", draw::panels_to_svg(name, panels).as_bytes())?,
-        #[cfg(feature = "png")]
         write(folder, name, "png", &draw::panels_to_png(panels))?,
     ];
     Ok(PlotFiles {
@@ -55,7 +55,8 @@ pub fn plot_panels(folder: &Path, name: &str, panels: &[Figure]) -> io::Result<P
 
 fn write(folder: &Path, name: &str, ending: &str, bytes: &[u8]) -> io::Result<PathBuf> {
     let path = folder.join(format!("{name}.{ending}"));
-    let named = |it: io::Error| io::Error::new(it.kind(), format!("{}: {it}", path.display()));
+    let named =
+        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
     fs::write(&path, bytes).map_err(named)?;
     Ok(path)
 }

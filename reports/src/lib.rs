@@ -5,8 +5,7 @@
 //! results/   reads and aggregates result files in bounded memory
 //! plots/     chooses the plots and builds their figures
 //! figure/    the data model of a plot, and its CSV form
-//! draw/      renders a figure on a canvas
-//! canvas/    SVG and PNG output
+//! draw/      draws a figure with plotters, as SVG or PNG
 //! failure/   the page and the picture of one failure
 //! sweep/     the page of a sweep
 //! timeline/  the page of a history that is not linearizable
@@ -15,7 +14,6 @@
 //! compare/   tests whether two results differ significantly
 //! ```
 
-pub mod canvas;
 mod columns;
 pub mod compare;
 pub mod draw;
@@ -23,6 +21,7 @@ pub mod export;
 pub mod failure;
 pub mod figure;
 mod files;
+mod font;
 mod html;
 pub mod plots;
 pub mod results;
@@ -31,4 +30,5 @@ mod timeline;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot, plot_panels};
+pub use html::escape_xml;
 pub use timeline::timeline_page;

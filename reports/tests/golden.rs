@@ -1,11 +1,11 @@
-//! Compares plots with golden files. `UPDATE_GOLDEN=1` rewrites them; review them before you
+//! Compares plots with golden files. `cargo xtask bless` rewrites them; review them before you
 //! commit.
 
-use std::fs;
+use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
-use seedbed_reports::draw::to_svg;
-use seedbed_reports::figure::{Figure, to_csv};
+use seedbed_reports::draw::{to_png, to_svg};
+use seedbed_reports::figure::{Curve, Figure, to_csv};
 use seedbed_reports::{plots, results};
 
 fn here(name: &str) -> PathBuf {
@@ -19,11 +19,7 @@ fn figures(file: &str) -> Vec<Figure> {
 
 fn agrees(name: &str, text: &str) {
     let path = here("golden").join(name);
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, text).unwrap();
-    }
-    let golden = fs::read_to_string(&path).unwrap_or_default();
-    assert!(golden == text, "{name} has changed: UPDATE_GOLDEN=1 cargo test -p seedbed-reports");
+    snapbox::assert_data_eq!(text, snapbox::Data::read_from(&path, None).raw());
 }
 
 #[test]
@@ -73,11 +69,17 @@ fn every_value_of_a_picture_is_in_its_table() {
     }
 }
 
-#[cfg(feature = "png")]
 #[test]
-fn pngs_are_the_same_twice() {
+fn a_png_shows_each_curve_and_is_the_same_twice() {
     let figure = figures("data/results.jsonl").remove(0);
-    let one = seedbed_reports::draw::to_png(&figure);
-    assert_eq!(one, seedbed_reports::draw::to_png(&figure));
-    assert_eq!(&one[1..4], b"PNG");
+    let one = to_png(&figure);
+    assert_eq!(one, to_png(&figure));
+    let mut reader = png::Decoder::new(Cursor::new(one)).read_info().unwrap();
+    let mut dots = vec![0; reader.output_buffer_size().unwrap()];
+    assert_eq!(reader.next_frame(&mut dots).unwrap().width, 1600);
+    let is_drawn = |curve: &Curve| {
+        let colour = curve.style.colour();
+        dots.chunks(3).any(|dot| dot == [colour.0, colour.1, colour.2])
+    };
+    assert!(!figure.is_empty() && figure.curves.iter().all(is_drawn));
 }

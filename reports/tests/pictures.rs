@@ -3,23 +3,17 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use seedbed_reports::draw::to_svg;
 use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
 use seedbed_reports::{plot, plots, results, sweep};
 use seedbed_scenarios::sweep::{Overview, recount};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 /// A temporary result folder, removed on drop.
 struct TempResults {
-    folder: PathBuf,
-}
-
-impl Drop for TempResults {
-    fn drop(&mut self) {
-        fs::remove_dir_all(&self.folder).ok();
-    }
+    folder: TempDir,
 }
 
 impl TempResults {
@@ -30,14 +24,10 @@ impl TempResults {
 
     /// Results with these fields in the header.
     fn headed(mut header: Value, rows: &[Value]) -> TempResults {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("seedbed-pictures-{}-{number}", std::process::id());
-        let folder = std::env::temp_dir().join(name);
-        fs::create_dir_all(&folder).unwrap();
+        let folder = TempDir::new().unwrap();
         header["format_version"] = json!(1);
         let lines = [header].iter().chain(rows).map(|line| format!("{line}\n")).collect::<String>();
-        fs::write(folder.join("results.jsonl"), lines).unwrap();
+        fs::write(folder.path().join("results.jsonl"), lines).unwrap();
         TempResults { folder }
     }
 
@@ -51,7 +41,7 @@ impl TempResults {
     }
 
     fn path(&self) -> PathBuf {
-        Path::new(&self.folder).join("results.jsonl")
+        self.folder.path().join("results.jsonl")
     }
 }
 
@@ -224,7 +214,7 @@ fn instantaneous_events_are_plotted() {
     assert_eq!((figure.moments[0].x, figure.moments[0].label.as_str()), (7.0, "heal"));
     let table = to_csv(figure);
     assert!(table.contains("\nmoment,heal,7,"), "{table}");
-    assert!(to_svg(figure).contains(">heal</text>"));
+    assert!(to_svg(figure).contains(">\nheal\n</text>"));
 }
 
 /// The p90 is unknown if more than 10% of the runs miss the milestone.
@@ -311,15 +301,15 @@ fn unfinished_results_are_said_to_be_unfinished() {
     let (_, hints) = made.drawn(&[]);
     assert!(hints[0].contains("has 1 of 300 runs"), "{hints:?}");
     assert!(hints[0].contains("--resume") && hints[1].contains("was cut"), "{hints:?}");
-    fs::rename(made.path(), made.folder.join("results.part.jsonl")).unwrap();
-    let error = results::read(std::slice::from_ref(&made.folder)).unwrap_err();
+    fs::rename(made.path(), made.folder.path().join("results.part.jsonl")).unwrap();
+    let error = results::read(&[made.folder.path().to_owned()]).unwrap_err();
     assert!(error.to_string().contains("results.part.jsonl"), "{error}");
 }
 
 #[test]
 fn the_same_results_twice_are_refused() {
     let made = TempResults::new(json!([]), &[run("a", json!({}), 100)]);
-    let error = results::read(&[made.folder.clone(), made.path()]).unwrap_err();
+    let error = results::read(&[made.folder.path().to_owned(), made.path()]).unwrap_err();
     assert!(error.to_string().contains("name them once"), "{error}");
 }
 
@@ -400,7 +390,7 @@ fn published_curves_are_drawn_beneath_ours() {
     assert!(low == 0.0 && (high - 0.15 - 3.0 * 0.0819).abs() < 1e-3, "{low} {high}");
     // The broad line is drawn first, so that the measured curve is on top.
     let svg = to_svg(times);
-    let [broad, thin] = ["stroke-width=\"7\"", "stroke-width=\"2\""].map(|width| svg.find(width));
+    let [broad, thin] = ["stroke-width=\"28\"", "stroke-width=\"8\""].map(|width| svg.find(width));
     assert!(broad.unwrap() < thin.unwrap());
 }
 
@@ -457,7 +447,7 @@ fn a_flat_line_becomes_a_sentence() {
         ("messages-by-kind", "messages sent in a run: 70 for vote."),
     ] {
         let figure = named(&figures, name);
-        let files = plot(&made.folder, figure).unwrap().files;
+        let files = plot(made.folder.path(), figure).unwrap().files;
         assert!(fs::read_to_string(&files[0]).unwrap().contains(sentence), "{name}");
         assert!(fs::read_to_string(files.last().unwrap()).unwrap().contains("\ncurve,"), "{name}");
         assert!(page.contains(sentence) && !page.contains(&format!("<title>{}<", figure.title)));
@@ -471,7 +461,7 @@ fn the_page_of_older_results_has_verdicts_and_coverage() {
     let (tallies, judgements) = &recount(&file).unwrap();
     let overviews = [Some(Overview { tallies, judgements })];
     let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None);
-    for words in ["2 of 2 scenarios: as expected", "nodes=5", "8 of 8 runs<td>95 %", "<svg"] {
+    for words in ["2 of 2 scenarios: as expected", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"] {
         assert!(page.contains(words), "{words}");
     }
 }

@@ -34,20 +34,13 @@ fn close(one: f64, other: f64) -> bool {
 }
 
 fn rows(figure: &Figure) -> Vec<Row> {
-    let parse = |line: &str| {
-        let mut fields = vec![String::new()];
-        let mut quoted = false;
-        for letter in line.chars() {
-            match letter {
-                '"' => quoted = !quoted,
-                ',' if !quoted => fields.push(String::new()),
-                letter => fields.last_mut().unwrap().push(letter),
-            }
-        }
+    let table = to_csv(figure);
+    let parse = |record: csv::Result<csv::StringRecord>| {
+        let fields: Vec<String> = record.unwrap().iter().map(str::to_owned).collect();
         let [kind, name, x, until, y, low, high] = fields.try_into().expect("seven fields");
         Row { kind, name, x, until, y, low, high }
     };
-    to_csv(figure).lines().skip(1).map(parse).collect()
+    csv::Reader::from_reader(table.as_bytes()).records().map(parse).collect()
 }
 
 /// The runs of each group, by legend label.
@@ -364,12 +357,8 @@ fn summary() -> PathBuf {
     .unwrap();
     let path = file().with_file_name("summary.json");
     let mut whole: Value = serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
-    let histograms = serde_json::to_value(&spreads).unwrap();
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        whole["histograms"] = histograms.clone();
-        fs::write(&path, format!("{whole}\n")).unwrap();
-    }
-    assert!(whole["histograms"] == histograms, "UPDATE_GOLDEN=1 cargo test -p seedbed-reports");
+    whole["histograms"] = serde_json::to_value(&spreads).unwrap();
+    snapbox::assert_data_eq!(format!("{whole}\n"), snapbox::Data::read_from(&path, None).raw());
     path
 }
 

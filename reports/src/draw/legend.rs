@@ -1,11 +1,14 @@
-//! The legend. It is placed below the plot, so that it hides no data.
+//! The legend. It stands below the plot in columns; plotters' own legend would cover data.
 
-use crate::canvas::{Canvas, TextStyle, shortened, text_width};
+use plotters::element::PathElement;
+
+use super::layout::MARGIN;
+use super::marker::Marker;
+use super::pen::{TICK_SIZE, font, units_of};
+use super::series::CurveLine;
+use super::surface::{Drawn, Surface};
 use crate::figure::{Curve, Figure, Role, Shape, Style};
-
-use super::layout::{MARGIN, TICK_SIZE, is_listed};
-use super::marks;
-use super::painter::stroke;
+use crate::font::{shortened, text_width};
 
 const ROW: f64 = 19.0;
 const SWATCH: f64 = 34.0;
@@ -13,87 +16,75 @@ const SWATCH_GAP: f64 = 7.0;
 const COLUMN_GAP: f64 = 18.0;
 
 /// One line of the legend.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Entry {
-    pub name: String,
-    pub style: Style,
-    pub shape: Shape,
-    pub role: Role,
+#[derive(PartialEq)]
+struct Entry {
+    name: String,
+    style: Style,
+    shape: Shape,
+    role: Role,
 }
 
-/// One legend entry per curve. If a published curve has the style of a measured curve, it gets a
-/// note instead of an entry.
-pub(super) fn entries(figure: &Figure) -> Vec<Entry> {
-    let drawn = figure.curves.iter().filter(|curve| !curve.points.is_empty());
-    let has_twin = |curve: &&Curve| {
+/// One entry per curve. If a published curve has the style of a measured curve, it gets a note
+/// instead of an entry.
+fn entries(figure: &Figure) -> Vec<Entry> {
+    let has_twin = |curve: &Curve| {
         let same = |other: &Curve| other.role == Role::Measured && other.style == curve.style;
         curve.role == Role::Published && figure.curves.iter().any(same)
     };
-    let listed = drawn.filter(|curve| curve.role != Role::Quantiles && !has_twin(curve));
-    let entry = |curve: &Curve| Entry {
-        name: curve.name.clone(),
-        style: curve.style,
-        shape: curve.shape,
-        role: curve.role,
-    };
     let mut entries: Vec<Entry> = Vec::new();
-    for entry in listed.map(entry) {
-        if !entries.contains(&entry) {
+    for curve in &figure.curves {
+        let Curve { style, shape, role, .. } = *curve;
+        let entry = Entry { name: curve.name.clone(), style, shape, role };
+        let is_listed = !curve.points.is_empty() && role != Role::Quantiles && !has_twin(curve);
+        if is_listed && !entries.contains(&entry) {
             entries.push(entry);
         }
     }
-    let count = entries.len();
-    entries.retain(|entry| is_listed(entry, count));
+    if matches!(&entries[..], [only] if only.name.is_empty()) {
+        entries.clear();
+    }
     entries
 }
 
-#[derive(Debug)]
 pub(super) struct Legend {
     entries: Vec<Entry>,
-    columns: usize,
+    rows: usize,
     column_width: f64,
 }
 
 impl Legend {
-    pub(super) fn new(entries: Vec<Entry>, width: f64) -> Legend {
+    pub(super) fn new(figure: &Figure, width: f64) -> Legend {
+        let entries = entries(figure);
         let widths = entries.iter().map(|entry| text_width(&entry.name, TICK_SIZE, false));
         let widest = widths.fold(0.0, f64::max);
         let column_width = (SWATCH + SWATCH_GAP + widest + COLUMN_GAP).min(width);
-        let columns = ((width / column_width) as usize).clamp(1, entries.len().max(1));
-        Legend { entries, columns, column_width }
-    }
-
-    fn rows(&self) -> usize {
-        self.entries.len().div_ceil(self.columns)
+        let columns = ((width / column_width) as usize).max(1);
+        Legend { rows: entries.len().div_ceil(columns), entries, column_width }
     }
 
     pub(super) fn height(&self) -> f64 {
-        let rows = self.rows() as f64;
-        if rows > 0.0 { rows * ROW + 4.0 } else { 0.0 }
+        if self.rows > 0 { self.rows as f64 * ROW + 4.0 } else { 0.0 }
     }
 
     /// Draws the legend, column by column.
-    pub(super) fn paint(&self, top: f64, canvas: &mut dyn Canvas) {
-        let rows = self.rows().max(1);
+    pub(super) fn draw<S: Surface>(&self, surface: &mut S, top: f64) -> Drawn<S::Error> {
         for (index, entry) in self.entries.iter().enumerate() {
-            let left = MARGIN + self.column_width * (index / rows) as f64;
-            let middle = top + ROW * ((index % rows) as f64 + 0.5) + 3.0;
-            paint_swatch(entry, (left, middle), canvas);
-            let room = self.column_width - SWATCH - SWATCH_GAP;
-            let name = shortened(&entry.name, TICK_SIZE, room);
-            let position = (left + SWATCH + SWATCH_GAP, middle + TICK_SIZE * 0.36);
-            canvas.text(position, &name, &TextStyle::plain(TICK_SIZE));
+            let Entry { style, shape, role, .. } = *entry;
+            let left = MARGIN + self.column_width * (index / self.rows) as f64;
+            let y = top + ROW * ((index % self.rows) as f64 + 0.5) + 4.0;
+            if shape != Shape::Marks {
+                let line = CurveLine::new(style, shape, role);
+                let ends = [units_of(left, y), units_of(left + SWATCH, y)];
+                surface.layer(None, line.dash).draw(&PathElement::new(ends, line.stroke))?;
+            }
+            let area = surface.plain_layer();
+            let is_broad = shape == Shape::Line && role == Role::Published;
+            if !is_broad {
+                area.draw(&Marker { position: units_of(left + SWATCH / 2.0, y), style, role })?;
+            }
+            let name = shortened(&entry.name, TICK_SIZE, self.column_width - SWATCH - SWATCH_GAP);
+            area.draw_text(&name, &font(TICK_SIZE), units_of(left + SWATCH + SWATCH_GAP, y + 1.0))?;
         }
+        Ok(())
     }
-}
-
-fn paint_swatch(entry: &Entry, (left, middle): (f64, f64), canvas: &mut dyn Canvas) {
-    if entry.shape != Shape::Marks {
-        let stroke = stroke(entry.style, entry.shape, entry.role);
-        canvas.line(&[(left, middle), (left + SWATCH, middle)], &stroke);
-    }
-    if entry.shape == Shape::Line && entry.role == Role::Published {
-        return;
-    }
-    marks::paint((left + SWATCH / 2.0, middle), entry.style, entry.role, canvas);
 }

@@ -1,75 +1,125 @@
-//! Renders a figure on any canvas.
+//! Draws figures with plotters, as SVG or PNG.
+//!
+//! ```text
+//! layout       the positions of the title, the chart, the legend and the notes
+//! coordinate   the ranges and ticks of the axes
+//! chart        the mesh, the fault lanes and the reference lines
+//! series       curves, bands and error bars
+//! marker       the markers of points
+//! legend       the legend below the chart
+//! pen          units, colours and fonts
+//! surface      layers; svg and bitmap implement them with plotters' two backends
+//! ```
 
+mod bitmap;
+mod chart;
+mod coordinate;
 mod layout;
 mod legend;
-mod marks;
-mod painter;
+mod marker;
+mod pen;
+mod series;
+mod surface;
+mod svg;
 
-use crate::canvas::{Canvas, Shifted, SvgCanvas};
+use std::slice;
+
+use plotters::style::text_anchor::HPos;
+
 use crate::figure::Figure;
+use crate::font::wrapped;
 
-use layout::Layout;
+use bitmap::BitmapSurface;
+use layout::{Layout, MARGIN, NOTE_LINE, TITLE_LINE, WIDTH};
+use pen::{FAINT, LABEL_SIZE, NOTE_SIZE, aligned, font, title_font, units_of};
+use surface::{Drawn, Surface};
+use svg::SvgSurface;
 
 /// Renders a figure as SVG.
 #[must_use]
 pub fn to_svg(figure: &Figure) -> String {
-    svg(figure, &format!("The values are in {}.csv. ", figure.name))
+    panels_to_svg(&figure.title, slice::from_ref(figure))
+}
+
+/// Renders a figure as PNG, at twice its nominal size.
+#[must_use]
+pub fn to_png(figure: &Figure) -> Vec<u8> {
+    panels_to_png(slice::from_ref(figure))
 }
 
 /// Renders a figure as SVG for an HTML page. The description does not refer to a CSV file.
 pub(crate) fn to_inline_svg(figure: &Figure) -> String {
-    svg(figure, "")
-}
-
-fn svg(figure: &Figure, values: &str) -> String {
-    let layout = Layout::new(figure);
-    let mut canvas =
-        SvgCanvas::new(layout.width, layout.height, &figure.title, &described(figure, values));
-    painter::paint(figure, &layout, &mut canvas);
-    canvas.finish()
-}
-
-/// Renders a figure as PNG.
-#[cfg(feature = "png")]
-#[must_use]
-pub fn to_png(figure: &Figure) -> Vec<u8> {
-    let layout = Layout::new(figure);
-    let mut canvas = crate::canvas::PngCanvas::new(layout.width, layout.height);
-    painter::paint(figure, &layout, &mut canvas);
-    canvas.finish()
+    let surface: SvgSurface = draw_panels(slice::from_ref(figure));
+    surface.finish(&figure.title, &describe(figure, ""))
 }
 
 /// Renders figures below each other, as one SVG document.
 pub(crate) fn panels_to_svg(title: &str, panels: &[Figure]) -> String {
-    let describe = |it: &Figure| described(it, &format!("The values are in {}.csv. ", it.name));
-    let description = panels.iter().map(describe).collect::<Vec<String>>().join(" ");
-    paint_panels(panels, |width, height| SvgCanvas::new(width, height, title, &description))
-        .finish()
+    let descriptions: Vec<String> = panels
+        .iter()
+        .map(|figure| describe(figure, &format!("The values are in {}.csv. ", figure.name)))
+        .collect();
+    draw_panels::<SvgSurface>(panels).finish(title, &descriptions.join(" "))
 }
 
 /// Renders figures below each other, as one PNG file.
-#[cfg(feature = "png")]
 pub(crate) fn panels_to_png(panels: &[Figure]) -> Vec<u8> {
-    paint_panels(panels, crate::canvas::PngCanvas::new).finish()
-}
-
-fn paint_panels<C: Canvas>(panels: &[Figure], blank: impl FnOnce(f64, f64) -> C) -> C {
-    let layouts: Vec<Layout> = panels.iter().map(Layout::new).collect();
-    let width = layouts.iter().map(|layout| layout.width).fold(0.0, f64::max);
-    let mut canvas = blank(width, layouts.iter().map(|layout| layout.height).sum());
-    let mut shifted = Shifted { canvas: &mut canvas, down: 0.0 };
-    for (figure, layout) in panels.iter().zip(&layouts) {
-        painter::paint(figure, layout, &mut shifted);
-        shifted.down += layout.height;
-    }
-    canvas
+    draw_panels::<BitmapSurface>(panels).finish()
 }
 
 /// A description of the plot for screen readers.
-fn described(figure: &Figure, values: &str) -> String {
+fn describe(figure: &Figure, values: &str) -> String {
     if figure.is_empty() {
         return figure.if_empty.clone();
     }
     let axes = format!("{} against {}", figure.y.label, figure.x.label);
     format!("{axes}. {values}{}", figure.notes.join(" "))
+}
+
+fn draw_panels<S: Surface>(panels: &[Figure]) -> S {
+    let mut layouts = Vec::new();
+    let mut height = 0.0;
+    for figure in panels {
+        let layout = Layout::new(figure, height);
+        height = layout.end;
+        layouts.push(layout);
+    }
+    let mut surface = S::blank(WIDTH as u32, (height as u32).max(1));
+    for (figure, layout) in panels.iter().zip(&layouts) {
+        draw_figure(&mut surface, figure, layout).expect("drawing into memory cannot fail");
+    }
+    surface
+}
+
+fn draw_figure<S: Surface>(surface: &mut S, figure: &Figure, layout: &Layout) -> Drawn<S::Error> {
+    draw_texts(surface, figure, layout)?;
+    if figure.is_empty() {
+        return Ok(());
+    }
+    chart::draw(surface, figure, layout)?;
+    series::draw(surface, figure, layout)?;
+    layout.legend.draw(surface, layout.legend_top)
+}
+
+/// Draws the title and the notes, and the message of an empty figure.
+fn draw_texts<S: Surface>(surface: &mut S, figure: &Figure, layout: &Layout) -> Drawn<S::Error> {
+    let area = surface.plain_layer();
+    for (index, line) in layout.title.iter().enumerate() {
+        let y = layout.title_y + TITLE_LINE * index as f64;
+        area.draw_text(line, &title_font(), units_of(MARGIN, y))?;
+    }
+    if figure.is_empty() {
+        let lines = wrapped(&figure.if_empty, LABEL_SIZE, false, WIDTH - 6.0 * MARGIN);
+        let style = aligned(&font(LABEL_SIZE), HPos::Center);
+        let mut y = (layout.top + layout.bottom) / 2.0 - 9.0 * lines.len() as f64 + 4.0;
+        for line in lines {
+            area.draw_text(&line, &style, units_of(WIDTH / 2.0, y))?;
+            y += 18.0;
+        }
+    }
+    for (index, note) in layout.notes.iter().enumerate() {
+        let y = layout.notes_y + NOTE_LINE * index as f64;
+        area.draw_text(note, &font(NOTE_SIZE).color(&FAINT), units_of(MARGIN, y))?;
+    }
+    Ok(())
 }

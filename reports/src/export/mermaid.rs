@@ -2,6 +2,7 @@
 
 use seedbed_scenarios::explain::{EventGraph, Fate, Message, Story, Trigger};
 use seedbed_scenarios::text::{abridge, count_of, seconds};
+use textwrap::{WordSeparator, WordSplitter, WrapAlgorithm};
 
 use super::event_name;
 
@@ -133,22 +134,26 @@ fn banner(text: &str) -> SequenceRow {
 
 /// Shortens a text, breaks it into lines, and escapes everything that Mermaid could interpret.
 fn wrap(text: &str) -> String {
-    let (mut wrapped, mut column) = (String::new(), 0);
-    for word in abridge(text, TEXT_MAX).split_whitespace() {
-        if column > 0 && column + word.len() > LINE_MAX {
-            wrapped += "<br/>";
-            column = 0;
-        } else if column > 0 {
-            wrapped.push(' ');
-        }
-        column += word.len() + 1;
-        for letter in word.chars().filter(|letter| !letter.is_control()) {
-            if letter.is_ascii_alphanumeric() || ".,:'\"()[]{}|/+-_".contains(letter) {
-                wrapped.push(letter);
-            } else {
-                wrapped += &format!("#{};", u32::from(letter));
-            }
+    let text = abridge(text, TEXT_MAX);
+    let text = text.split_whitespace().collect::<Vec<&str>>().join(" ");
+    let options = textwrap::Options::new(LINE_MAX)
+        .break_words(false)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .wrap_algorithm(WrapAlgorithm::FirstFit);
+    let lines: Vec<String> =
+        textwrap::wrap(&text, options).iter().map(|line| escape(line)).collect();
+    lines.join("<br/>")
+}
+
+fn escape(line: &str) -> String {
+    let mut escaped = String::new();
+    for letter in line.chars().filter(|letter| !letter.is_control()) {
+        if letter.is_ascii_alphanumeric() || " .,:'\"()[]{}|/+-_".contains(letter) {
+            escaped.push(letter);
+        } else {
+            escaped += &format!("#{};", u32::from(letter));
         }
     }
-    wrapped
+    escaped
 }

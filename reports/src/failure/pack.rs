@@ -4,16 +4,21 @@
 //! distinct text once and refers to it by index. A missing index is -1.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+use std::fmt::Write as _;
+use std::io::Write as _;
 use std::ops::Range;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use flate2::Compression;
+use flate2::write::ZlibEncoder;
 use seedbed_scenarios::explain::Trigger;
 use serde_json::{Value, json};
 
 use super::scene::{Band, Scene};
 
 /// Higher levels take twice the time and save a tenth of the size.
-const DEFLATE_LEVEL: u8 = 2;
+const DEFLATE_LEVEL: Compression = Compression::new(2);
 
 /// Writes columns as `[table, column, differences, texts]`.
 #[derive(Default)]
@@ -144,19 +149,8 @@ pub(super) fn pack(scene: &Scene<'_>, states: &Range<u64>) -> String {
     packer.events(scene);
     packer.messages(scene);
     packer.json.push(']');
-    base64(&miniz_oxide::deflate::compress_to_vec_zlib(packer.json.as_bytes(), DEFLATE_LEVEL))
-}
-
-/// Encodes base64 without padding, because `atob` does not need it.
-fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let byte = |index: usize| usize::from(chunk.get(index).copied().unwrap_or(0));
-        let word = (byte(0) << 16) | (byte(1) << 8) | byte(2);
-        for digit in 0..=chunk.len() {
-            text.push(char::from(DIGITS[(word >> (18 - 6 * digit)) & 63]));
-        }
-    }
-    text
+    let mut deflater = ZlibEncoder::new(Vec::new(), DEFLATE_LEVEL);
+    let deflated = deflater.write_all(packer.json.as_bytes()).and_then(|()| deflater.finish());
+    // `atob` needs no padding.
+    STANDARD_NO_PAD.encode(deflated.expect("writing into memory cannot fail"))
 }

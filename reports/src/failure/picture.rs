@@ -7,7 +7,7 @@ use super::DIAGRAM_CSS;
 use super::scene::Scene;
 use super::sheet::{FONT, Sheet};
 use super::still::{self, MARGIN, RIGHT, WIDTH};
-use crate::canvas::{shortened, text_width, wrapped};
+use crate::font::{shortened, text_width, wrapped};
 use crate::html::BASE_CSS;
 
 /// A class of `diagram.css`, its font size, and whether it is bold.

@@ -1,6 +1,7 @@
 //! Collects SVG shapes, and places labels where they overlap no other label.
 
-use crate::canvas::{escape_xml, text_width};
+use crate::font::text_width;
+use crate::html::escape_xml;
 
 /// The font size of labels in `diagram.css`.
 pub(super) const FONT: f64 = 11.5;

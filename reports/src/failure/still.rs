@@ -4,7 +4,7 @@ use seedbed_scenarios::text::count_of;
 
 use super::scene::{Band, Scene, arrow_markup};
 use super::sheet::{FONT, Sheet};
-use crate::canvas::{shortened, text_width};
+use crate::font::{shortened, text_width};
 
 pub(super) const WIDTH: f64 = 800.0;
 pub(super) const MARGIN: f64 = 16.0;

@@ -4,7 +4,7 @@ use seedbed_scenarios::explain::{EventGraph, Wait};
 
 use super::scene::{HEAD, arrow_markup};
 use super::sheet::{FONT, Sheet};
-use crate::canvas::shortened;
+use crate::font::shortened;
 
 const WIDTH: f64 = 400.0;
 const HEIGHT: f64 = 110.0;

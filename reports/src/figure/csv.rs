@@ -11,11 +11,13 @@
 
 use super::{Axis, Figure};
 
+const IN_MEMORY: &str = "writing into memory cannot fail";
+
 /// The table, with a header line.
 #[must_use]
 pub fn to_csv(figure: &Figure) -> String {
-    let mut text = String::new();
-    let mut push = |fields: [&str; 7]| text += &(fields.map(field).join(",") + "\n");
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    let mut push = |fields: [&str; 7]| writer.write_record(fields).expect(IN_MEMORY);
     push(["kind", "name", &figure.x.label, "until", &figure.y.label, "low", "high"]);
     for curve in &figure.curves {
         for point in &curve.points {
@@ -36,7 +38,8 @@ pub fn to_csv(figure: &Figure) -> String {
     for guide in &figure.guides {
         push(["guide", &guide.label, "", "", &value(&figure.y, guide.y), "", ""]);
     }
-    text
+    let bytes = writer.into_inner().expect(IN_MEMORY);
+    String::from_utf8(bytes).expect("all fields are text")
 }
 
 fn value(axis: &Axis, value: f64) -> String {
@@ -49,13 +52,4 @@ fn value(axis: &Axis, value: f64) -> String {
 /// The shortest text that round-trips, or an empty field for a non-finite value.
 fn number(value: f64) -> String {
     if value.is_finite() { value.to_string() } else { String::new() }
-}
-
-/// A field, in quotes if it needs them.
-fn field(text: &str) -> String {
-    if text.contains([',', '"', '\n', '\r']) {
-        format!("\"{}\"", text.replace('"', "\"\""))
-    } else {
-        text.to_owned()
-    }
 }

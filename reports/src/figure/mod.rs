@@ -6,8 +6,8 @@ mod csv;
 mod flat;
 mod style;
 
-pub use axis::{Axis, Projection, Scale, Tick, grouped};
-pub use csv::to_csv;
+pub use self::csv::to_csv;
+pub use axis::{Axis, Scale, grouped};
 pub use style::{Mark, Style, StyleMap};
 
 /// The data and labels of a plot.

@@ -1,9 +1,8 @@
 //! Curve styles, which vary in colour, dash pattern and marker. A name has the same style in every
 //! plot, unless two curves in a plot would look alike.
 
+use plotters::style::RGBColor;
 use seedbed_scenarios::VecMap;
-
-use crate::canvas::Colour;
 
 /// A combination of colour, dash pattern and marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,15 +30,15 @@ pub enum Mark {
 }
 
 /// Okabe and Ito's colour-blind-safe palette. Grey replaces yellow, which is hard to see on white.
-const COLOURS: [Colour; 8] = [
-    Colour(0x00, 0x72, 0xb2),
-    Colour(0xd5, 0x5e, 0x00),
-    Colour(0x00, 0x9e, 0x73),
-    Colour(0xcc, 0x79, 0xa7),
-    Colour(0x56, 0xb4, 0xe9),
-    Colour(0xe6, 0x9f, 0x00),
-    Colour(0x00, 0x00, 0x00),
-    Colour(0x7f, 0x7f, 0x7f),
+const COLOURS: [RGBColor; 8] = [
+    RGBColor(0x00, 0x72, 0xb2),
+    RGBColor(0xd5, 0x5e, 0x00),
+    RGBColor(0x00, 0x9e, 0x73),
+    RGBColor(0xcc, 0x79, 0xa7),
+    RGBColor(0x56, 0xb4, 0xe9),
+    RGBColor(0xe6, 0x9f, 0x00),
+    RGBColor(0x00, 0x00, 0x00),
+    RGBColor(0x7f, 0x7f, 0x7f),
 ];
 
 const DASHES: [&[f64]; 5] =
@@ -71,7 +70,7 @@ impl Style {
 
     /// The colour.
     #[must_use]
-    pub fn colour(self) -> Colour {
+    pub fn colour(self) -> RGBColor {
         COLOURS[self.slot % COLOURS.len()]
     }
 

@@ -31,3 +31,9 @@ pub(crate) fn printable(markup: &Markup) -> String {
     let is_forbidden = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t');
     markup.0.replace(is_forbidden, "?")
 }
+
+/// Escapes a text for XML. Control characters become question marks.
+#[must_use]
+pub fn escape_xml(text: &str) -> String {
+    printable(&html! { (text) })
+}

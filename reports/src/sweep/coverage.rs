@@ -1,9 +1,9 @@
 //! Shows which faults took effect, and which milestones and messages occurred.
 
+use maud::{Markup, html};
 use seedbed_scenarios::VecMap;
 use seedbed_scenarios::sweep::{Overview, unreached};
 
-use crate::canvas::escape_xml;
 use crate::figure::grouped;
 
 /// Counts the runs in which a given fault or milestone occurred.
@@ -57,82 +57,115 @@ fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
 }
 
 /// Both tables, side by side.
-pub(super) fn tables(overview: Overview<'_>) -> String {
+pub(super) fn tables(overview: Overview<'_>) -> Markup {
     let [faults, milestones] = count(overview);
-    let faults = table(["fault", "took effect in", "per run"], &faults, |it| {
-        format!("{:.1}", it.times as f64 / it.of as f64)
-    });
-    let milestones = table(["milestone", "reached in", "required"], &milestones, |it| {
-        let percent = |share: f64| (share * 1000.0).round() / 10.0;
-        match it.required {
-            Some((least, most)) if least == most => format!("{} %", percent(least)),
-            Some((least, most)) => format!("{}–{} %", percent(least), percent(most)),
-            None if it.is_checked => "by a check".to_owned(),
-            None => String::new(),
+    html! {
+        div.columns {
+            section {
+                h2 { "Faults" }
+                (table(["fault", "took effect in", "per run"], &faults, times_per_run))
+            }
+            section {
+                h2 { "Milestones" }
+                (table(["milestone", "reached in", "required"], &milestones, requirement))
+            }
         }
-    });
-    let mut html = format!(
-        "<div class=columns>\n<section><h2>Faults</h2>\n{faults}</section>\n\
-         <section><h2>Milestones</h2>\n{milestones}</section>\n</div>\n"
-    );
-    if overview.tallies.len() > 1 {
-        html += "<p class=muted>A row counts only the scenarios that name the fault or milestone, \
-                 or in which it occurred.</p>\n";
+        @if overview.tallies.len() > 1 {
+            p.muted {
+                "A row counts only the scenarios that name the fault or milestone, "
+                "or in which it occurred."
+            }
+        }
     }
-    html
 }
 
-fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String) -> String {
+fn times_per_run(fault: &Coverage) -> String {
+    format!("{:.1}", fault.times as f64 / fault.of as f64)
+}
+
+fn requirement(milestone: &Coverage) -> String {
+    let percent = |share: f64| (share * 1000.0).round() / 10.0;
+    match milestone.required {
+        Some((least, most)) if least == most => format!("{} %", percent(least)),
+        Some((least, most)) => format!("{}–{} %", percent(least), percent(most)),
+        None if milestone.is_checked => "by a check".to_owned(),
+        None => String::new(),
+    }
+}
+
+fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String) -> Markup {
     if rows.is_empty() {
-        return "<p>None.</p>\n".to_owned();
+        return html! { p { "None." } };
     }
     let [noun, verb, last] = heads;
-    let mut html = format!("<table><tr><th>{noun}<th colspan=2>{verb}<th>{last}\n");
-    for (name, row) in rows {
-        let bar = match (row.runs * 100).div_ceil(row.of) {
-            0 => "<b>never</b>".to_owned(),
-            percent => format!("<div class=bar style=\"--share:{percent}%\"></div>"),
-        };
-        let (name, runs, of) = (escape_xml(name), grouped(row.runs), grouped(row.of));
-        html += &format!("<tr><td>{name}<td>{bar}<td>{runs} of {of} runs<td>{}\n", note(row));
+    html! {
+        table {
+            tr { th { (noun) } th colspan="2" { (verb) } th { (last) } }
+            @for (name, row) in rows {
+                tr {
+                    td { (name) }
+                    td {
+                        @match (row.runs * 100).div_ceil(row.of) {
+                            0 => b { "never" },
+                            percent => div.bar style={ "--share:" (percent) "%" } {},
+                        }
+                    }
+                    td { (grouped(row.runs)) " of " (grouped(row.of)) " runs" }
+                    td { (note(row)) }
+                }
+            }
+        }
     }
-    html + "</table>\n"
 }
 
 /// For each protocol, the milestones and messages that no run has reached.
-pub(super) fn unreached_section(overview: Overview<'_>) -> String {
-    let mut cards = String::new();
+pub(super) fn unreached_section(overview: Overview<'_>) -> Markup {
+    let mut cards = Vec::new();
     for (protocol, unreached) in unreached(overview.tallies, overview.judgements) {
         let Some(unreached) = unreached else { continue };
-        cards += &format!("<div class=card><h3>{}</h3>\n", escape_xml(&protocol));
         let lists = unreached.lists();
-        if lists.is_empty() {
-            cards += "<p class=good>Nothing is missing.</p>\n";
-        }
-        for list in lists {
-            let class = if list.is_required { "" } else { " class=muted" };
-            let (label, names) = (escape_xml(&list.label), escape_xml(&list.names.join(", ")));
-            cards += &format!("<p{class}><b>{label}:</b> {names}</p>\n");
-        }
-        cards += "</div>\n";
+        cards.push(html! {
+            div.card {
+                h3 { (protocol) }
+                @if lists.is_empty() {
+                    p.good { "Nothing is missing." }
+                }
+                @for list in &lists {
+                    p.muted[!list.is_required] {
+                        b { (list.label) ":" } " " (list.names.join(", "))
+                    }
+                }
+            }
+        });
     }
-    if cards.is_empty() {
-        return cards;
+    html! {
+        @if !cards.is_empty() {
+            h2 { "Not reached" }
+            p.muted {
+                "No run reached these milestones or delivered these messages. "
+                code { "--require-reached" } " fails unless they are optional."
+            }
+            div.columns {
+                @for card in cards { (card) }
+            }
+        }
     }
-    format!(
-        "<h2>Not reached</h2>\n<p class=muted>No run reached these milestones or delivered these \
-         messages. <code>--require-reached</code> fails unless they are optional.</p>\n\
-         <div class=columns>\n{cards}</div>\n"
-    )
 }
 
 /// Formats the same counts as [`tables`] in only two lines. This keeps the page small even with
 /// hundreds of scenarios.
-pub(super) fn lines(overview: Overview<'_>) -> String {
-    let line = |(noun, rows): (&str, CoverageMap<'_>)| {
-        let parts = rows.iter().map(|(name, row)| format!("{name} ({})", grouped(row.runs)));
-        let text = escape_xml(&parts.collect::<Vec<String>>().join(", "));
-        format!("<p><b>{noun} (runs):</b> {}</p>\n", if text.is_empty() { "none" } else { &text })
-    };
-    ["Faults", "Milestones"].into_iter().zip(count(overview)).map(line).collect()
+pub(super) fn lines(overview: Overview<'_>) -> Markup {
+    let [faults, milestones] = count(overview);
+    html! { (line("Faults", &faults)) (line("Milestones", &milestones)) }
+}
+
+fn line(noun: &str, rows: &CoverageMap<'_>) -> Markup {
+    let parts: Vec<String> =
+        rows.iter().map(|(name, row)| format!("{name} ({})", grouped(row.runs))).collect();
+    html! {
+        p {
+            b { (noun) " (runs):" } " "
+            @if parts.is_empty() { "none" } @else { (parts.join(", ")) }
+        }
+    }
 }

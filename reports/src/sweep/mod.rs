@@ -5,9 +5,9 @@ mod verdicts;
 
 use std::path::Path;
 
+use maud::{Markup, PreEscaped, Render, html};
 use seedbed_scenarios::sweep::Overview;
 
-use crate::canvas::escape_xml;
 use crate::draw::to_inline_svg;
 use crate::figure::{Figure, grouped};
 use crate::html::document;
@@ -40,86 +40,103 @@ pub fn page(
     wanted: &[String],
     links: FindLinks<'_>,
 ) -> String {
-    let mut body = "<main>\n".to_owned();
-    for (source, overview) in results.sources.iter().zip(overviews) {
-        let label = escape_xml(&source.label);
-        body += &format!("<p class=\"muted source\">seedbed sweep · {label}</p>\n");
-        let Some(overview) = overview else {
-            body += "<h1>Plots of a summary</h1>\n\
-                     <p>Report results.jsonl to see verdicts, failures and faults as well.</p>\n";
-            continue;
-        };
-        body += &verdicts::sections(source, *overview, links);
-        body += &coverage::tables(*overview);
-        body += &coverage::unreached_section(*overview);
-    }
-    body += &plot_section(results, wanted);
+    let body = html! {
+        main {
+            @for (source, overview) in results.sources.iter().zip(overviews) {
+                p.muted.source { "seedbed sweep · " (source.label) }
+                @if let Some(overview) = *overview {
+                    (verdicts::sections(source, overview, links))
+                    (coverage::tables(overview))
+                    (coverage::unreached_section(overview))
+                } @else {
+                    h1 { "Plots of a summary" }
+                    p { "Report results.jsonl to see verdicts, failures and faults as well." }
+                }
+            }
+            (plot_section(results, wanted))
+        }
+    };
     let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
-    let title = format!("Sweep: {}", labels.join(", "));
-    document(&title, include_str!("page.css"), &maud::PreEscaped(body + "</main>\n"))
+    document(&format!("Sweep: {}", labels.join(", ")), include_str!("page.css"), &body)
 }
 
-fn plot_section(results: &Results, wanted: &[String]) -> String {
-    let mut html = "<h2>Plots</h2>\n".to_owned();
+fn plot_section(results: &Results, wanted: &[String]) -> Markup {
     let scenarios = plots::by_scenario(results, wanted);
     let count = scenarios.len();
+    let mut folds = Vec::new();
     let mut shared = Vec::new();
     for (index, (name, mut figures)) in scenarios.into_iter().enumerate() {
         // Put the convergence plot first, so that the size limit never drops it.
-        let first = figures.iter().position(|it| it.name.ends_with(plots::CONVERGENCE));
+        let first = figures.iter().position(|figure| figure.name.ends_with(plots::CONVERGENCE));
         figures.rotate_left(first.unwrap_or(0));
         if count == 1 {
             shared = figures;
         } else {
-            html +=
-                &fold(&escape_xml(name), index == 0, &gallery(&figures, PLOT_BYTES_MAX / count));
+            folds.push(fold(name, index == 0, &gallery(&figures, PLOT_BYTES_MAX / count)));
         }
     }
     shared.extend(plots::seeds_to_violation(results, wanted));
-    html += &gallery(&shared, PLOT_BYTES_MAX);
-    if results.groups.is_empty() {
-        html += "<p>There are no runs to plot.</p>\n";
-    } else if count == 0 {
-        html += "<p>There are too many scenarios to plot each. To plot one, use \
-                 <code>report DIR --scenario NAME --html FILE</code>.</p>\n";
+    html! {
+        h2 { "Plots" }
+        @for fold in folds { (fold) }
+        (gallery(&shared, PLOT_BYTES_MAX))
+        @if results.groups.is_empty() {
+            p { "There are no runs to plot." }
+        } @else if count == 0 {
+            p {
+                "There are too many scenarios to plot each. To plot one, use "
+                code { "report DIR --scenario NAME --html FILE" } "."
+            }
+        }
+        @if let Some(hint) = plots::without_series(results, wanted) {
+            p.muted { "Hint: " (hint) "." }
+        }
     }
-    if let Some(hint) = plots::without_series(results, wanted) {
-        html += &format!("<p class=muted>Hint: {}.</p>\n", escape_xml(&hint));
-    }
-    html
 }
 
-/// Draws figures until they exceed `bytes`. A figure without a curve becomes a line of text.
-fn gallery(figures: &[Figure], bytes: usize) -> String {
-    let (mut pictures, mut texts, mut omitted) = (String::new(), String::new(), 0);
+/// Draws figures until they exceed `bytes_max`. A figure without a curve becomes a line of text.
+fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
+    let mut pictures = Vec::new();
+    let mut empty = Vec::new();
+    let mut bytes = 0;
+    let mut omitted = 0;
     for figure in figures.iter().map(Figure::without_flat_line) {
         if figure.is_empty() {
-            let (title, text) = (escape_xml(&figure.title), escape_xml(&figure.if_empty));
-            texts += &format!("<p class=flat><b>{title}</b><br>{text}</p>\n");
-        } else if pictures.len() < bytes {
-            pictures += &format!("<figure>{}</figure>\n", to_inline_svg(&figure));
+            empty.push(figure);
+        } else if bytes < bytes_max {
+            let svg = to_inline_svg(&figure);
+            bytes += svg.len();
+            pictures.push(PreEscaped(svg));
         } else {
             omitted += 1;
         }
     }
-    if omitted > 0 {
-        let more = count_of(omitted, "more plot");
-        texts += &format!("<p><code>report --plots</code> draws {more}.</p>\n");
+    html! {
+        div.columns {
+            @for picture in pictures { figure { (picture) } }
+        }
+        @for figure in empty {
+            p.flat { b { (figure.title) } br; (figure.if_empty) }
+        }
+        @if omitted > 0 {
+            p { code { "report --plots" } " draws " (count_of(omitted, "more plot")) "." }
+        }
     }
-    format!("<div class=columns>\n{pictures}</div>\n{texts}")
 }
 
-/// A part that the reader can open and close. Both texts are HTML.
-fn fold(summary: &str, is_open: bool, content: &str) -> String {
-    let open = if is_open { " open" } else { "" };
-    format!("<details{open}><summary>{summary}</summary>\n{content}</details>\n")
+/// A part that the reader can open and close.
+fn fold(summary: impl Render, is_open: bool, content: &Markup) -> Markup {
+    html! {
+        details open[is_open] { summary { (summary) } (content) }
+    }
 }
 
-/// Renders the rows `0..count`, up to `ROWS_MAX`.
-fn rows(count: usize, row: &dyn Fn(usize) -> String) -> String {
-    let mut html: String = (0..count.min(ROWS_MAX)).map(row).collect();
-    if count > ROWS_MAX {
-        html += &format!("<p>summary.json has {} more.</p>\n", grouped((count - ROWS_MAX) as u64));
+/// Renders a row for each item, up to `ROWS_MAX`.
+fn rows<T>(items: &[T], row: impl Fn(&T) -> Markup) -> Markup {
+    html! {
+        @for item in items.iter().take(ROWS_MAX) { (row(item)) }
+        @if items.len() > ROWS_MAX {
+            p { "summary.json has " (grouped((items.len() - ROWS_MAX) as u64)) " more." }
+        }
     }
-    html
 }

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use maud::{Markup, html};
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::sweep::{FailureGroup, Judgement, Overview, UnitInfo, UnitTally};
 use seedbed_scenarios::text::abridge;
 
-use super::{FindLinks, coverage, fold, rows};
-use crate::canvas::escape_xml;
+use super::{FailureLinks, FindLinks, coverage, fold, rows};
 use crate::figure::grouped;
 use crate::plots::count_of;
 use crate::results::Source;
@@ -33,7 +33,7 @@ impl Standing {
     fn of(judgement: &Judgement) -> Standing {
         match judgement.as_expected {
             Some(true) => Standing::Expected,
-            Some(false) if judgement.findings.iter().any(|it| it.is_violation) => {
+            Some(false) if judgement.findings.iter().any(|finding| finding.is_violation) => {
                 Standing::Violated
             }
             Some(false) => Standing::Unproven,
@@ -47,149 +47,165 @@ impl Standing {
         all.filter(|unit| Standing::of(&overview.judgements[*unit]) == self).collect()
     }
 
-    /// Formats a phrase saying that `subject` has this result. `subject` is HTML.
-    fn state(self, subject: &str) -> String {
+    /// Formats a phrase saying that `subject` has this result.
+    fn state(self, subject: &str) -> Markup {
         let (class, sign, words) = match self {
             Standing::Violated => ("bad", '✗', "not as expected"),
             Standing::Unproven => ("open", '⚠', "not proven"),
             Standing::Open => ("open", '○', "not judged yet"),
             Standing::Expected => ("good", '✓', "as expected"),
         };
-        format!("<b class={class}>{sign} {subject}: {words}</b>")
+        html! { b class=(class) { (sign) " " (subject) ": " (words) } }
     }
 }
 
-pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks<'_>) -> String {
+pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks<'_>) -> Markup {
     let out = source.file.parent().unwrap_or(Path::new(""));
     let cards = |groups: &[(usize, FailureGroup)]| {
-        rows(groups.len(), &|index| card(overview, out, &groups[index], links))
+        rows(groups, |(unit, group)| {
+            let links = links(&overview.failure_file(out, *unit, group.seed));
+            card(&overview.judgements[*unit].slot, group, links.as_ref())
+        })
     };
     let [unexpected, expected] = [false, true].map(|expected| overview.failure_groups(expected));
-    let mut html = headline(source, overview, expected.iter().map(|(_, it)| it.runs).sum());
-    if !unexpected.is_empty() {
-        html += &format!("<h2>Unexpected failures</h2>\n{}", cards(&unexpected));
-    }
-    html += "<h2>Scenarios</h2>\n";
-    for standing in Standing::WORST_FIRST {
-        let units = standing.units(overview);
-        if !units.is_empty() {
-            let summary = standing.state(&count_of(units.len() as u64, "scenario"));
-            let is_urgent = matches!(standing, Standing::Violated | Standing::Unproven);
-            let list = rows(units.len(), &|index| scenario(overview, units[index]));
-            html += &fold(&summary, is_urgent || units.len() <= OPEN_MAX, &list);
+    html! {
+        (headline(source, overview))
+        (counts(overview, expected.iter().map(|(_, group)| group.runs).sum()))
+        @if !unexpected.is_empty() {
+            h2 { "Unexpected failures" }
+            (cards(&unexpected))
+        }
+        h2 { "Scenarios" }
+        @for standing in Standing::WORST_FIRST {
+            (scenarios(overview, standing))
+        }
+        @if !expected.is_empty() {
+            @let groups = count_of(expected.len() as u64, "group");
+            @let summary = format!("{groups} from scenarios that must fail, such as planted bugs");
+            h2 { "Expected failures" }
+            (fold(summary, expected.len() <= OPEN_MAX, &cards(&expected)))
         }
     }
-    if !expected.is_empty() {
-        let groups = count_of(expected.len() as u64, "group");
-        let summary = format!("{groups} from scenarios that must fail, such as planted bugs");
-        html += "<h2>Expected failures</h2>\n";
-        html += &fold(&summary, expected.len() <= OPEN_MAX, &cards(&expected));
-    }
-    html
 }
 
-/// Renders the worst result, warnings about missing runs or skipped files, and the number of runs
-/// per verdict.
-fn headline(source: &Source, overview: Overview<'_>, expected: u64) -> String {
-    let worst = Standing::WORST_FIRST.into_iter().find(|it| !it.units(overview).is_empty());
-    let worst = worst.unwrap_or(Standing::Open);
+/// Renders the worst result, and warnings about missing runs or skipped files.
+fn headline(source: &Source, overview: Overview<'_>) -> Markup {
+    let occurs = |standing: &Standing| !standing.units(overview).is_empty();
+    let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
     let subject = match overview.judgements {
-        [only] => escape_xml(&only.slot.scenario),
+        [only] => only.slot.scenario.clone(),
         all => format!("{} of {} scenarios", worst.units(overview).len(), all.len()),
     };
-    let mut html = format!("<h1>{}</h1>\n", worst.state(&subject));
+    let runs: u64 = overview.tallies.iter().map(|tally| tally.runs).sum();
+    html! {
+        h1 { (worst.state(&subject)) }
+        @if let Some(planned) = source.planned.filter(|planned| *planned > runs) {
+            p.card {
+                b { "Incomplete: " (grouped(runs)) " of " (count_of(planned, "run")) "." }
+                " Finish the sweep with " code { "--resume" } ", or "
+                code { "merge" } " all of its shards."
+            }
+        }
+        @if source.invalid_files > 0 {
+            @let files = count_of(source.invalid_files, "invalid scenario file");
+            p.card.alert {
+                b { "The sweep skipped " (files) "." } " " code { "check" } " lists the errors."
+            }
+        }
+    }
+}
+
+/// Renders the number of runs per verdict. `expected` counts the runs that failed as expected.
+fn counts(overview: Overview<'_>, expected: u64) -> Markup {
     let sum = |count: fn(&UnitTally) -> u64| overview.tallies.iter().map(count).sum::<u64>();
-    let runs = sum(|it| it.runs);
-    if let Some(planned) = source.planned.filter(|planned| *planned > runs) {
-        let (runs, planned) = (grouped(runs), count_of(planned, "run"));
-        html += &format!(
-            "<p class=card><b>Incomplete: {runs} of {planned}.</b> Finish the sweep with \
-             <code>--resume</code>, or <code>merge</code> all of its shards.</p>\n"
-        );
-    }
-    if source.invalid_files > 0 {
-        let files = count_of(source.invalid_files, "invalid scenario file");
-        html += &format!(
-            "<p class=\"card alert\"><b>The sweep skipped {files}.</b> <code>check</code> lists \
-             the errors.</p>\n"
-        );
-    }
-    html += "<ul class=counts>";
-    for (count, class, words) in [
-        (runs, "all", "runs in all"),
-        (sum(|it| it.pass), "good", "passed"),
-        (sum(|it| it.fail).saturating_sub(expected), "bad", "failed unexpectedly"),
-        (expected, "all", "failed as expected"),
-        (sum(|it| it.unknown), "open", "unknown (no verdict)"),
-        (sum(|it| it.vacuous), "open", "vacuous (proved nothing)"),
-    ] {
+    let item = |count: u64, class: &str, words: &str| {
         let class = if count == 0 { "muted" } else { class };
-        html += &format!("<li class={class}><b>{}</b> {words}</li>", grouped(count));
+        html! { li class=(class) { b { (grouped(count)) } " " (words) } }
+    };
+    html! {
+        ul.counts {
+            (item(sum(|tally| tally.runs), "all", "runs in all"))
+            (item(sum(|tally| tally.pass), "good", "passed"))
+            (item(sum(|tally| tally.fail).saturating_sub(expected), "bad", "failed unexpectedly"))
+            (item(expected, "all", "failed as expected"))
+            (item(sum(|tally| tally.unknown), "open", "unknown (no verdict)"))
+            (item(sum(|tally| tally.vacuous), "open", "vacuous (proved nothing)"))
+        }
     }
-    html + "</ul>\n"
 }
 
 fn unit_name(slot: &UnitInfo) -> String {
     let point: String =
         slot.point.iter().map(|(path, value)| format!(", {path}={value}")).collect();
-    escape_xml(&format!("{} ({}{point})", slot.scenario, slot.protocol))
+    format!("{} ({}{point})", slot.scenario, slot.protocol)
 }
 
-fn card(
-    overview: Overview<'_>,
-    out: &Path,
-    (unit, group): &(usize, FailureGroup),
-    links: FindLinks<'_>,
-) -> String {
-    let slot = &overview.judgements[*unit].slot;
-    let links = links(&overview.failure_file(out, *unit, group.seed));
-    let class = if slot.standard.tolerates(&group.property) { "card" } else { "card alert" };
-    let page = links.as_ref().and_then(|links| links.page.as_deref());
-    let page = page.map(|url| format!(" · <a href=\"{}\">See what happened</a>", escape_xml(url)));
-    let mut html = format!(
-        "<article class=\"{class}\"><h3>{} violated in {}{}</h3>\n<p class=message>{}</p>\n\
-         <p class=muted>Shortest: seed {} of {}, {}. Signature {}.</p>\n",
-        escape_xml(&group.property),
-        count_of(group.runs, "run"),
-        page.unwrap_or_default(),
-        escape_xml(&abridge(&group.message, MESSAGE_MAX)),
-        group.seed,
-        unit_name(slot),
-        count_of(group.events, "event"),
-        escape_xml(&group.signature),
-    );
-    for (label, command) in links.iter().flat_map(|links| &links.commands) {
-        html += &format!("<p>{label} <code>{}</code></p>\n", escape_xml(command));
+/// Renders a failure group. `links` is `None` if its shortest run has no failure file.
+fn card(slot: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Markup {
+    html! {
+        article.card.alert[!slot.standard.tolerates(&group.property)] {
+            h3 {
+                (group.property) " violated in " (count_of(group.runs, "run"))
+                @if let Some(url) = links.and_then(|links| links.page.as_ref()) {
+                    " · " a href=(url) { "See what happened" }
+                }
+            }
+            p.message { (abridge(&group.message, MESSAGE_MAX)) }
+            p.muted {
+                "Shortest: seed " (group.seed) " of " (unit_name(slot)) ", "
+                (count_of(group.events, "event")) ". Signature " (group.signature) "."
+            }
+            @if let Some(links) = links {
+                @for (label, command) in &links.commands {
+                    p { (label) " " code { (command) } }
+                }
+            } @else {
+                p {
+                    "This run has no failure file. To write one, " code { "run" }
+                    " the scenario with " code { "--seed " (group.seed) } "."
+                }
+            }
+        }
     }
-    if links.is_none() {
-        html += &format!(
-            "<p>This run has no failure file. To write one, <code>run</code> the scenario with \
-             <code>--seed {}</code>.</p>\n",
-            group.seed
-        );
+}
+
+/// Lists the scenarios with one result, if there are any.
+fn scenarios(overview: Overview<'_>, standing: Standing) -> Markup {
+    let units = standing.units(overview);
+    if units.is_empty() {
+        return Markup::default();
     }
-    html + "</article>\n"
+    let summary = standing.state(&count_of(units.len() as u64, "scenario"));
+    let is_urgent = matches!(standing, Standing::Violated | Standing::Unproven);
+    let list = rows(&units, |unit| scenario(overview, *unit));
+    fold(summary, is_urgent || units.len() <= OPEN_MAX, &list)
 }
 
 /// Renders a unit as one line, followed by its findings. The reader can expand the line to see
 /// faults and milestones.
-fn scenario(overview: Overview<'_>, unit: usize) -> String {
+fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
     let (judgement, tally) = (&overview.judgements[unit], &overview.tallies[unit]);
-    let mut counts = count_of(tally.runs, "run");
-    let verdicts = [tally.pass, tally.fail, tally.unknown, tally.vacuous];
-    for (count, word) in verdicts.into_iter().zip(["passed", "failed", "unknown", "vacuous"]) {
-        if count > 0 {
-            counts += &format!(" · {} {word}", grouped(count));
+    let verdicts = [
+        (tally.pass, "passed"),
+        (tally.fail, "failed"),
+        (tally.unknown, "unknown"),
+        (tally.vacuous, "vacuous"),
+    ];
+    let line = html! {
+        span { (unit_name(&judgement.slot)) } " "
+        span.muted {
+            (count_of(tally.runs, "run"))
+            @for (count, word) in verdicts {
+                @if count > 0 { " · " (grouped(count)) " " (word) }
+            }
+            @if let Expect::Violation(expected) = &judgement.slot.standard.expect {
+                " · must violate " (expected.property)
+            }
         }
-    }
-    if let Expect::Violation(expected) = &judgement.slot.standard.expect {
-        counts += &format!(" · must violate {}", escape_xml(&expected.property));
-    }
-    let mut line =
-        format!("<span>{}</span> <span class=muted>{counts}</span>", unit_name(&judgement.slot));
-    for finding in &judgement.findings {
-        line += &format!("<em>{}</em>", escape_xml(&abridge(&finding.text, MESSAGE_MAX)));
-    }
+        @for finding in &judgement.findings {
+            em { (abridge(&finding.text, MESSAGE_MAX)) }
+        }
+    };
     let (tallies, judgements) = (&overview.tallies[unit..=unit], &overview.judgements[unit..=unit]);
-    fold(&line, false, &coverage::lines(Overview { tallies, judgements }))
+    fold(line, false, &coverage::lines(Overview { tallies, judgements }))
 }

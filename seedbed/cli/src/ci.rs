@@ -4,7 +4,7 @@ use std::env;
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 
-use seedbed_reports::canvas::escape_xml;
+use seedbed_reports::escape_xml;
 use seedbed_scenarios::format::Errors;
 use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan};
 

@@ -82,7 +82,7 @@ fn a_fault_without_effect_is_listed() {
     // Every run fails before the crash.
     lab.scenario("a.json", "tiny", json!({ "params": { "say_99_in": 1 }, "faults": [crash] }));
     lab.expect(100, "sweep a.json --out out");
-    shows(&lab, "out/index.html", &["crash<td><b>never</b><td>0 of 20 runs"]);
+    shows(&lab, "out/index.html", &["crash</td><td><b>never</b></td><td>0 of 20 runs"]);
 }
 
 #[test]
