@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use seedbed_reports::figure::{Axis, Figure, Scale, to_csv};
 use seedbed_reports::{plots, results};
+use seedbed_scenarios::sample::Precision;
 use seedbed_scenarios::sweep::{Spread, read_rows};
 use serde_json::Value;
 
@@ -351,7 +352,7 @@ fn summary() -> PathBuf {
             spreads.len() - 1
         });
         let position = spreads[index].runs;
-        spreads[index].add(position, &row.record);
+        spreads[index].add(position, &row.record, Precision::Rounded);
         Ok(())
     })
     .unwrap();

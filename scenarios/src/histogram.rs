@@ -11,6 +11,8 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
+use crate::quantile::nearest_rank;
+
 /// The number of significant bits kept of each value.
 pub const KEPT_BITS: u32 = 8;
 
@@ -81,8 +83,8 @@ impl Histogram {
     /// The nearest-rank quantile, to within 0.4 %. `None` if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, parts_per_million: u32) -> Option<u64> {
-        let parts = u128::from(parts_per_million.min(1_000_000));
-        let rank = (u128::from(self.count()) * parts).div_ceil(1_000_000).max(1);
+        let parts = u64::from(parts_per_million.min(1_000_000));
+        let rank = u128::from(nearest_rank(self.count(), parts, 1_000_000));
         let mut seen = 0_u128;
         for (lowest, count) in &self.buckets {
             seen += u128::from(*count);

@@ -8,6 +8,7 @@
 //! `sqrt(m/n)` corrects for this (Bickel, Goetze and van Zwet, 1997). The random seed is fixed, so
 //! the same results always give the same intervals.
 
+use seedbed_scenarios::quantile::nearest_rank;
 use serde::Serialize;
 
 /// The number of resamples. Large samples use fewer, to limit the running time.
@@ -55,7 +56,7 @@ pub(super) fn mean(numbers: &[f64]) -> f64 {
 
 /// The lower median. Reorders `numbers`, which must not be empty.
 pub(super) fn median(numbers: &mut [f64]) -> f64 {
-    let middle = numbers.len().div_ceil(2) - 1;
+    let middle = nearest_rank(numbers.len() as u64, 1, 2) as usize - 1;
     *numbers.select_nth_unstable_by(middle, f64::total_cmp).1
 }
 

@@ -2,6 +2,7 @@
 //! an error band.
 
 use seedbed_scenarios::format::{PlotSpec, PlotStatistic};
+use seedbed_scenarios::sample::Sample;
 use seedbed_scenarios::sweep::Point as GridPoint;
 use serde_json::Value;
 
@@ -62,7 +63,7 @@ pub(super) fn against(
 ) -> Figure {
     let across = ParameterAxis::new(context, path);
     let highest = context.members.iter().filter_map(|member| {
-        let sample = member.group.quantities.get(quantity)?;
+        let sample = member.group.sample(quantity)?;
         sample.quantile(900, sample.count())
     });
     let unit = titles::unit(quantity, highest.fold(0.0, f64::max));
@@ -121,7 +122,7 @@ fn measured(
     let mut keys: Vec<String> = Vec::new();
     let mut curves: Vec<(GridPoint, Curve)> = Vec::new();
     for member in &context.members {
-        let Some(value) = member.group.point.get(path) else { continue };
+        let Some(value) = member.group.spread.point.get(path) else { continue };
         let Some(x) = across.place(value) else { continue };
         let key = member.label_without(path);
         let index = keys.iter().position(|other| *other == key).unwrap_or(keys.len());
@@ -135,7 +136,7 @@ fn measured(
             let name = if alone { format!("seedbed, {word}") } else { key };
             let (style, role) =
                 (context.label_styles.style(&member.label_without(path)), Role::Measured);
-            let mut rest = member.group.point.clone();
+            let mut rest = member.group.spread.point.clone();
             rest.remove(path);
             curves.push((rest, Curve { name, style, shape, role, points: Vec::new() }));
         }
@@ -152,8 +153,8 @@ fn measured(
 
 /// The median of a group, with a band from p10 to p90. Runs without a value sort last.
 fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Point> {
-    let sample = group.quantities.get(quantity)?;
-    let number = |thousandths: u64| sample.quantile(thousandths, group.runs);
+    let sample = group.sample(quantity)?;
+    let number = |thousandths: u64| sample.quantile(thousandths, group.spread.runs);
     let y = number(500)? / unit.size;
     // If more than a tenth of the runs have no value, the band has no upper end.
     let high = number(900).unwrap_or(f64::INFINITY);
@@ -163,7 +164,7 @@ fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<P
 
 /// The mean over the runs that have a value, with a band of three standard errors.
 fn mean_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Point> {
-    let sample = group.quantities.get(quantity)?;
+    let sample = group.sample(quantity)?;
     let Some((mean, error)) = sample.mean() else {
         return Some(Point { x, y: sample.at_rank(1)? / unit.size, band: None });
     };
@@ -183,9 +184,8 @@ fn missing_values_note(
         .members
         .iter()
         .map(|member| {
-            let sample = member.group.quantities.get(quantity);
-            member.group.runs
-                - sample.map_or(0, crate::results::Sample::count).min(member.group.runs)
+            let sample = member.group.sample(quantity);
+            member.group.spread.runs - sample.map_or(0, Sample::count).min(member.group.spread.runs)
         })
         .sum();
     let runs = count_of(missing, "run");

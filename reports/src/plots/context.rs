@@ -78,18 +78,18 @@ impl Member<'_> {
 pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotContext<'a>> {
     let mut names: Vec<&str> = Vec::new();
     for group in &results.groups {
-        if !names.contains(&group.scenario.as_str()) {
-            names.push(&group.scenario);
+        if !names.contains(&group.spread.scenario.as_str()) {
+            names.push(&group.spread.scenario);
         }
     }
     let is_wanted = |name: &str| wanted.is_empty() || wanted.iter().any(|other| other == name);
     let all = || results.groups.iter();
     let kinds = StyleMap::new(all().flat_map(kinds_of));
     let milestones = StyleMap::new(all().flat_map(milestones_of));
-    let protocols = StyleMap::new(all().map(|group| group.protocol.as_str()));
+    let protocols = StyleMap::new(all().map(|group| group.spread.protocol.as_str()));
     let many = names.iter().filter(|name| is_wanted(name)).count() > 1;
     let context = |name: &&'_ str| {
-        let groups: Vec<&Group> = all().filter(|group| group.scenario == **name).collect();
+        let groups: Vec<&Group> = all().filter(|group| group.spread.scenario == **name).collect();
         let varied = varied_paths(results, &groups);
         let study = groups.iter().find_map(|group| results.sources[group.source].study.as_ref());
         let names = Names::new(varied.iter().map(String::as_str));
@@ -117,7 +117,7 @@ pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotC
         context.label_styles = label_styles.clone();
         for member in &mut context.members {
             // If only the protocol differs, use the protocol's style.
-            let is_protocol = member.label == member.group.protocol;
+            let is_protocol = member.label == member.group.spread.protocol;
             let book = Some(&protocols).filter(|_| is_protocol);
             let label = &member.label;
             member.style = book.map_or_else(|| label_styles.style(label), |book| book.style(label));
@@ -127,17 +127,14 @@ pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotC
 }
 
 fn kinds_of(group: &Group) -> impl Iterator<Item = &str> {
-    let timed = group.series.iter().flat_map(|series| series.timeline.sent.keys());
-    group.by_kind.keys().chain(timed).map(String::as_str)
+    let timed = group.spread.series.iter().flat_map(|series| series.timeline.sent.keys());
+    group.spread.messages.keys().chain(timed).map(String::as_str)
 }
 
 fn milestones_of(group: &Group) -> impl Iterator<Item = &str> {
-    let timed = group.quantities.keys().filter_map(|quantity| match quantity {
-        Quantity::Milestone(name) | Quantity::AfterHeal(name) => Some(name.as_str()),
-        Quantity::Measure(_) => None,
-    });
-    let reached = group.series.iter().flat_map(|series| series.reached.keys());
-    timed.chain(reached.map(String::as_str))
+    let timed = group.spread.milestones.keys().chain(group.spread.milestones_after_heal.keys());
+    let reached = group.spread.series.iter().flat_map(|series| series.reached.keys());
+    timed.chain(reached).map(String::as_str)
 }
 
 /// The paths whose values differ between groups. Paths from `--vary` come first, in the order
@@ -146,15 +143,15 @@ fn varied_paths(results: &Results, groups: &[&Group]) -> Vec<String> {
     let mut paths: Vec<&str> = Vec::new();
     let sources: VecSet<usize> = groups.iter().map(|group| group.source).collect();
     let given = sources.iter().flat_map(|source| &results.sources[*source].vary);
-    let others = groups.iter().flat_map(|group| group.point.keys());
+    let others = groups.iter().flat_map(|group| group.spread.point.keys());
     for path in given.map(|(path, _)| path).chain(others) {
         if !paths.contains(&path.as_str()) {
             paths.push(path);
         }
     }
     let differs = |path: &&str| {
-        let first = groups.first().and_then(|group| group.point.get(*path));
-        groups.iter().any(|group| group.point.get(*path) != first)
+        let first = groups.first().and_then(|group| group.spread.point.get(*path));
+        groups.iter().any(|group| group.spread.point.get(*path) != first)
     };
     paths.into_iter().filter(differs).map(str::to_owned).collect()
 }
@@ -165,9 +162,12 @@ fn members_of<'a>(
     (varied, names, study): (&[String], &Names, Option<&Study>),
 ) -> Vec<Member<'a>> {
     let first = groups.first();
-    let many_sources = groups.iter().any(|group| Some(group.source) != first.map(|g| g.source));
+    let many_sources =
+        groups.iter().any(|group| Some(group.source) != first.map(|first| first.source));
     let many_protocols = !varied.iter().any(|path| path == Study::VARIANT)
-        && groups.iter().any(|group| Some(&group.protocol) != first.map(|g| &g.protocol));
+        && groups
+            .iter()
+            .any(|group| Some(&group.spread.protocol) != first.map(|first| &first.spread.protocol));
     let member = |group: &&'a Group| {
         let mut parts: Vec<Part> = Vec::new();
         if many_sources {
@@ -175,10 +175,10 @@ fn members_of<'a>(
             parts.push(Part { path: None, text });
         }
         if many_protocols {
-            parts.push(Part { path: None, text: group.protocol.clone() });
+            parts.push(Part { path: None, text: group.spread.protocol.clone() });
         }
         for path in varied {
-            let text = match group.point.get(path) {
+            let text = match group.spread.point.get(path) {
                 Some(value) => value_name(study, names, path, value),
                 None => format!("{} as in the scenario", names.of(path)),
             };
@@ -203,27 +203,27 @@ fn value_name(study: Option<&Study>, names: &Names, path: &str, value: &Value) -
 
 /// Describes the runs in a plot. `label` names the group if the plot shows one of several.
 fn source_line(sources: &[Source], groups: &[&Group], label: &str) -> String {
-    let runs: u64 = groups.iter().map(|group| group.runs).sum();
-    let mut protocols: Vec<&str> = groups.iter().map(|group| group.protocol.as_str()).collect();
+    let runs: u64 = groups.iter().map(|group| group.spread.runs).sum();
+    let mut protocols: Vec<&str> =
+        groups.iter().map(|group| group.spread.protocol.as_str()).collect();
     protocols.sort_unstable();
     protocols.dedup();
-    let scenario = groups.first().map_or("", |group| group.scenario.as_str());
+    let scenario = groups.first().map_or("", |group| group.spread.scenario.as_str());
     let points = match groups.len() {
         0 | 1 => String::new(),
         count => format!(" in {count} groups"),
     };
-    let rounded = groups.iter().flat_map(|group| group.quantities.values());
-    let rounded = rounded.into_iter().any(crate::results::Sample::is_rounded);
+    let rounded = groups.iter().any(|group| group.is_rounded());
     let precision = if rounded { "; values from histograms, accurate to 0.4 %" } else { "" };
     let mut set: Vec<String> = Vec::new();
     if let Some(group) = groups.first() {
         let given = sources[group.source].vary.iter().map(|(path, _)| path);
         let given: Vec<&String> = given.collect();
-        let same = group.point.iter().filter(|(path, value)| {
+        let same = group.spread.point.iter().filter(|(path, value)| {
             // Checks and measures only observe the runs.
             !given.contains(path)
                 && !["checks", "measures"].contains(&path.as_str())
-                && groups.iter().all(|other| other.point.get(*path) == Some(value))
+                && groups.iter().all(|other| other.spread.point.get(*path) == Some(value))
         });
         set = same.map(|(path, value)| format!("{path} = {}", value_text(value))).collect();
     }
@@ -289,16 +289,16 @@ impl<'a> PlotContext<'a> {
     }
 
     pub(super) fn quantities(&self) -> Vec<Quantity> {
-        let all = self.members.iter().flat_map(|member| member.group.quantities.keys());
-        let unique: VecSet<&Quantity> = all.collect();
-        unique.into_iter().cloned().collect()
+        let all = self.members.iter().flat_map(|member| member.group.quantities());
+        let unique: VecSet<Quantity> = all.collect();
+        unique.into_iter().collect()
     }
 
     /// The scenario's criteria, if the results have them.
     pub(super) fn criteria(&self) -> Option<&'a Criteria> {
         let group = self.members.first()?.group;
         let mut all = self.sources[group.source].criteria.iter();
-        all.find(|(name, _)| *name == group.scenario).map(|(_, criteria)| criteria)
+        all.find(|(name, _)| *name == group.spread.scenario).map(|(_, criteria)| criteria)
     }
 
     /// The plots that the study requests.
@@ -309,7 +309,7 @@ impl<'a> PlotContext<'a> {
     /// The distinct values of a varied path, in grid order.
     pub(super) fn values_of(&self, path: &str) -> Vec<&'a Value> {
         let mut values: Vec<&Value> = Vec::new();
-        for value in self.members.iter().filter_map(|member| member.group.point.get(path)) {
+        for value in self.members.iter().filter_map(|member| member.group.spread.point.get(path)) {
             if !values.contains(&value) {
                 values.push(value);
             }

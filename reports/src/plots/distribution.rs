@@ -1,9 +1,10 @@
 //! Plots the cumulative distribution of a quantity over runs.
 
 use seedbed_scenarios::format::PlotSpec;
+use seedbed_scenarios::sample::Sample;
 
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
-use crate::results::{Quantity, Sample};
+use crate::results::Quantity;
 
 use super::context::{PlotContext, count_of};
 use super::published;
@@ -35,9 +36,9 @@ pub(super) fn distribution(
     let sampled: Vec<NamedSample<'_>> = members
         .iter()
         .filter_map(|member| {
-            let sample = member.group.quantities.get(quantity)?;
+            let sample = member.group.sample(quantity)?;
             let (name, style) = (member.label.clone(), member.style);
-            Some(NamedSample { name, style, sample, runs: member.group.runs })
+            Some(NamedSample { name, style, sample, runs: member.group.spread.runs })
         })
         .collect();
     let unit = titles::unit(quantity, highest(&sampled));
@@ -101,8 +102,8 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
     let figure = |name, title: &str, label, chosen: &[&str], quantity: fn(String) -> Quantity| {
         let sample_of = |name: &&str| {
             let (style, name) = (styles.style(name), (*name).to_owned());
-            let sample = member.group.quantities.get(&quantity(name.clone())).unwrap_or(&never);
-            NamedSample { name, style, sample, runs: member.group.runs }
+            let sample = member.group.sample(&quantity(name.clone())).unwrap_or(&never);
+            NamedSample { name, style, sample, runs: member.group.spread.runs }
         };
         let mut sampled: Vec<NamedSample<'_>> = chosen.iter().map(sample_of).collect();
         let notes = missing(&sampled);

@@ -10,18 +10,18 @@ const GROUPS_MAX: usize = 8;
 /// One row per message kind, with the median and the p10 to p90 range over runs.
 pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
     let members: Vec<&Member<'_>> = context.members.iter().take(GROUPS_MAX).collect();
-    if members.iter().all(|member| member.group.by_kind.is_empty()) {
+    if members.iter().all(|member| member.group.spread.messages.is_empty()) {
         return None;
     }
     let total = |kind: &str| -> f64 {
         let runs = members.iter().filter_map(|member| {
-            let sample = member.group.by_kind.get(kind)?;
-            Some(sample.quantile_with_zeros(500, member.group.runs))
+            let sample = member.group.spread.messages.get(kind)?;
+            Some(sample.quantile_with_zeros(500, member.group.spread.runs))
         });
         runs.sum()
     };
     let mut kinds: Vec<&str> = Vec::new();
-    for kind in members.iter().flat_map(|member| member.group.by_kind.keys()) {
+    for kind in members.iter().flat_map(|member| member.group.spread.messages.keys()) {
         if !kinds.contains(&kind.as_str()) {
             kinds.push(kind);
         }
@@ -30,10 +30,10 @@ pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
     kinds.sort_by(|one, other| total(other).total_cmp(&total(one)).then_with(|| one.cmp(other)));
     let curves = members.iter().map(|member| {
         let point = |(row, kind): (usize, &&str)| {
-            let sample = member.group.by_kind.get(*kind);
+            let sample = member.group.spread.messages.get(*kind);
             let number = |thousandths: u64| {
                 sample.map_or(0.0, |sample| {
-                    sample.quantile_with_zeros(thousandths, member.group.runs)
+                    sample.quantile_with_zeros(thousandths, member.group.spread.runs)
                 })
             };
             Point { x: number(500), y: row as f64, band: Some((number(100), number(900))) }

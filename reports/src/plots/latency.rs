@@ -1,7 +1,8 @@
 //! Plots the latency distribution of operations, pooled over all runs.
 
+use seedbed_scenarios::sample::Sample;
+
 use crate::figure::{Axis, Figure, Scale};
-use crate::results::Sample;
 
 use super::context::PlotContext;
 use super::distribution::{NamedSample, curves_of, guides};
@@ -16,7 +17,7 @@ pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
     let samples: Vec<Option<Sample>> = members
         .iter()
         .map(|member| {
-            let latency = &member.group.series.as_ref()?.latency;
+            let latency = &member.group.spread.series.as_ref()?.latency;
             (!latency.is_empty()).then(|| Sample::of_histogram(latency, 1))
         })
         .collect();

@@ -39,7 +39,7 @@ pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String
     let scenarios = by_scenario(results, wanted).into_iter();
     let mut figures: Vec<Figure> = scenarios.flat_map(|(_, figures)| figures).collect();
     let mut hints = Vec::new();
-    let names: VecSet<&str> = results.groups.iter().map(|it| it.scenario.as_str()).collect();
+    let names: VecSet<&str> = results.groups.iter().map(|it| it.spread.scenario.as_str()).collect();
     if names.len() > SCENARIOS_MAX && wanted.is_empty() {
         let count = names.len();
         hints.push(format!("{count} scenarios: add --scenario NAME to plot one of them"));
@@ -94,16 +94,17 @@ pub(crate) fn by_scenario<'a>(
     let draw = |context: &PlotContext<'a>| {
         let mut figures = Vec::new();
         add_figures(context, &mut figures);
-        (context.members[0].group.scenario.as_str(), figures)
+        (context.members[0].group.spread.scenario.as_str(), figures)
     };
     contexts.iter().map(draw).collect()
 }
 
 /// Suggests `--series` if some results have no time series. Studies are exempt.
 pub(crate) fn without_series(results: &Results, wanted: &[String]) -> Option<String> {
-    let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);
-    let is_plain =
-        |group: &&Group| group.series.is_none() && results.sources[group.source].study.is_none();
+    let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.spread.scenario);
+    let is_plain = |group: &&Group| {
+        group.spread.series.is_none() && results.sources[group.source].study.is_none()
+    };
     let groups: Vec<&Group> = results.groups.iter().filter(is_wanted).collect();
     let plain: Vec<&Group> = groups.iter().copied().filter(is_plain).collect();
     if plain.is_empty() {
@@ -124,7 +125,7 @@ fn incomplete(results: &Results) -> Vec<String> {
     for (index, source) in results.sources.iter().enumerate() {
         let file = source.file.display();
         let groups = results.groups.iter().filter(|group| group.source == index);
-        let runs: u64 = groups.map(|group| group.runs).sum();
+        let runs: u64 = groups.map(|group| group.spread.runs).sum();
         if let Some(planned) = source.planned.filter(|planned| *planned > runs) {
             let (runs, planned) = (grouped(runs), count_of(planned, "run"));
             hints.push(format!(

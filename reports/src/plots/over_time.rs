@@ -63,7 +63,7 @@ struct GroupSeries<'a, 'b> {
 
 impl<'a, 'b> GroupSeries<'a, 'b> {
     fn new(member: &'b Member<'a>) -> Option<GroupSeries<'a, 'b>> {
-        let series = member.group.series.as_ref()?;
+        let series = member.group.spread.series.as_ref()?;
         Some(GroupSeries { member, series, timeline: &series.timeline })
     }
 

@@ -70,7 +70,7 @@ pub(super) fn curves(
 
 /// The style of the first group that matches `at`.
 fn style_at(context: &PlotContext<'_>, at: &GridPoint) -> Option<Style> {
-    let same = context.members.iter().find(|member| fits(at, &member.group.point));
+    let same = context.members.iter().find(|member| fits(at, &member.group.spread.point));
     same.map(|member| member.style)
 }
 

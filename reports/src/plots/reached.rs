@@ -1,10 +1,10 @@
 //! The share of hosts that have reached a milestone, over virtual time.
 
 use seedbed_scenarios::histogram::Histogram;
+use seedbed_scenarios::sample::Sample;
 use seedbed_scenarios::sweep::{OverTime, Reach};
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
-use crate::results::Sample;
 
 use super::context::PlotContext;
 use super::unit::Unit;
@@ -16,14 +16,15 @@ const BANDS_MAX: usize = 3;
 /// milestone.
 pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     let (members, note) = context.shown();
-    let series = |group: &'_ crate::results::Group| group.series.is_some();
+    let series = |group: &'_ crate::results::Group| group.spread.series.is_some();
     let timed: Vec<_> = members.into_iter().filter(|member| series(member.group)).collect();
     let mut figures = Vec::new();
     if let [member] = timed.as_slice() {
-        let names = member.group.series.iter().flat_map(|series| series.reached.keys());
+        let names = member.group.spread.series.iter().flat_map(|series| series.reached.keys());
         let styles = context.milestones.distinct(&names.map(String::as_str).collect::<Vec<_>>());
         let reached: Vec<ReachCurve> = member
             .group
+            .spread
             .series
             .iter()
             .flat_map(|series| {
@@ -40,7 +41,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
         return figures;
     }
     let mut names: Vec<&str> = Vec::new();
-    let all = timed.iter().flat_map(|member| &member.group.series);
+    let all = timed.iter().flat_map(|member| &member.group.spread.series);
     for name in all.flat_map(|series| series.reached.keys()) {
         if !names.contains(&name.as_str()) {
             names.push(name);
@@ -48,7 +49,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     }
     for name in names {
         let reached = timed.iter().filter_map(|member| {
-            let series = member.group.series.as_ref()?;
+            let series = member.group.spread.series.as_ref()?;
             let reach = series.reached.get(name)?;
             Some(ReachCurve::new(member.label.clone(), member.style, series, reach))
         });

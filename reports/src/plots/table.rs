@@ -11,7 +11,7 @@ pub(super) fn table(context: &PlotContext<'_>) -> String {
     let mut members: Vec<&Member<'_>> = context.members.iter().collect();
     members.sort_by_cached_key(|member| {
         let place = |path, values: &[_]| {
-            values.iter().position(|it| Some(*it) == member.group.point.get(path))
+            values.iter().position(|it| Some(*it) == member.group.spread.point.get(path))
         };
         grid.iter().map(|(path, values)| place(*path, values)).collect::<Vec<_>>()
     });
@@ -36,12 +36,12 @@ pub(super) fn table(context: &PlotContext<'_>) -> String {
 }
 
 fn cell(group: &Group, spec: &PlotSpec) -> Option<String> {
-    let sample = group.quantities.get(&Quantity::parse(&spec.name))?;
+    let sample = group.sample(&Quantity::parse(&spec.name))?;
     if !spec.levels.is_empty() {
         return spec.levels.get(sample.at_rank(1)? as usize).cloned();
     }
     let value = match spec.statistic {
-        PlotStatistic::Median => sample.quantile(500, group.runs)?,
+        PlotStatistic::Median => sample.quantile(500, group.spread.runs)?,
         PlotStatistic::Mean if sample.count() == 1 => sample.at_rank(1)?,
         PlotStatistic::Mean => sample.mean()?.0,
     };

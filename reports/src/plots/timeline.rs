@@ -12,8 +12,9 @@ pub(super) fn timeline(context: &PlotContext<'_>) -> Option<Figure> {
     let curve = |member: &&Member<'_>| {
         let rows = context.studied().iter().enumerate();
         let points = rows.filter_map(|(row, spec)| {
-            let sample = member.group.quantities.get(&Quantity::parse(&spec.name))?;
-            let at = |thousandths| Some(sample.quantile(thousandths, member.group.runs)? / 1e9);
+            let sample = member.group.sample(&Quantity::parse(&spec.name))?;
+            let at =
+                |thousandths| Some(sample.quantile(thousandths, member.group.spread.runs)? / 1e9);
             Some(Point { x: at(500)?, y: row as f64, band: at(100).zip(at(900)) })
         });
         let (name, style, points) = (member.label.clone(), member.style, points.collect());

@@ -62,7 +62,8 @@ pub(super) fn is_drawn(quantity: &Quantity, context: &PlotContext<'_>) -> bool {
             "messages_sent" | "operations_ok" => false,
             // Prefer the full latency distribution if it is available.
             "latency_p50_ns" | "latency_p99_ns" => {
-                let series = context.members.iter().filter_map(|it| it.group.series.as_ref());
+                let series =
+                    context.members.iter().filter_map(|it| it.group.spread.series.as_ref());
                 series.into_iter().all(|series| series.latency.is_empty())
             }
             _ => true,

@@ -15,9 +15,9 @@ const ROWS_MAX: usize = 40;
 /// that it violated. A row shows the
 /// seeds until the first violation and the mean seeds per violation.
 pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option<Figure> {
-    let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.scenario);
+    let is_wanted = |group: &&Group| wanted.is_empty() || wanted.contains(&group.spread.scenario);
     let groups: Vec<&Group> = results.groups.iter().filter(is_wanted).collect();
-    let found: usize = groups.iter().map(|group| group.found.len()).sum();
+    let found: usize = groups.iter().map(|group| group.spread.violations.len()).sum();
     if found == 0 {
         return None;
     }
@@ -25,20 +25,23 @@ pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
     let mut first = Vec::new();
     let mut mean = Vec::new();
     let mut clean = Vec::new();
-    let paths = groups.iter().flat_map(|group| group.point.keys());
+    let paths = groups.iter().flat_map(|group| group.spread.point.keys());
     let paths = Names::new(paths.map(String::as_str));
     for group in &groups {
-        if group.found.is_empty() && !clean.contains(&group.scenario.as_str()) {
-            clean.push(group.scenario.as_str());
+        if group.spread.violations.is_empty() && !clean.contains(&group.spread.scenario.as_str()) {
+            clean.push(group.spread.scenario.as_str());
         }
-        for (property, found) in &group.found {
+        for (property, found) in &group.spread.violations {
             if names.len() == ROWS_MAX {
                 continue;
             }
             let row = names.len() as f64;
             names.push(row_name(results, &paths, group, property));
             first.push(Point::new(found.first_position.saturating_add(1) as f64, row));
-            mean.push(Point::new(group.runs as f64 / found.runs.max(1) as f64, row));
+            mean.push(Point::new(
+                group.spread.runs as f64 / found.events.count().max(1) as f64,
+                row,
+            ));
         }
     }
     let curve = |name: &str, slot: usize, points: Vec<Point>| {
@@ -49,15 +52,15 @@ pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
     if found > ROWS_MAX {
         notes.push(format!("The first {ROWS_MAX} of {found} rows."));
     }
-    let mut violating = groups.iter().filter(|group| !group.found.is_empty());
-    clean.retain(|name| violating.clone().all(|group| group.scenario != *name));
+    let mut violating = groups.iter().filter(|group| !group.spread.violations.is_empty());
+    clean.retain(|name| violating.clone().all(|group| group.spread.scenario != *name));
     if clean.len() > SCENARIOS_MAX {
         notes.push(format!("Without a violation: {} scenarios.", clean.len()));
     } else if !clean.is_empty() {
         notes.push(format!("Without a violation: {}.", clean.join(", ")));
     }
-    let runs: u64 = groups.iter().map(|group| group.runs).sum();
-    let single = violating.next().map(|group| group.scenario.clone()).unwrap_or_default();
+    let runs: u64 = groups.iter().map(|group| group.spread.runs).sum();
+    let single = violating.next().map(|group| group.spread.scenario.clone()).unwrap_or_default();
     let one = names.len() == 1 && contexts(results, wanted).len() == 1;
     Some(Figure {
         name: "seeds-to-violation".to_owned(),
@@ -86,9 +89,9 @@ fn row_name(results: &Results, paths: &Names, group: &Group, property: &str) -> 
     if results.sources.len() > 1 {
         parts.push(results.sources[group.source].label.clone());
     }
-    let last = group.scenario.rsplit('/').next().unwrap_or(&group.scenario);
+    let last = group.spread.scenario.rsplit('/').next().unwrap_or(&group.spread.scenario);
     parts.push(last.to_owned());
-    for (path, value) in &group.point {
+    for (path, value) in &group.spread.point {
         parts.push(format!("{} {}", paths.of(path), value_text(value)));
     }
     format!("{}: {property}", parts.join(", "))

@@ -3,8 +3,6 @@
 mod group;
 mod planned;
 mod read;
-mod sample;
 
-pub use group::{Group, Quantity, ViolationCount};
+pub use group::{Group, Quantity};
 pub use read::{ReadError, Results, Source, read};
-pub use sample::Sample;

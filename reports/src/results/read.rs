@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::VecMap;
 use seedbed_scenarios::format::Study;
 use seedbed_scenarios::format::{open_regular, read_regular};
-use seedbed_scenarios::run::{Series, Verdict};
+use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
+use seedbed_scenarios::sample::Precision;
 use seedbed_scenarios::sweep::{Criteria, Point, Spread};
 use serde::Deserialize;
 use serde_json::Value;
@@ -84,24 +85,41 @@ pub enum ReadError {
 
 /// The fields of a run record that plots use.
 #[derive(Debug, Deserialize)]
-pub(super) struct Line {
+struct Line {
     scenario: String,
     protocol: String,
     point: Point,
-    pub verdict: Verdict,
-    pub property: Option<String>,
-    pub virtual_time_ns: u64,
-    pub milestones: VecMap<String, u64>,
-    pub milestones_after_heal: VecMap<String, u64>,
-    pub measures: VecMap<String, f64>,
-    pub messages: SentMessages,
+    verdict: Verdict,
+    property: Option<String>,
+    virtual_time_ns: u64,
+    milestones: VecMap<String, u64>,
+    milestones_after_heal: VecMap<String, u64>,
+    measures: VecMap<String, f64>,
+    messages: SentMessages,
     #[serde(default)]
-    pub series: Option<Series>,
+    series: Option<Series>,
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct SentMessages {
-    pub by_kind: VecMap<String, u64>,
+struct SentMessages {
+    by_kind: VecMap<String, u64>,
+}
+
+impl Line {
+    /// A record with default values in the fields that plots do not use.
+    fn into_record(self) -> RunRecord {
+        RunRecord {
+            verdict: self.verdict,
+            property: self.property,
+            virtual_time_ns: self.virtual_time_ns,
+            milestones: self.milestones,
+            milestones_after_heal: self.milestones_after_heal,
+            measures: self.measures,
+            messages: Messages { by_kind: self.messages.by_kind, ..Messages::default() },
+            series: self.series,
+            ..RunRecord::default()
+        }
+    }
 }
 
 /// The header fields that plots use.
@@ -172,7 +190,9 @@ pub fn read(paths: &[PathBuf]) -> Result<Results, ReadError> {
         }
         results.sources.push(source);
     }
-    results.groups.iter_mut().for_each(Group::finish);
+    for group in &mut results.groups {
+        group.spread.finish();
+    }
     Ok(results)
 }
 
@@ -234,7 +254,7 @@ fn read_summary(
         ReadError::Damaged { path, line, problem: format!("invalid summary: {error}") }
     })?;
     source.study = summary.study;
-    groups.extend(summary.histograms.into_iter().map(|spread| Group::of_spread(index, spread)));
+    groups.extend(summary.histograms.into_iter().map(|spread| Group { source: index, spread }));
     Ok(())
 }
 
@@ -279,8 +299,8 @@ fn read_lines(
         }
         let line: Line =
             serde_json::from_slice(&text).map_err(|error| damaged(number, error.to_string()))?;
-        let group = group_of(&line, index, first_group, groups);
-        group.add(&line);
+        let spread = &mut group_of(&line, index, first_group, groups).spread;
+        spread.add(spread.runs, &line.into_record(), Precision::Exact);
     }
     Ok(())
 }
@@ -294,15 +314,16 @@ fn group_of<'a>(
     groups: &'a mut Vec<Group>,
 ) -> &'a mut Group {
     let same = |group: &Group| {
-        group.scenario == line.scenario
-            && group.protocol == line.protocol
-            && group.point == line.point
+        group.spread.scenario == line.scenario
+            && group.spread.protocol == line.protocol
+            && group.spread.point == line.point
     };
     let found = (first..groups.len()).rev().find(|index| same(&groups[*index]));
     let index = found.unwrap_or(groups.len());
     if found.is_none() {
         let (scenario, protocol) = (line.scenario.clone(), line.protocol.clone());
-        groups.push(Group::new(source, scenario, protocol, line.point.clone()));
+        let spread = Spread { scenario, protocol, point: line.point.clone(), ..Spread::default() };
+        groups.push(Group { source, spread });
     }
     &mut groups[index]
 }

@@ -13,6 +13,7 @@ use super::record::{Messages, Operations};
 use super::search::{SEARCH_DELIVERIES, SEARCH_STATES};
 use super::world::World;
 use crate::format::{Band, Check, MeasurePart, Named, Nanos, Scenario};
+use crate::quantile::percentile;
 use crate::text::{format_measure, is_time_measure};
 
 /// The measure that counts committed operations. Only runs with a script have it.
@@ -88,7 +89,7 @@ fn latency_measures(history: &ClientHistory) -> impl Iterator<Item = (&'static s
     let mut latencies: Vec<u64> = latencies(history).iter().map(|(_, it)| *it).collect();
     latencies.sort_unstable();
     let percentiles = [("latency_p50_ns", 50), ("latency_p99_ns", 99)].into_iter();
-    percentiles.filter_map(move |(name, at)| Some((name, quantile(&latencies, at)? as f64)))
+    percentiles.filter_map(move |(name, at)| Some((name, percentile(&latencies, at)? as f64)))
 }
 
 fn measure_part(world: &World, part: &MeasurePart) -> Option<f64> {
@@ -109,12 +110,6 @@ fn measure_part(world: &World, part: &MeasurePart) -> Option<f64> {
         AVAILABILITY => world.service.availability(&history).map(|it| it.share),
         of => latency_measures(&history).find(|(name, _)| *name == of).map(|(_, value)| value),
     }
-}
-
-/// The nearest-rank percentile.
-pub(crate) fn quantile(sorted: &[u64], percent: usize) -> Option<u64> {
-    let rank = (sorted.len() * percent).div_ceil(100).max(1);
-    sorted.get(rank - 1).copied()
 }
 
 /// Checks the history and the bounds. Returns a verdict per property, in the order of `checks`.
@@ -222,14 +217,5 @@ mod tests {
         let text = |value| describe_miss("a_ns", value, band);
         assert_eq!(text(2_852_980_745.0), "`a_ns` is 2.852s, but must be at most 2s");
         assert_eq!(text(2e9 + 1.0), "`a_ns` is 2000000001ns, but must be at most 2000000000ns");
-    }
-
-    #[test]
-    fn quantiles_are_of_the_list() {
-        assert_eq!(quantile(&[], 50), None);
-        assert_eq!(quantile(&[7], 99), Some(7));
-        assert_eq!(quantile(&[1, 2, 3, 4], 50), Some(2));
-        let hundred: Vec<u64> = (1..=100).collect();
-        assert_eq!(quantile(&hundred, 99), Some(99));
     }
 }

@@ -9,9 +9,10 @@ use seedbed_sim::{
 };
 
 use super::director::Span;
-use super::judge::{latencies, open_operations, quantile};
+use super::judge::{latencies, open_operations};
 use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
+use crate::quantile::percentile;
 
 /// When a run reaches this number of bins, the bins are widened.
 const BINS_MAX: usize = 200;
@@ -227,8 +228,8 @@ fn latency_by_bin(took: &[(SimTime, u64)], width_ns: u64) -> LatencyByBin {
         bins[bin].push(*latency);
     }
     bins.iter_mut().for_each(|bin| bin.sort_unstable());
-    let of = |percent: usize| {
-        bins.iter().map(|bin| quantile(bin, percent).unwrap_or_default()).collect()
+    let of = |percent: u64| {
+        bins.iter().map(|bin| percentile(bin, percent).unwrap_or_default()).collect()
     };
     LatencyByBin { p50: of(50), p99: of(99), max: of(100) }
 }

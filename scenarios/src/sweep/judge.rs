@@ -3,6 +3,7 @@
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally};
 use crate::format::{Expect, Statistic};
+use crate::quantile::percentile;
 use crate::run::RUN_PANICKED;
 use crate::run::judge::describe_miss;
 use crate::text::count_of;
@@ -134,7 +135,7 @@ fn judge_measures(standard: &Criteria, tally: &UnitTally, findings: &mut Vec<Fin
 
 /// A statistic's title, and its value.
 fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
-    let rank = |percent: usize| sorted[(sorted.len() * percent).div_ceil(100).max(1) - 1];
+    let rank = |percent: u64| percentile(sorted, percent).expect("a judged measure has values");
     match statistic {
         Statistic::Mean => ("mean", sorted.iter().sum::<f64>() / sorted.len() as f64),
         Statistic::P50 => ("median", rank(50)),

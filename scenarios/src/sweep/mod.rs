@@ -15,7 +15,7 @@
 //! outcome.rs    the entry point, and summary.json
 //! merge.rs      merging of shards
 //! overview.rs   the data for the page of a sweep
-//! spread.rs     the histograms of the summary
+//! spread.rs     the samples of many runs, for the summary and for reports
 //! over_time.rs, timeline.rs   aggregated time series
 //! ```
 //!
@@ -54,7 +54,7 @@ pub use overview::{Overview, recount};
 pub use plan::{Job, SweepPlan, UnitInfo};
 pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use shard::Shard;
-pub use spread::{MeasureSpread, Spread, ViolationSpread, parts_of};
+pub use spread::{Spread, ViolationSpread};
 pub use store::{
     Header, Row, StoreError, SweepSettings, header_of, holds_results, peek_header, read_header,
     read_rows,

@@ -33,16 +33,6 @@ impl OverTime {
         }
         self.timeline.add(series, until_ns);
     }
-
-    /// Adds all runs of `other`.
-    pub fn merge(&mut self, other: &OverTime) {
-        self.runs = self.runs.saturating_add(other.runs);
-        self.latency.merge(&other.latency);
-        for (name, reach) in &other.reached {
-            self.reached.entry(name.clone()).or_default().merge(reach);
-        }
-        self.timeline.merge(&other.timeline);
-    }
 }
 
 /// The maximum number of levels in a [`Reach`]. A cluster with more hosts gets one level per 5 % of
@@ -76,15 +66,6 @@ impl Reach {
             let host = (u128::from(level) * u128::from(hosts)).div_ceil(u128::from(levels));
             let Some(time) = times.get(host as usize - 1) else { break };
             histogram.record(*time);
-        }
-    }
-
-    /// Adds all runs of `other`.
-    pub fn merge(&mut self, other: &Reach) {
-        for (levels, theirs) in &other.by_levels {
-            let ours = self.by_levels.entry(*levels).or_default();
-            ours.resize(ours.len().max(theirs.len()), Histogram::default());
-            ours.iter_mut().zip(theirs).for_each(|(ours, theirs)| ours.merge(theirs));
         }
     }
 
@@ -134,7 +115,7 @@ mod tests {
         assert_eq!(shares[19], (1.0, Histogram::from_iter([100])));
         let mut other = Reach::default();
         other.add(2, [7, 9].into_iter());
-        other.merge(&reach);
+        other.add(100, 1..=100);
         let shares = other.shares();
         assert_eq!(shares[9].1, Histogram::from_iter([7, 50]));
         assert_eq!(shares[10].1, Histogram::from_iter([9, 55]));

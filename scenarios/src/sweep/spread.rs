@@ -1,4 +1,5 @@
-//! The histograms of `summary.json`. Reports can plot a million runs from them without the records.
+//! The summary of many runs. A sweep writes it to `summary.json`. A report reads it from there, or
+//! builds a more precise one from the records.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -6,9 +7,10 @@ use serde::{Deserialize, Serialize};
 use super::over_time::OverTime;
 use crate::histogram::Histogram;
 use crate::run::{RunRecord, Verdict};
+use crate::sample::{Precision, Sample};
 use crate::unit::Point;
 
-/// Histograms over the runs with the same scenario, protocol and settings.
+/// Samples over the runs with the same scenario, protocol and settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Spread {
@@ -18,32 +20,22 @@ pub struct Spread {
     pub protocol: String,
     /// The values of `--set` and `--vary`.
     pub point: Point,
-    /// The number of runs. A milestone's histogram counts only the runs that reached the milestone.
+    /// The number of runs. A milestone's sample counts only the runs that reached the milestone.
     pub runs: u64,
     /// When each milestone was first reached, in nanoseconds.
-    pub milestones: VecMap<String, Histogram>,
+    pub milestones: VecMap<String, Sample>,
     /// The time from the heal until each milestone held, in nanoseconds.
-    pub milestones_after_heal: VecMap<String, Histogram>,
+    pub milestones_after_heal: VecMap<String, Sample>,
     /// The distribution of each measure.
-    pub measures: VecMap<String, MeasureSpread>,
+    #[serde(with = "scaled")]
+    pub measures: VecMap<String, Sample>,
     /// The violations, by property.
     pub violations: VecMap<String, ViolationSpread>,
     /// How many messages of each kind were sent in a run; runs that sent none are not counted.
-    pub messages: VecMap<String, Histogram>,
+    pub messages: VecMap<String, Sample>,
     /// The aggregated time series. Only with `--series`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<OverTime>,
-}
-
-/// A measure over many runs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct MeasureSpread {
-    /// Values are multiplied by this factor and then rounded to integers. It is 1 for nanoseconds
-    /// and counts, and 1000 otherwise.
-    pub parts: u64,
-    /// The scaled value of each run that has the measure.
-    pub histogram: Histogram,
 }
 
 /// Runs that violated a property.
@@ -59,75 +51,87 @@ pub struct ViolationSpread {
     pub events: Histogram,
 }
 
-/// The scale factor for a measure's histogram. See [`MeasureSpread::parts`].
-#[must_use]
-pub fn parts_of(measure: &str) -> u64 {
+/// The scale factor for a measure's histogram: 1 for nanoseconds and counts, and 1000 otherwise.
+fn parts_of(measure: &str) -> u64 {
     if ["_ns", "_sent", "_ok"].iter().any(|ending| measure.ends_with(ending)) { 1 } else { 1000 }
 }
 
 impl Spread {
     /// Adds a run. `position` is its index among the unit's seeds.
-    pub fn add(&mut self, position: u64, record: &RunRecord) {
+    pub fn add(&mut self, position: u64, record: &RunRecord, precision: Precision) {
         self.runs += 1;
-        add_numbers(&mut self.messages, &record.messages.by_kind);
-        add_numbers(&mut self.milestones, &record.milestones);
-        add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal);
+        add_numbers(&mut self.messages, &record.messages.by_kind, precision);
+        add_numbers(&mut self.milestones, &record.milestones, precision);
+        add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal, precision);
         for (name, number) in &record.measures {
-            let spread = self.measures.entry(name.clone()).or_default();
-            spread.parts = parts_of(name);
-            // The cast saturates, so negative values count as 0.
-            spread.histogram.record((number * spread.parts as f64).round() as u64);
+            let empty = || Sample::new(parts_of(name));
+            self.measures.entry(name.clone()).or_insert_with(empty).add(*number, precision);
         }
         if let (Verdict::Fail, Some(property)) = (record.verdict, &record.property) {
-            let events = Histogram::from_iter([record.events]);
-            let one = ViolationSpread { first_position: position, first_seed: record.seed, events };
-            self.add_violations(property, &one);
+            let violation = self.violations.entry(property.clone()).or_default();
+            if violation.events.is_empty() || position < violation.first_position {
+                violation.first_position = position;
+                violation.first_seed = record.seed;
+            }
+            violation.events.record(record.events);
         }
         if let Some(series) = &record.series {
             self.series.get_or_insert_with(OverTime::default).add(series, record.virtual_time_ns);
         }
     }
 
-    /// Adds other runs with the same scenario, protocol and settings.
-    pub fn merge(&mut self, other: &Spread) {
-        self.runs = self.runs.saturating_add(other.runs);
-        merge_all(&mut self.milestones, &other.milestones);
-        merge_all(&mut self.milestones_after_heal, &other.milestones_after_heal);
-        merge_all(&mut self.messages, &other.messages);
-        for (name, measure) in &other.measures {
-            let spread = self.measures.entry(name.clone()).or_default();
-            spread.parts = measure.parts;
-            spread.histogram.merge(&measure.histogram);
+    /// Sorts the exact samples. Call this after the last run is added.
+    pub fn finish(&mut self) {
+        let times = self.milestones.values_mut().chain(self.milestones_after_heal.values_mut());
+        for sample in times.chain(self.measures.values_mut()).chain(self.messages.values_mut()) {
+            sample.finish();
         }
-        for (name, violation) in &other.violations {
-            self.add_violations(name, violation);
-        }
-        if let Some(series) = &other.series {
-            self.series.get_or_insert_with(OverTime::default).merge(series);
-        }
-    }
-
-    fn add_violations(&mut self, property: &str, new: &ViolationSpread) {
-        let known = self
-            .violations
-            .entry(property.to_owned())
-            .or_insert_with(|| ViolationSpread { events: Histogram::default(), ..new.clone() });
-        if new.first_position < known.first_position {
-            (known.first_position, known.first_seed) = (new.first_position, new.first_seed);
-        }
-        known.events.merge(&new.events);
     }
 }
 
-fn add_numbers(histograms: &mut VecMap<String, Histogram>, numbers: &VecMap<String, u64>) {
+fn add_numbers(
+    samples: &mut VecMap<String, Sample>,
+    numbers: &VecMap<String, u64>,
+    precision: Precision,
+) {
     for (name, number) in numbers {
-        histograms.entry(name.clone()).or_default().record(*number);
+        let sample = samples.entry(name.clone()).or_insert_with(|| Sample::new(1));
+        sample.add(*number as f64, precision);
     }
 }
 
-fn merge_all(histograms: &mut VecMap<String, Histogram>, other: &VecMap<String, Histogram>) {
-    for (name, histogram) in other {
-        histograms.entry(name.clone()).or_default().merge(histogram);
+/// Serializes each sample together with the scale factor of its histogram.
+mod scaled {
+    use seedbed_sim::VecMap;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use crate::histogram::Histogram;
+    use crate::sample::Sample;
+
+    #[derive(Serialize, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct ScaledHistogram {
+        parts: u64,
+        histogram: Histogram,
+    }
+
+    pub(super) fn serialize<S: Serializer>(
+        samples: &VecMap<String, Sample>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(samples.iter().map(|(name, sample)| {
+            (name, ScaledHistogram { parts: sample.parts(), histogram: sample.clone().into() })
+        }))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<VecMap<String, Sample>, D::Error> {
+        let mut samples = VecMap::new();
+        for (name, scaled) in VecMap::<String, ScaledHistogram>::deserialize(deserializer)? {
+            samples.insert(name, Sample::of_histogram(&scaled.histogram, scaled.parts));
+        }
+        Ok(samples)
     }
 }
 
@@ -179,10 +183,13 @@ mod tests {
             })
             .unwrap();
             assert_eq!((spread.runs, rows.len()), (40, 40));
-            assert_eq!(spread.milestones["even"], times(&rows, |it| &it.milestones, "even"));
+            assert_eq!(
+                spread.milestones["even"],
+                times(&rows, |run| &run.milestones, "even").into()
+            );
             let loads = rows.iter().map(|row| row.record.measures["load"] * 1000.0);
             let loads: Histogram = loads.map(|load| load.round() as u64).collect();
-            assert_eq!(spread.measures["load"], MeasureSpread { parts: 1000, histogram: loads });
+            assert_eq!(spread.measures["load"], Sample::of_histogram(&loads, 1000));
             // The seeds start at 5, so seed 7 is the third run.
             let violation = &spread.violations["safe"];
             assert_eq!((violation.first_position, violation.first_seed), (2, 7));
@@ -190,9 +197,9 @@ mod tests {
             let events: Histogram = failing.map(|row| row.record.events).collect();
             assert_eq!(violation.events, events);
             let sent = rows.iter().map(|row| row.record.messages.by_kind.clone());
-            for (kind, histogram) in &spread.messages {
+            for (kind, sample) in &spread.messages {
                 let counts = sent.clone().filter_map(|kinds| kinds.get(kind).copied());
-                assert_eq!(*histogram, counts.collect::<Histogram>());
+                assert_eq!(*sample, counts.collect::<Histogram>().into());
             }
         }
     }
@@ -213,18 +220,22 @@ mod tests {
     }
 
     #[test]
-    fn a_merge_is_the_spread_of_all_runs() {
-        let spread_of = |seeds: &[u64]| {
+    fn the_summary_depends_neither_on_the_order_of_runs_nor_on_the_precision() {
+        let spread_of = |seeds: &[u64], precision: Precision| {
             let mut spread = Spread::default();
-            seeds.iter().for_each(|seed| spread.add(*seed, &record(*seed)));
+            for seed in seeds {
+                spread.add(*seed, &record(*seed), precision);
+            }
             spread
         };
-        let mut merged = spread_of(&[3, 9, 4]);
-        merged.merge(&spread_of(&[8, 1, 2, 7]));
-        assert_eq!(merged, spread_of(&[1, 2, 3, 4, 7, 8, 9]));
-        let series = merged.series.as_ref().unwrap();
+        let rounded = spread_of(&[3, 9, 4, 8, 1, 2, 7], Precision::Rounded);
+        assert_eq!(rounded, spread_of(&[1, 2, 3, 4, 7, 8, 9], Precision::Rounded));
+        let series = rounded.series.as_ref().unwrap();
         assert_eq!((series.runs, series.latency.count()), (7, 14));
-        let text = canonical::line(&serde_json::to_value(&merged).unwrap());
-        assert_eq!(serde_json::from_str::<Spread>(&text).unwrap(), merged);
+        let exact = spread_of(&[1, 2, 3, 4, 7, 8, 9], Precision::Exact);
+        for spread in [&rounded, &exact] {
+            let text = canonical::line(&serde_json::to_value(spread).unwrap());
+            assert_eq!(serde_json::from_str::<Spread>(&text).unwrap(), rounded);
+        }
     }
 }

@@ -8,8 +8,8 @@ use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
 use super::store::Row;
 use crate::format::Expect;
-use crate::histogram::Histogram;
 use crate::run::{OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, Verdict, add_received};
+use crate::sample::{Precision, Sample};
 use crate::unit::Criteria;
 
 /// Counts over the runs of one unit.
@@ -143,7 +143,7 @@ impl UnitTally {
     /// The number of runs that reached a milestone.
     #[must_use]
     pub fn reached(&self, milestone: &str) -> u64 {
-        self.spread.milestones.get(milestone).map_or(0, Histogram::count)
+        self.spread.milestones.get(milestone).map_or(0, Sample::count)
     }
 
     fn add(&mut self, standard: &Criteria, position: u64, record: &RunRecord) {
@@ -157,7 +157,7 @@ impl UnitTally {
             .totals
             .operations
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
-        self.spread.add(position, record);
+        self.spread.add(position, record, Precision::Rounded);
         add_received(&mut self.received, &record.received);
         match record.verdict {
             Verdict::Pass => self.pass += 1,

@@ -62,15 +62,6 @@ impl Timeline {
         self.add_faults(series, until_ns);
     }
 
-    /// Adds all runs of `other`.
-    pub fn merge(&mut self, other: &Timeline) {
-        if other.bin_ns == 0 {
-            return;
-        }
-        let ratio = self.make_room(other.bin_ns, other.until_ns);
-        self.add_bins_of(other, ratio);
-    }
-
     /// Adds the bins of `other`, merging every `ratio` bins into one.
     fn add_bins_of(&mut self, other: &Timeline, ratio: usize) {
         add_rows(&mut self.sent, &other.sent, ratio);
@@ -266,10 +257,6 @@ mod tests {
         };
         let whole = all(&[0, 1, 2, 3, 4]);
         assert_eq!(all(&[3, 1, 4, 0, 2]), whole);
-        let mut merged = all(&[4, 2]);
-        merged.merge(&all(&[0]));
-        merged.merge(&Timeline::default());
-        merged.merge(&all(&[3, 1]));
-        assert_eq!(merged, whole);
+        assert_eq!(all(&[4, 2, 0, 3, 1]), whole);
     }
 }

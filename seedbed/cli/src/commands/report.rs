@@ -111,11 +111,11 @@ impl ReportArgs {
         }
         self.paths.iter().try_for_each(|path| expect_kind(path, FileKind::Results))?;
         let results = results::read(&self.paths)?;
-        if results.groups.iter().all(|group| group.runs == 0) {
+        if results.groups.iter().all(|group| group.spread.runs == 0) {
             return Err(CommandError::new(Exit::NothingRan, "these results contain no runs"));
         }
         let names: BTreeSet<&str> =
-            results.groups.iter().map(|group| group.scenario.as_str()).collect();
+            results.groups.iter().map(|group| group.spread.scenario.as_str()).collect();
         if let Some(unknown) = self.scenario.iter().find(|name| !names.contains(name.as_str())) {
             let help = suggest(unknown, names).map(|help| format!(": {help}")).unwrap_or_default();
             let message = format!("there are no runs of `{unknown}` in these results{help}");

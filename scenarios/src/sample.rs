@@ -1,12 +1,25 @@
 //! The values of one quantity over many runs.
 
-use seedbed_scenarios::histogram::Histogram;
+use serde::{Deserialize, Serialize};
+
+use crate::histogram::Histogram;
+use crate::quantile::nearest_rank;
 
 /// Larger samples switch to a histogram, with an error of up to 0.4%.
 const EXACT_MAX: usize = 200_000;
 
-/// One value per run. Runs without a value are not counted.
-#[derive(Clone, Debug, Default, PartialEq)]
+/// How a sample stores new values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Precision {
+    /// In a histogram. A sweep uses this, so that its memory stays flat.
+    Rounded,
+    /// As they are, until there are too many. Reports use this.
+    Exact,
+}
+
+/// One value per run. Runs without a value are not counted. It serializes as its histogram.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(from = "Histogram", into = "Histogram")]
 pub struct Sample {
     /// The exact values, which [`Sample::finish`] sorts. Empty after the switch to a histogram.
     exact: Vec<f64>,
@@ -28,16 +41,28 @@ impl Sample {
         Sample { exact: Vec::new(), buckets: histogram.clone(), parts: parts.max(1) }
     }
 
+    /// The scale factor of the histogram.
+    #[must_use]
+    pub fn parts(&self) -> u64 {
+        self.parts
+    }
+
     /// Adds a value.
-    pub fn add(&mut self, number: f64) {
-        if self.buckets.is_empty() && self.exact.len() < EXACT_MAX {
+    pub fn add(&mut self, number: f64, precision: Precision) {
+        let has_room = self.buckets.is_empty() && self.exact.len() < EXACT_MAX;
+        if precision == Precision::Exact && has_room {
             self.exact.push(number);
-            return;
+        } else {
+            self.round();
+            self.record(number);
         }
+    }
+
+    /// Moves the exact values into the histogram.
+    fn round(&mut self) {
         for number in std::mem::take(&mut self.exact) {
             self.record(number);
         }
-        self.record(number);
     }
 
     fn record(&mut self, number: f64) {
@@ -80,21 +105,21 @@ impl Sample {
     /// falls among them.
     #[must_use]
     pub fn quantile(&self, thousandths: u64, total: u64) -> Option<f64> {
-        self.at_rank(rank_of(thousandths, total))
+        self.at_rank(nearest_rank(total, thousandths, 1000))
     }
 
     /// Like [`Sample::quantile`], but runs without a value count as zero.
     #[must_use]
     pub fn quantile_with_zeros(&self, thousandths: u64, total: u64) -> f64 {
         let zeros = total.saturating_sub(self.count());
-        let rank = rank_of(thousandths, total).saturating_sub(zeros);
+        let rank = nearest_rank(total, thousandths, 1000).saturating_sub(zeros);
         self.at_rank(rank).unwrap_or(0.0)
     }
 
     /// The mean and its standard error, or `None` for fewer than two values.
     #[must_use]
     pub fn mean(&self) -> Option<(f64, f64)> {
-        let size = self.parts.max(1) as f64;
+        let size = self.parts as f64;
         let exact = self.exact.iter().map(|number| (*number, 1.0));
         let middle = |(low, high, count): (u64, u64, u64)| {
             ((low as f64 + high as f64) / 2.0 / size, count as f64)
@@ -116,7 +141,7 @@ impl Sample {
         let mut ranks: Vec<u64> = if total <= STEPS {
             (1..=self.count()).collect()
         } else {
-            let spread = (1..=STEPS).map(|step| rank_of(step * 1000 / STEPS, total));
+            let spread = (1..=STEPS).map(|step| nearest_rank(total, step, STEPS));
             [1].into_iter().chain(spread).filter(|rank| *rank < self.count()).collect()
         };
         if ranks.last().copied() != Some(self.count()) && self.count() > 0 {
@@ -136,10 +161,17 @@ impl Sample {
     }
 }
 
-/// The nearest rank of a quantile among `total` values, counted from 1.
-fn rank_of(thousandths: u64, total: u64) -> u64 {
-    let rank = (u128::from(total) * u128::from(thousandths)).div_ceil(1000);
-    u64::try_from(rank).unwrap_or(u64::MAX).max(1)
+impl From<Histogram> for Sample {
+    fn from(buckets: Histogram) -> Sample {
+        Sample { exact: Vec::new(), buckets, parts: 1 }
+    }
+}
+
+impl From<Sample> for Histogram {
+    fn from(mut sample: Sample) -> Histogram {
+        sample.round();
+        sample.buckets
+    }
 }
 
 #[cfg(test)]
@@ -148,7 +180,9 @@ mod tests {
 
     fn sample(numbers: impl IntoIterator<Item = u32>) -> Sample {
         let mut sample = Sample::new(1);
-        numbers.into_iter().for_each(|number| sample.add(f64::from(number)));
+        for number in numbers {
+            sample.add(f64::from(number), Precision::Exact);
+        }
         sample.finish();
         sample
     }
@@ -172,8 +206,7 @@ mod tests {
         let coin = sample((0..100).map(|throw| throw % 2));
         let (mean, error) = coin.mean().unwrap();
         assert!((mean - 0.5).abs() < 1e-12 && (error - 0.05).abs() < 3e-4, "{mean} {error}");
-        let mut buckets = Histogram::default();
-        (0..100).for_each(|throw| buckets.record(throw % 2 * 1000));
+        let buckets: Histogram = (0..100).map(|throw| throw % 2 * 1000).collect();
         let (rounded, _) = Sample::of_histogram(&buckets, 1000).mean().unwrap();
         assert!((rounded / mean - 1.0).abs() < 0.004, "{rounded}");
         assert_eq!(sample([5]).mean(), None);
