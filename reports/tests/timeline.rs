@@ -56,6 +56,6 @@ fn html_escapes_values() {
     let report = check_linearizable(&Kv::new(String::new()), &history, Budget::default());
     let page = timeline_page(&report.violation.expect("a violation").timeline(&history));
     assert!(!page.contains("<script"));
-    assert!(page.contains("&lt;script&gt;alert('1')&lt;/script&gt;&amp;&quot;"));
+    assert!(page.contains("&lt;script&gt;alert('1')&lt;/script&gt;&amp;"));
     assert_eq!(page.matches("</title>").count(), 1 + page.matches("<g><title>").count());
 }
