@@ -11,8 +11,6 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::quantile::nearest_rank;
-
 /// The number of significant bits kept of each value.
 pub const KEPT_BITS: u32 = 8;
 
@@ -80,15 +78,14 @@ impl Histogram {
         })
     }
 
-    /// The nearest-rank quantile, to within 0.4 %. `None` if the histogram is empty.
+    /// The value at `rank` in ascending order, counted from 1, to within 0.4 %. `None` if there are
+    /// fewer values.
     #[must_use]
-    pub fn quantile(&self, parts_per_million: u32) -> Option<u64> {
-        let parts = u64::from(parts_per_million.min(1_000_000));
-        let rank = u128::from(nearest_rank(self.count(), parts, 1_000_000));
+    pub fn at_rank(&self, rank: u64) -> Option<u64> {
         let mut seen = 0_u128;
         for (lowest, count) in &self.buckets {
             seen += u128::from(*count);
-            if seen >= rank {
+            if seen >= u128::from(rank) {
                 return Some(middle_of(*lowest));
             }
         }
@@ -133,6 +130,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::quantile::nearest_rank;
+
+    fn quantile(histogram: &Histogram, parts_per_million: u32) -> Option<u64> {
+        histogram.at_rank(nearest_rank(histogram.count(), parts_per_million.into(), 1_000_000))
+    }
 
     fn numbers() -> impl Strategy<Value = Vec<u64>> {
         let number = (any::<u64>(), 0_u32..64).prop_map(|(number, shift)| number >> shift);
@@ -157,7 +159,7 @@ mod tests {
             for parts in [0, 10_000, 500_000, 990_000, 1_000_000] {
                 let rank = (sorted.len() as u64 * parts).div_ceil(1_000_000).max(1) as usize;
                 let exact = sorted[rank - 1];
-                let read = histogram.quantile(parts as u32).unwrap();
+                let read = quantile(&histogram, parts as u32).unwrap();
                 prop_assert!(read.abs_diff(exact) <= exact / 256, "{read} for {exact}");
             }
             let total: f64 = numbers.iter().map(|number| *number as f64).sum();
@@ -179,7 +181,7 @@ mod tests {
                 numbers.iter().map(|number| (*number).min(u64::MAX / 4)).collect();
             prop_assert_eq!(histogram_low.count(), histogram.count());
             for parts in [10_000, 500_000, 990_000] {
-                let ours = histogram_low.quantile(parts).unwrap();
+                let ours = quantile(&histogram_low, parts).unwrap();
                 let theirs = other.value_at_quantile(f64::from(parts) / 1e6);
                 let allowed = theirs / 256 + theirs / 100 + 1;
                 prop_assert!(ours.abs_diff(theirs) <= allowed, "{ours} and {theirs}");
@@ -208,7 +210,7 @@ mod tests {
         assert_eq!(buckets.last().unwrap().1, u64::MAX);
         let text = serde_json::to_string(&Histogram::from_iter([3, 3, 1000])).unwrap();
         assert_eq!(text, "[[3,2],[1000,1]]");
-        assert_eq!(Histogram::default().quantile(500_000), None);
+        assert_eq!(Histogram::default().at_rank(1), None);
         assert_eq!(Histogram::default().mean(), None);
     }
 }

@@ -96,9 +96,7 @@ impl Sample {
         if let Some(number) = self.exact.get(rank as usize - 1) {
             return Some(*number);
         }
-        let parts = (u128::from(rank) * 1_000_000).div_ceil(u128::from(self.count()));
-        let middle = self.buckets.quantile(u32::try_from(parts).unwrap_or(u32::MAX))?;
-        Some(middle as f64 / self.parts as f64)
+        Some(self.buckets.at_rank(rank)? as f64 / self.parts as f64)
     }
 
     /// A quantile over `total` runs. Runs without a value sort last; returns `None` if the quantile
@@ -198,6 +196,15 @@ mod tests {
         assert_eq!(numbers.quantile(501, 20), None);
         assert_eq!(numbers.quantile_with_zeros(500, 20), 0.0);
         assert_eq!(numbers.quantile_with_zeros(900, 20), 8.0);
+    }
+
+    #[test]
+    fn a_histogram_has_the_same_ranks_as_the_exact_values() {
+        let exact = sample(1..=7);
+        let rounded = Sample::from(Histogram::from_iter(1..=7));
+        for rank in 0..=8 {
+            assert_eq!(rounded.at_rank(rank), exact.at_rank(rank), "rank {rank}");
+        }
     }
 
     #[test]
