@@ -6,6 +6,7 @@ pub mod determinism;
 pub mod explain;
 pub mod failure;
 pub mod histogram;
+pub mod library;
 pub mod quantile;
 pub mod reference;
 mod registry;

@@ -1,6 +1,7 @@
 //! The protocols that scenarios can name.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use seedbed_interface::ranges::invalid;
@@ -14,6 +15,7 @@ use crate::format::{
     Band, Callback, Catalog, Document, Entry, Nanos, OptionsCheck, Path, ProtocolEntry, Scenario,
     ServiceEntry,
 };
+use crate::library::{DiskAndLibrary, Library};
 use crate::run::build::build;
 use crate::run::topology::NO_ROLE;
 use crate::run::{INVARIANTS, PROMISED, PROPERTIES, RunOptions, RunOutput, execute, measure_names};
@@ -21,10 +23,11 @@ use crate::unit::Reachable;
 
 type Protocol = &'static dyn AnyProtocol;
 
-/// The protocols that scenarios can name.
+/// The protocols that scenarios can name, and the built-in scenarios.
 #[derive(Clone, Default)]
 pub struct Registry {
     known: VecMap<&'static str, Protocol>,
+    library: Library,
 }
 
 /// A scenario with one of its protocols selected. It can run with any seed, on any thread.
@@ -61,6 +64,19 @@ impl Registry {
     pub fn with(mut self, protocol: Protocol) -> Registry {
         self.known.insert(protocol.name(), protocol);
         self
+    }
+
+    /// Sets the built-in scenarios.
+    #[must_use]
+    pub fn with_library(mut self, library: Library) -> Registry {
+        self.library = library;
+        self
+    }
+
+    /// The disk and the built-in scenarios. Scenarios may read inputs from the `allowed` folders.
+    #[must_use]
+    pub fn files(&self, allowed: Vec<PathBuf>) -> DiskAndLibrary {
+        DiskAndLibrary { disk: format::DiskFiles { allowed }, library: self.library.clone() }
     }
 
     /// The name and summary of each protocol, sorted by name.

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::format::names::suggest;
 use crate::format::{
-    Catalog, DiskFiles, Document, Error, Errors, LoadedScenario, Path, PlotSpec, PublishedCurve,
+    Catalog, Document, Error, Errors, Files, LoadedScenario, Path, PlotSpec, PublishedCurve,
     Quantity, Scenario, Study, VariedField, load_from, settings_at,
 };
 use crate::sweep::{Vary, grid_points};
@@ -30,15 +30,15 @@ pub struct LoadedStudy {
 /// # Errors
 /// Returns the errors in either file, with their locations.
 pub fn load_study(
-    files: &DiskFiles,
+    files: &dyn Files,
     path: &FilePath,
     catalog: &Catalog,
 ) -> Result<LoadedStudy, Errors> {
     let document = Document::read(files, path, &[])?;
     let study = document.decode_study()?;
     let folder = path.parent().unwrap_or(FilePath::new(""));
-    let scenario = folder.join(&study.scenario);
-    if !scenario.is_file() {
+    let scenario = files.resolve(folder, &study.scenario);
+    if scenario.is_dir() || files.list(&scenario).is_err() {
         let message = format!("file `{}` does not exist", scenario.display());
         let help = Some("`scenario` is relative to the study's own file".to_owned());
         return Err(document.error(&Path::root().key("scenario"), message, help).into());
@@ -145,7 +145,7 @@ impl Checker<'_> {
 
     /// Checks that each varied value gives a valid scenario. The other varied fields keep their
     /// first values during the check.
-    fn check_values(&mut self, files: &DiskFiles, scenario: &FilePath, catalog: &Catalog) {
+    fn check_values(&mut self, files: &dyn Files, scenario: &FilePath, catalog: &Catalog) {
         let (study, varied) = (self.study, self.varied.clone());
         let mut firsts = study.set.clone();
         firsts.extend(varied.iter().map(|it| (it.path.clone(), it.values[0].clone())));

@@ -1,9 +1,17 @@
-//! seedbed: a deterministic laboratory for distributed systems.
+//! seedbed runs distributed systems on simulated hosts, injects faults, and replays every failure
+//! exactly.
 //!
-//! `seedbed new NAME` writes a package to start from. [`prelude`] has everything that a protocol
-//! needs, and [`sweep`] runs it in `cargo test`.
+//! `seedbed new NAME` writes a package to start from.
 //!
-//! Call [`main`] to get all seedbed commands in your own binary:
+//! | to | see |
+//! |---|---|
+//! | write a protocol | [`prelude`] |
+//! | get workloads and checks for a log, a key/value store or another common API | [`services`] |
+//! | reuse a write-ahead log, version vectors or a failure detector | [`parts`] |
+//! | run a protocol in `cargo test` | [`sweep`] |
+//! | get all commands of seedbed in your own program | [`main`], [`Registry`] |
+//! | judge a history of client operations | [`checkers`] |
+//! | drive the simulator by hand, or test one node | [`sim`] |
 //!
 //! ```no_run
 //! fn main() -> std::process::ExitCode {
@@ -11,14 +19,16 @@
 //! }
 //! ```
 //!
-//! Features, all on by default:
-//! - `standard`: the protocols that seedbed comes with ([`Registry::standard`]). Without it, a
-//!   binary with its own protocol builds in half the time: start with [`Registry::new`].
-//!   The features `raft`, `paxos`, `multi-paxos`, `commit`, `flp`, `dynamo`, `hat`, `groups`,
-//!   `bigtable`, `kafka`, `memcache`, `fallacies`, `oplog`, `gossip`, `membership`, `crdt`,
-//!   `storage` and `baselines` each enable one family.
-//! - `mimalloc`: the allocator of the binary.
-//! - `png`: `report --plots` writes PNG files as well as SVG.
+//! # The feature `standard`
+//!
+//! This default feature adds all built-in protocols, as the module `protocols`. Turn it off to
+//! build none of them. For one family, depend on its package, such as `seedbed-raft`, and call
+//! [`Registry::with_family`].
+//!
+//! # The allocator
+//!
+//! This library sets no global allocator. Runs allocate a lot, so the program `seedbed` and the
+//! packages from `seedbed new` use `mimalloc`.
 
 pub mod prelude;
 mod registry;
@@ -32,10 +42,25 @@ pub mod sim {
     pub use seedbed_sim::MessageOfSeedbed as Message;
 }
 
+/// The types in the methods of [`Protocol`](prelude::Protocol) and
+/// [`TestableService`](prelude::TestableService) that most protocols do not need.
+pub mod advanced {
+    pub use seedbed_common::options::Options;
+    pub use seedbed_common::{
+        AnyProtocol, CLIENTS_FINISHED, CleanupOps, Content, FileRange, Flow, HistoryMeasure,
+        HistoryMeasureFn, HistoryRecord, HostInfo, InitialFile, InputFile, RunTotals, calls,
+        checker_history, client_config, parse_options, translate_history,
+    };
+}
+
 use std::process::ExitCode;
 
+use seedbed_cli::ProgramInfo;
+
+#[doc(inline)]
 pub use seedbed_checkers as checkers;
-pub use seedbed_common as common;
+#[doc(inline)]
+pub use seedbed_common::{parts, services};
 #[cfg(feature = "standard")]
 pub use seedbed_protocols as protocols;
 
@@ -45,5 +70,12 @@ pub use crate::sweep::{ScenarioSource, Sweep, sweep};
 /// The whole program: reads the command line, executes the command, and returns the exit code.
 #[must_use]
 pub fn main(registry: Registry) -> ExitCode {
-    seedbed_cli::main(registry.0, env!("SEEDBED_COMMIT"))
+    let info = ProgramInfo {
+        commit: env!("SEEDBED_COMMIT"),
+        #[cfg(feature = "standard")]
+        families: seedbed_protocols::FAMILIES,
+        #[cfg(not(feature = "standard"))]
+        families: &[],
+    };
+    seedbed_cli::main(registry.0, info)
 }

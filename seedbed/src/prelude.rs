@@ -2,15 +2,20 @@
 //!
 //! | to write | start at |
 //! |---|---|
-//! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message), [`journal`] |
-//! | its name, options and planted bugs | [`Protocol`], [`options!`], [`bugs!`] |
-//! | properties of every moment | [`invariant`], [`state_invariant`], [`View`] |
-//! | client operations | [`service!`], [`TestableService`], [`WorkloadKind`] |
+//! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message) |
+//! | state that survives a crash | [`journal`], [`Context::sync`], [`DiskHandle`] |
+//! | its name and options | [`Protocol`], [`options!`] |
+//! | properties of every moment | [`invariant`], [`state_invariant`], [`View`], [`ensure`] |
+//! | a standard client API, with its workloads and checks | [`services`](crate::services) |
+//! | your own client API | [`service!`], [`TestableService`], [`WorkloadKind`] |
 //! | properties of client histories | [`CheckKind`] |
 //! | states that a run should reach | [`Milestone`] |
-//! | a standard service instead of your own | [`services`](crate::common) |
+//! | bugs that test your checks | [`bugs!`], [`planted!`] |
+//! | a node that contains another protocol | [`Embeds`], [`Embedded`] |
 //! | tests | [`sweep`] |
 
+#[doc(no_inline)]
+pub use std::collections::{BTreeMap, BTreeSet};
 #[doc(no_inline)]
 pub use std::time::Duration;
 
@@ -30,7 +35,7 @@ pub use crate::sim::{
     Answer, ClientConfig, ClientView, Context, DiskError, DiskHandle, DiskResult, DiskView,
     Embedded, EmbeddedOutput, Embeds, Invariant, InvariantError, InvariantResult, LocalTime,
     Message, Milestone, Never, Next, Node, NodeId, Observation, OpId, Outcome, Probability, Retry,
-    Rng, Service, SimTime, Target, VecMap, VecSet, View, Watch, Workload, ensure, invariant, lift,
-    state_invariant, violation,
+    Rng, Service, SimTime, Target, View, Watch, Workload, ensure, invariant, lift, state_invariant,
+    violation,
 };
 pub use crate::{Registry, sweep};

@@ -1,36 +1,53 @@
 //! The protocols of a binary.
 
-use seedbed_common::{Protocol, entry};
+use seedbed_common::{AnyProtocol, Protocol, entry};
+use seedbed_scenarios::library::Library;
 
 /// The protocols that scenarios can name in this binary.
+///
+/// Every registry has the built-in scenarios. Those whose protocols it has can run.
 ///
 /// ```
 /// # use seedbed::prelude::*;
 /// // Call this from `main` to get all commands of seedbed for your protocol.
 /// fn run<MyProtocol: Protocol>() -> std::process::ExitCode {
-///     seedbed::main(Registry::standard().with::<MyProtocol>())
+///     seedbed::main(Registry::new().with::<MyProtocol>())
 /// }
 /// ```
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Registry(pub(crate) seedbed_scenarios::Registry);
+
+impl Default for Registry {
+    fn default() -> Registry {
+        Registry::new()
+    }
+}
 
 impl Registry {
     /// A registry without any protocol.
     #[must_use]
     pub fn new() -> Registry {
-        Registry::default()
+        let library = Library::new(seedbed_library::files());
+        Registry(seedbed_scenarios::Registry::new().with_library(library))
     }
 
-    /// The protocols that seedbed comes with.
+    /// All protocols that seedbed comes with. This needs the feature `standard`.
     #[cfg(feature = "standard")]
     #[must_use]
     pub fn standard() -> Registry {
-        Registry(seedbed_protocols::standard().into_iter().collect())
+        Registry::new().with_family(seedbed_protocols::standard())
     }
 
     /// Adds a protocol. It replaces any protocol with the same name.
     #[must_use]
     pub fn with<P: Protocol>(self) -> Registry {
         Registry(self.0.with(entry::<P>()))
+    }
+
+    /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`. A package
+    /// that depends on `seedbed-raft` in place of the feature `standard` builds no other family.
+    #[must_use]
+    pub fn with_family(self, protocols: Vec<&'static dyn AnyProtocol>) -> Registry {
+        Registry(protocols.into_iter().fold(self.0, seedbed_scenarios::Registry::with))
     }
 }

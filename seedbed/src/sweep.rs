@@ -9,13 +9,13 @@ use seedbed_common::Protocol;
 use crate::Registry;
 
 /// Prepares a sweep of the protocol `P` in a test. The scenario is a path from the root of the
-/// package, or a JSON value. A value may omit `format_version`, `name` and `protocol`.
+/// package, a built-in name, or a JSON value. A value may omit `format_version`, `name` and `protocol`.
 ///
 /// ```
 /// use seedbed::prelude::*;
 /// use seedbed::protocols::raft::Raft;
 ///
-/// sweep::<Raft>("../scenarios/library/raft/calm.json").seeds(2).assert_passes();
+/// sweep::<Raft>("raft/calm").seeds(2).assert_passes();
 ///
 /// let end = json!({ "heal_at": "1s", "settle": "5s" });
 /// for nodes in [1, 3] {
@@ -79,7 +79,7 @@ impl Sweep {
     ///
     /// ```
     /// # use seedbed::{protocols::raft::Raft, sweep};
-    /// sweep::<Raft>("../scenarios/library/raft/calm.json")
+    /// sweep::<Raft>("raft/calm")
     ///     .set("params.bug", "vote-not-persisted")
     ///     .assert_violates("persist-before-send");
     /// ```

@@ -12,7 +12,7 @@ use seedbed::sim::panic_message;
 
 /// The smallest protocol: each host greets the others, and assumes that no greeting arrives twice.
 #[derive(Serialize)]
-struct Greeter(VecSet<NodeId>);
+struct Greeter(BTreeSet<NodeId>);
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 enum Greeting {
@@ -28,7 +28,7 @@ impl Node for Greeter {
 
     fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
         ctx.broadcast(Greeting::Hello);
-        Greeter(VecSet::new())
+        Greeter(BTreeSet::new())
     }
 
     fn on_message(&mut self, _: &mut Context<'_, Self>, from: NodeId, _: Greeting) {
@@ -76,7 +76,7 @@ fn a_sweep_that_proves_nothing_fails() {
         (|| greetings().seeds(0).assert_passes(), "at least 1"),
         (|| greetings().set("limits.events", 2).assert_passes(), "unknown"),
         (|| sweep::<Greeter>(json!({ "nodse": 3 })).assert_passes(), "`nodes`"),
-        (|| sweep::<Greeter>("../scenarios/library/raft/calm.json").assert_passes(), "`greeter`"),
+        (|| sweep::<Greeter>("raft/calm").assert_passes(), "`greeter`"),
     ];
     for (test, expected) in cases {
         let message = message_of(test);
@@ -115,23 +115,26 @@ fn a_passing_protocol_must_be_deterministic() {
 
 #[test]
 fn new_writes_a_package_and_overwrites_nothing() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("new");
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path();
     let new = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
-        let output = command.current_dir(&folder).arg("new").args(arguments).output().unwrap();
+        let output = command.current_dir(folder).arg("new").args(arguments).output().unwrap();
         (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
     };
     let has =
         |path: &str, text: &str| fs::read_to_string(folder.join(path)).unwrap().contains(text);
     assert_eq!(new(&["mine"]).0, 0);
     assert!(has("mine/Cargo.toml", env!("CARGO_MANIFEST_DIR")));
-    assert!(has("mine/Cargo.toml", r#"features = ["mimalloc"]"#));
+    assert!(has("mine/Cargo.toml", "default-features = false"));
     assert!(has("mine/src/node.rs", r#""mine""#) && has("mine/scenarios/faults.json", r#""mine""#));
     assert_eq!(new(&["a/b", "--with", "raft", "--git", "https://example.org/starter"]).0, 0);
     assert!(has("a/b/Cargo.toml", r#"git = "https://example.org/starter""#));
-    assert!(has("a/b/Cargo.toml", r#"["mimalloc", "raft"]"#));
+    assert!(
+        has("a/b/Cargo.toml", "seedbed-raft = { git") && has("a/b/src/main.rs", "seedbed_raft")
+    );
+    let (code, error) = new(&["other", "--with", "multipaxos"]);
+    assert!(code == 2 && error.contains("did you mean `multi-paxos`?"), "{error}");
     for (name, help) in [("mine", "exists"), ("My_Paxos", "`my-paxos`"), ("serde", "reserved")] {
         let (code, error) = new(&[name]);
         assert!(code == 2 && error.contains(help), "{error}");

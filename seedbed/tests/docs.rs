@@ -5,12 +5,14 @@
 //! - In a `console` block, the lines after a command are its output. `...` matches any text.
 //! - A command that is shown without output must succeed.
 //!
-//! `UPDATE_GOLDEN=1` replaces outputs that no longer match.
+//! `cargo xtask bless` replaces outputs that no longer match.
 #![cfg(unix)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use tempfile::TempDir;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
@@ -18,23 +20,23 @@ fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).expect(path)
 }
 
-/// A shell with `seedbed` on its path. It runs in a temporary folder that contains the scenario
-/// library.
+/// A shell with `seedbed` on its path. It runs in a temporary folder that has the scenario
+/// library and the program where a clone has them.
 struct Shell {
-    folder: PathBuf,
-    /// The working directory, below `folder`.
+    _folder: TempDir,
+    /// The working directory, below `_folder`.
     current: PathBuf,
     /// The exit code of the last command.
     code: i32,
 }
 
 impl Shell {
-    fn new(name: &str) -> Shell {
-        let name = format!("seedbed-{}-{}", name.replace('/', "-"), std::process::id());
-        let folder = std::env::temp_dir().join(name);
-        let mut shell = Shell { current: folder.clone(), folder, code: 0 };
-        fs::create_dir_all(shell.folder.join("scenarios")).expect("a temporary folder");
-        shell.succeed(&format!("cp -R '{ROOT}/scenarios/library' scenarios"));
+    fn new() -> Shell {
+        let folder = TempDir::new().expect("a temporary folder");
+        let mut shell = Shell { current: folder.path().to_owned(), _folder: folder, code: 0 };
+        let program = env!("CARGO_BIN_EXE_seedbed");
+        shell.succeed(&format!("mkdir -p target/release && ln -s '{program}' target/release"));
+        shell.succeed(&format!("mkdir scenarios && cp -R '{ROOT}/scenarios/library' scenarios"));
         shell
     }
 
@@ -82,12 +84,6 @@ impl Shell {
     }
 }
 
-impl Drop for Shell {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
-    }
-}
-
 fn matches(pattern: &str, text: &str) -> bool {
     let Some((head, tail)) = pattern.split_once("...") else { return pattern == text };
     let Some(rest) = text.strip_prefix(head.trim_end()) else { return false };
@@ -108,7 +104,7 @@ fn apply_diff(file: &Path, diff: &str) {
 }
 
 fn check_page(path: &str, adapt: fn(&str) -> String) {
-    let (page, mut shell) = (read(path), Shell::new(path));
+    let (page, mut shell) = (read(path), Shell::new());
     assert!(page.contains("```console\n$ "), "{path} shows no command");
     let mut parts: Vec<String> = page.split("```").map(str::to_owned).collect();
     for part in parts.iter_mut().skip(1).step_by(2) {
@@ -121,11 +117,8 @@ fn check_page(path: &str, adapt: fn(&str) -> String) {
             *part = format!("console\n{}", shell.session(block, adapt));
         }
     }
-    let actual = parts.join("```");
-    if actual != page {
-        assert!(std::env::var_os("UPDATE_GOLDEN").is_some(), "{path} should be:\n{actual}");
-        fs::write(Path::new(ROOT).join(path), actual).expect("a writable page");
-    }
+    let golden = snapbox::Data::read_from(&Path::new(ROOT).join(path), None);
+    snapbox::assert_data_eq!(parts.join("```"), golden.raw());
 }
 
 /// Keeps the result of `shrink` independent of the machine's speed.
@@ -151,17 +144,30 @@ fn an_ellipsis_matches_any_text_but_nothing_else_does() {
     assert!(!matches("a\n...\nc", "a\nb\nc\nd") && !matches("b ...", "a b c"));
 }
 
+/// `.ci/run` runs the cargo commands, and also the sweeps that take more than a few seconds.
 #[test]
 fn readme() {
-    check_page("README.md", without_time_limit);
+    check_page("README.md", |command| match command.strip_prefix("cargo ") {
+        Some(rest) => match rest.strip_prefix("run --release -- ") {
+            Some(arguments) => format!("target/release/seedbed {arguments}"),
+            None => String::new(),
+        },
+        None if command.contains(" sweep ") => only_with_studies(command),
+        None => without_time_limit(command),
+    });
     let text = read("README.md");
     assert!(text.lines().count() <= 100);
     let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
-    let mut shell = Shell::new("links");
+    let mut shell = Shell::new();
     for link in links.filter(|link| !link.starts_with("https:")) {
         let command = if link.contains(".json") { "seedbed check" } else { "test -e" };
         shell.succeed(&format!("{command} '{ROOT}/{link}'"));
     }
+}
+
+#[test]
+fn library() {
+    check_page("docs/library.md", str::to_owned);
 }
 
 #[test]
@@ -265,7 +271,7 @@ fn studies() {
 /// The commands contain CI variables and cannot run here, so this test only parses their options.
 #[test]
 fn ci_templates_have_valid_commands() {
-    let mut shell = Shell::new("templates");
+    let mut shell = Shell::new();
     let text = shell.run(&format!("cat '{ROOT}'/docs/ci/* '{ROOT}/docs/ci.md'"));
     let mut count = 0;
     for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
@@ -283,7 +289,7 @@ fn ci_templates_have_valid_commands() {
 
 #[test]
 fn the_sweeps_of_the_ci_templates_pass() {
-    let mut shell = Shell::new("sweeps");
+    let mut shell = Shell::new();
     shell.succeed(&format!("seedbed check '{ROOT}/scenarios'"));
     for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
         for command in read(&format!("docs/ci/{file}")).split("seedbed sweep ").skip(1) {

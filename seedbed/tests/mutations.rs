@@ -13,6 +13,7 @@ use seedbed::sim::rng::{Purpose, Rng, Streams};
 use seedbed_scenarios::canonical::{hash_value, hex};
 use seedbed_scenarios::format::{DiskFiles, Document};
 use serde_json::{Value, json};
+use walkdir::WalkDir;
 
 const NUMBERS: &str = "0 1 2 3 100 1000 65536 1000000 4294967295 18446744073709551615 -1 0.5 1e308";
 const TIMES: &str = "0s 1ns 1us 1ms 1s 1h 1000h 87600h 18446744073s -876000h";
@@ -109,11 +110,9 @@ fn read(path: &Path) -> String {
 }
 
 fn json_files(folder: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(folder) else { return vec![folder.to_owned()] };
-    let mut files: Vec<PathBuf> = entries.flat_map(|it| json_files(&it.unwrap().path())).collect();
-    files.retain(|path| path.extension().is_some_and(|ending| ending == "json"));
-    files.sort();
-    files
+    let walk = WalkDir::new(folder).sort_by_file_name().into_iter();
+    let paths = walk.map(|entry| entry.unwrap().into_path());
+    paths.filter(|path| path.extension().is_some_and(|ending| ending == "json")).collect()
 }
 
 fn try_one(folder: &Path, library: &[PathBuf], rng: &mut Rng) -> Result<i32, String> {
@@ -168,8 +167,8 @@ fn damaged_files_do_no_harm() {
     let scenarios = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).join("scenarios");
     let mut library = json_files(&scenarios.join("library"));
     library.extend(vec![scenarios.join("tests/samples/everything.json"); 40]);
-    let root = env::temp_dir().join(format!("seedbed-mutations-{}", std::process::id()));
-    fs::create_dir_all(&root).unwrap();
+    // The folder outlives a failed test, because it has the inputs that failed.
+    let root = tempfile::tempdir().unwrap().keep();
     let base = json!({
         "format_version": 1, "name": "base", "protocol": "raft", "nodes": 3,
         "workloads": [{ "log": { "rate": "9/s" } }],
@@ -179,7 +178,8 @@ fn damaged_files_do_no_harm() {
     });
     fs::write(root.join("base.json"), base.to_string()).unwrap();
     assert_eq!(run(&root, &SWEEP.replace("../", "")), Ok(100));
-    let range = env::var("MUTATIONS").unwrap_or("0..3000".to_owned());
+    // `.ci/long mutations` tries thousands.
+    let range = env::var("MUTATIONS").unwrap_or("0..60".to_owned());
     let ends: Vec<u64> = range.split("..").map(|end| end.parse().unwrap()).collect();
     let (mut codes, mut failed) = (BTreeMap::<i32, u64>::new(), 0);
     for number in ends[0]..ends[1] {

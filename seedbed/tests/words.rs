@@ -23,20 +23,18 @@ fn count_with_coreutils(texts: &Path) -> BTreeMap<String, u64> {
     counts.collect()
 }
 
-fn count_with_mapreduce(name: &str, settings: &[&str]) -> BTreeMap<String, u64> {
-    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
-    let folder = std::env::temp_dir().join(format!("seedbed-words-{name}-{}", std::process::id()));
+fn count_with_mapreduce(settings: &[&str]) -> BTreeMap<String, u64> {
+    let folder = tempfile::tempdir().expect("a temporary folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
-    command.arg("run").arg(root.join("scenarios/library/mapreduce/wc.json"));
-    command.arg("--output").arg(&folder).current_dir(root);
-    settings.iter().for_each(|setting| {
+    command.args(["run", "mapreduce/wc", "--output", "."]).current_dir(&folder);
+    for setting in settings {
         command.args(["--set", setting]);
-    });
+    }
     let output = command.output().expect("seedbed runs");
     let told = String::from_utf8_lossy(&output.stdout).into_owned()
         + &String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{told}");
-    let parts = fs::read_dir(folder.join("wc")).expect("the job's folder");
+    let parts = fs::read_dir(folder.path().join("wc")).expect("the job's folder");
     let mut counts = BTreeMap::new();
     for part in parts {
         let text = fs::read_to_string(part.expect("an entry").path()).expect("a readable part");
@@ -46,7 +44,6 @@ fn count_with_mapreduce(name: &str, settings: &[&str]) -> BTreeMap<String, u64> 
             assert_eq!(again, None, "`{word}` is counted twice");
         }
     }
-    fs::remove_dir_all(&folder).expect("it can be removed");
     counts
 }
 
@@ -55,7 +52,7 @@ fn check(name: &str, settings: &[&str]) {
         .join("scenarios/library/mapreduce/texts");
     let wanted = count_with_coreutils(&texts);
     assert!(wanted.len() > 10_000, "only {} distinct words", wanted.len());
-    assert!(count_with_mapreduce(name, settings) == wanted, "{name}: counts differ from coreutils");
+    assert!(count_with_mapreduce(settings) == wanted, "{name}: counts differ from coreutils");
 }
 
 const SLOW: &str = "params.map_rate=500kB/s";

@@ -11,8 +11,8 @@
 //!
 //! Not implemented: pruning of redundant links, and garbage collection of old values.
 
-use seedbed::common::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
 use seedbed::prelude::*;
+use seedbed::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, delivered_once};
 
 /// The file that holds the values a host knows, eight bytes each.
 const KNOWN: &str = "known";
@@ -21,9 +21,9 @@ const KNOWN: &str = "known";
 #[derive(Clone, Debug, Serialize)]
 pub struct Flooding {
     params: Params,
-    known: VecSet<u64>,
+    known: BTreeSet<u64>,
     /// The values that each neighbour has not acknowledged yet.
-    owed: VecMap<NodeId, VecSet<u64>>,
+    owed: BTreeMap<NodeId, BTreeSet<u64>>,
 }
 
 options! {
@@ -88,7 +88,7 @@ impl Node for Flooding {
         let known = match ctx.disk().read(KNOWN) {
             // A torn value at the end was never acknowledged, so it is safe to drop.
             Ok(bytes) => values_in(&bytes).collect(),
-            Err(_) => VecSet::new(),
+            Err(_) => BTreeSet::new(),
         };
         let whole = known_bytes(&known);
         if ctx.disk().len(KNOWN).is_some_and(|len| len > whole) {
@@ -133,7 +133,9 @@ impl Node for Flooding {
             }
             // This protocol cannot remove values.
             BroadcastOp::Withdraw(_) => ctx.try_elsewhere(id, None),
-            BroadcastOp::Read => ctx.reply(id, BroadcastRet::Values(self.known.clone())),
+            BroadcastOp::Read => {
+                ctx.reply(id, BroadcastRet::Values(self.known.iter().copied().collect()));
+            }
         }
     }
 }
@@ -180,7 +182,7 @@ fn values_in(bytes: &[u8]) -> impl Iterator<Item = u64> + '_ {
 }
 
 /// The size of the file that holds these values.
-fn known_bytes(known: &VecSet<u64>) -> u64 {
+fn known_bytes(known: &BTreeSet<u64>) -> u64 {
     8 * known.len() as u64
 }
 
@@ -193,7 +195,7 @@ fn neighbours(
     let place = |wanted: NodeId| members.iter().position(|host| *host == wanted).unwrap_or(0);
     let own = place(ctx.me());
     let near = |host: &NodeId| topology.are_neighbours(own, place(*host), count);
-    let chosen: VecSet<NodeId> = ctx.peers().filter(near).collect();
+    let chosen: BTreeSet<NodeId> = ctx.peers().filter(near).collect();
     chosen.into_iter()
 }
 

@@ -1,7 +1,7 @@
 //! seedbed with a custom protocol: `cargo run --release -- sweep scenarios/flooding.json`.
 //!
 //! To include the standard protocols, remove `default-features = false` from `Cargo.toml` and
-//! start from `Registry::new()`.
+//! start from `Registry::standard()`.
 
 mod flooding;
 

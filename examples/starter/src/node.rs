@@ -19,9 +19,16 @@ pub struct Replica {
     version: u64,
     value: u64,
     /// On the primary: the latest durable version of each host.
-    acked: VecMap<NodeId, u64>,
-    /// On the primary: the version that each operation waits for, and its result.
-    waiting: VecMap<OpId, (u64, u64)>,
+    acked: BTreeMap<NodeId, u64>,
+    /// On the primary: the operations that have no reply yet.
+    waiting: BTreeMap<OpId, PendingReply>,
+}
+
+#[derive(Serialize)]
+struct PendingReply {
+    /// The version that a majority must have on disk first.
+    version: u64,
+    result: u64,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -65,15 +72,19 @@ impl Node for Replica {
         let mut log = journal::open(&mut ctx.disk(), LOG).expect("the disk works");
         let (version, value) = log.pop().unwrap_or((0, 0));
         let is_primary = ctx.me() == ctx.members()[0];
-        let (acked, waiting) = Default::default();
-        Replica { params: params.clone(), is_primary, version, value, acked, waiting }
+        Replica {
+            params: params.clone(),
+            is_primary,
+            version,
+            value,
+            acked: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+        }
     }
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: Op) {
         if !self.is_primary {
-            if self.params.bug == Some(Bug::StaleRead) && matches!(op, Op::Read) {
-                return ctx.reply(id, self.value);
-            }
+            planted!(self, StaleRead if matches!(op, Op::Read) => return ctx.reply(id, self.value));
             return ctx.try_elsewhere(id, Some(ctx.members()[0]));
         }
         let before = self.value;
@@ -81,7 +92,7 @@ impl Node for Replica {
             Op::Read => {}
             Op::Write(value) => self.store(ctx, self.version + 1, value),
         }
-        self.waiting.insert(id, (self.version, before));
+        self.waiting.insert(id, PendingReply { version: self.version, result: before });
         self.replicate(ctx);
     }
 
@@ -91,23 +102,15 @@ impl Node for Replica {
                 if version > self.version {
                     self.store(ctx, version, value);
                 }
-                if self.params.bug != Some(Bug::AckBeforeSync) {
-                    // Messages after a sync leave only when the disk has finished.
-                    ctx.sync();
-                }
+                planted!(self, AckBeforeSync => return ctx.send(from, Msg::Ack { version }));
+                // Messages after a sync leave only when the disk has finished.
+                ctx.sync();
                 ctx.send(from, Msg::Ack { version });
             }
             Msg::Ack { version } => {
                 let acked = self.acked.entry(from).or_default();
                 *acked = version.max(*acked);
-                self.waiting.retain(|id, (needed, result)| {
-                    let copies = self.acked.values().filter(|acked| **acked >= *needed).count();
-                    let has_majority = copies > ctx.members().len() / 2;
-                    if has_majority {
-                        ctx.reply(*id, *result);
-                    }
-                    !has_majority
-                });
+                self.reply_to_durable_operations(ctx);
             }
         }
     }
@@ -122,8 +125,20 @@ impl Node for Replica {
 
 impl Replica {
     fn store(&mut self, ctx: &mut Context<'_, Self>, version: u64, value: u64) {
-        (self.version, self.value) = (version, value);
+        self.version = version;
+        self.value = value;
         journal::append(&mut ctx.disk(), LOG, &(version, value)).expect("the disk works");
+    }
+
+    fn reply_to_durable_operations(&mut self, ctx: &mut Context<'_, Self>) {
+        self.waiting.retain(|id, pending| {
+            let copies = self.acked.values().filter(|acked| **acked >= pending.version).count();
+            let has_majority = copies > ctx.members().len() / 2;
+            if has_majority {
+                ctx.reply(*id, pending.result);
+            }
+            !has_majority
+        });
     }
 
     fn replicate(&self, ctx: &mut Context<'_, Self>) {

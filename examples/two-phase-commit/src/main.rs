@@ -19,9 +19,9 @@ const TIMEOUT: Duration = Duration::from_millis(200);
 struct Site {
     #[serde(skip)]
     bug: Option<Bug>,
-    states: VecMap<u64, State>,
+    states: BTreeMap<u64, State>,
     /// On the coordinator: the client and the yes votes of each undecided transaction.
-    voting: VecMap<u64, (OpId, VecSet<NodeId>)>,
+    voting: BTreeMap<u64, (OpId, BTreeSet<NodeId>)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ impl Node for Site {
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let log = journal::open(&mut ctx.disk(), LOG).expect("the disk works");
         let site =
-            Site { bug: params.bug, states: log.into_iter().collect(), voting: VecMap::new() };
+            Site { bug: params.bug, states: log.into_iter().collect(), voting: BTreeMap::new() };
         site.all(State::Prepared).for_each(|txn| site.vote(ctx, txn));
         site
     }
@@ -86,7 +86,7 @@ impl Node for Site {
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: Op) {
         match op {
             Op::Commit(txn) if ctx.me() == ctx.members()[0] => {
-                self.voting.insert(txn, (id, VecSet::new()));
+                self.voting.insert(txn, (id, BTreeSet::new()));
                 ctx.broadcast(Msg::Prepare { txn });
                 ctx.set_timer(Timer::Abort { txn }, TIMEOUT);
             }
@@ -167,7 +167,7 @@ impl Site {
             ctx.sync();
         }
         ctx.broadcast(Msg::Decision { txn, state });
-        ctx.reply(client, VecSet::from_iter((state == State::Committed).then_some(txn)));
+        ctx.reply(client, BTreeSet::from_iter((state == State::Committed).then_some(txn)));
     }
 }
 
@@ -176,7 +176,7 @@ impl Protocol for Site {
     const OPTIONS: fn() -> Schema = Params::schema;
 
     fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut decisions = VecMap::new();
+        let mut decisions = BTreeMap::new();
         let about = "all participants get the same decision";
         vec![invariant::<Self>("agreement", about, Watch::SENT, move |seen, _| {
             let Observation::Sent { to, message: &Msg::Decision { txn, state }, .. } = *seen else {

@@ -10,7 +10,7 @@ pub enum Op {
 }
 
 // Both operations return committed transactions. `Commit` returns none if it aborts.
-service!(pub Transactions = "transactions": Op => VecSet<u64>);
+service!(pub Transactions = "transactions": Op => BTreeSet<u64>);
 
 impl TestableService for Transactions {
     fn workloads() -> Vec<WorkloadKind<Self>> {

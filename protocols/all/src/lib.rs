@@ -7,6 +7,9 @@ macro_rules! families {
     ($($package:ident as $family:ident,)*) => {
         $(pub use $package as $family;)*
 
+        /// The name of each family's crate, such as `seedbed_raft`.
+        pub const FAMILIES: &[&str] = &[$(stringify!($package)),*];
+
         /// The protocols of all families, for the registry.
         #[must_use]
         pub fn standard() -> Vec<&'static dyn AnyProtocol> {

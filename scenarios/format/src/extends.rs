@@ -25,6 +25,11 @@ pub trait Files {
     /// The canonical path of a file, used to detect cycles.
     fn identity(&self, path: &FilePath) -> PathBuf;
 
+    /// The path that a file in `folder` means by `written`.
+    fn resolve(&self, folder: &FilePath, written: &str) -> PathBuf {
+        folder.join(written)
+    }
+
     /// Lists the files in a folder, sorted. For a file, returns only that file.
     ///
     /// # Errors
@@ -150,7 +155,7 @@ fn read_base(
         }
     };
     let folder = source.path.parent().unwrap_or(FilePath::new(""));
-    let path = folder.join(base);
+    let path = files.resolve(folder, &base);
     let identity = files.identity(&path);
     if chain.contains(&identity) || chain.len() > BASES_MAX {
         let names: Vec<String> =

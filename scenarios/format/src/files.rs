@@ -48,7 +48,8 @@ pub fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// The existing path closest to a misspelt one.
-fn nearest_path(path: &Path) -> Option<String> {
+#[must_use]
+pub fn nearest_path(path: &Path) -> Option<String> {
     let mut found = std::path::PathBuf::new();
     for part in path {
         if found.join(part).exists() {

@@ -59,7 +59,7 @@ pub use error::{Error, ErrorKind, ErrorReport, Errors};
 pub use expect::*;
 pub use extends::{DiskFiles, Files, MemoryFiles};
 pub use faults::*;
-pub use files::{FileKind, open_regular, read_regular};
+pub use files::{FileKind, nearest_path, open_regular, read_regular};
 pub use hosts::*;
 pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
 pub use json::Named;

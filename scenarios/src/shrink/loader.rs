@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::Registry;
-use crate::format::{Catalog, DiskFiles, Document, load_document};
+use crate::format::{Catalog, Document, load_document};
 use crate::run::{RunOptions, RunOutput};
 use crate::unit::{Point, Reachable, Runner, Unit, plan_units};
 
@@ -49,7 +49,7 @@ impl Runner for RegistryRunner {
 impl ScenarioLoader for RegistryRunner {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         let text = scenario.to_string();
-        let files = DiskFiles { allowed: vec!["/".into()] };
+        let files = self.registry.files(vec!["/".into()]);
         let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
         let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
         self.registry.plans(&loaded.scenario).ok()?;

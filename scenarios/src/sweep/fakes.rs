@@ -1,11 +1,13 @@
 //! Fake runs for tests of sweeps.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use seedbed_sim::{Subject, VecMap};
 use serde_json::{Value, json};
+use tempfile::TempDir;
+use walkdir::WalkDir;
 
 use super::*;
 use crate::failure::Build;
@@ -140,42 +142,28 @@ pub(super) fn build() -> Build {
 }
 
 /// A temporary folder.
-pub(super) struct Folder(pub(super) PathBuf);
+pub(super) struct Folder(TempDir);
 
 impl Folder {
-    pub(super) fn new(name: &str) -> Folder {
-        let path = std::env::temp_dir().join(format!("seedbed-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
-        std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
+    pub(super) fn new() -> Folder {
+        Folder(TempDir::new().unwrap())
     }
 
     pub(super) fn path(&self) -> &Path {
-        &self.0
+        self.0.path()
     }
 
     /// The content of every file except `summary.json`, which contains real times.
     pub(super) fn contents(&self) -> VecMap<String, String> {
         let mut found = VecMap::new();
-        let mut folders = vec![self.0.clone()];
-        while let Some(folder) = folders.pop() {
-            for entry in std::fs::read_dir(folder).unwrap() {
-                let path = entry.unwrap().path();
-                if path.is_dir() {
-                    folders.push(path);
-                } else if !path.ends_with("summary.json") {
-                    let name = path.strip_prefix(&self.0).unwrap().display().to_string();
-                    found.insert(name, std::fs::read_to_string(&path).unwrap());
-                }
+        for entry in WalkDir::new(self.path()) {
+            let path = entry.unwrap().into_path();
+            if path.is_file() && !path.ends_with("summary.json") {
+                let name = path.strip_prefix(self.path()).unwrap().display().to_string();
+                found.insert(name, std::fs::read_to_string(&path).unwrap());
             }
         }
         found
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 

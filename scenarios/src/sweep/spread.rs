@@ -157,7 +157,7 @@ mod tests {
         });
         let units = plan_units(vec![at_points("a", serde_json::json!({}), &points)]).unwrap();
         let plan = SweepPlan::new(units, Seeds::Range { from: 5, count: 40 }, Shard::WHOLE);
-        let folder = Folder::new("spread");
+        let folder = Folder::new();
         let options = SweepOptions {
             jobs: 2,
             time_max: None,

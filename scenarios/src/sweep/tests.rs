@@ -62,7 +62,7 @@ fn two_scenarios() -> SweepPlan {
 #[test]
 fn one_job_and_many_write_the_same_files() {
     let plan = two_scenarios();
-    let (one, many) = (Folder::new("one-job"), Folder::new("many-jobs"));
+    let (one, many) = (Folder::new(), Folder::new());
     let fake = every_fifth();
     sweep(&plan, &fake, &options(&fake, &one, 1)).unwrap();
     sweep(&plan, &fake, &options(&fake, &many, 4)).unwrap();
@@ -75,7 +75,7 @@ fn one_job_and_many_write_the_same_files() {
 #[test]
 fn rows_are_in_order_and_have_sorted_keys() {
     let plan = two_scenarios();
-    let folder = Folder::new("order");
+    let folder = Folder::new();
     let fake = every_fifth();
     sweep(&plan, &fake, &options(&fake, &folder, 2)).unwrap();
     let mut keys = Vec::new();
@@ -100,11 +100,11 @@ fn rows_are_in_order_and_have_sorted_keys() {
 #[test]
 fn an_interrupted_sweep_resumes_to_the_same_bytes() {
     let plan = two_scenarios();
-    let whole = Folder::new("undisturbed");
+    let whole = Folder::new();
     let fake = every_fifth();
     sweep(&plan, &fake, &options(&fake, &whole, 2)).unwrap();
     for stop_after in [1, 7, 150] {
-        let folder = Folder::new(&format!("resumed-{stop_after}"));
+        let folder = Folder::new();
         let stopped = Fake { stop_after, ..every_fifth() };
         let outcome = sweep(&plan, &stopped, &options(&stopped, &folder, 2)).unwrap();
         assert_eq!(outcome.ended, SweepEnd::Interrupted);
@@ -120,12 +120,12 @@ fn an_interrupted_sweep_resumes_to_the_same_bytes() {
 #[test]
 fn a_killed_sweep_resumes_to_the_same_bytes() {
     let plan = two_scenarios();
-    let whole = Folder::new("not-killed");
+    let whole = Folder::new();
     let fake = every_fifth();
     sweep(&plan, &fake, &options(&fake, &whole, 1)).unwrap();
     let results = whole.contents()["results.jsonl"].clone();
     for length in [results.len() / 2, results.len() / 3, results.find('\n').unwrap() + 1] {
-        let folder = Folder::new("killed");
+        let folder = Folder::new();
         std::fs::write(folder.path().join("results.part.jsonl"), &results[..length]).unwrap();
         let again = every_fifth();
         let resumed = SweepOptions { resume: true, ..options(&again, &folder, 1) };
@@ -137,7 +137,7 @@ fn a_killed_sweep_resumes_to_the_same_bytes() {
 #[test]
 fn resuming_makes_no_run_twice() {
     let plan = plan_of(vec![scenario("a", json!({}))], 40);
-    let folder = Folder::new("no-run-twice");
+    let folder = Folder::new();
     let stopped = Fake { stop_after: 20, ..Fake::new(|_, _| (Verdict::Pass, "")) };
     sweep(&plan, &stopped, &options(&stopped, &folder, 1)).unwrap();
     let again = Fake::new(|_, _| (Verdict::Pass, ""));
@@ -149,7 +149,7 @@ fn resuming_makes_no_run_twice() {
 
 #[test]
 fn a_folder_with_other_results_is_refused() {
-    let folder = Folder::new("refused");
+    let folder = Folder::new();
     let fake = every_fifth();
     let plan = plan_of(vec![scenario("a", json!({}))], 10);
     sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
@@ -181,7 +181,7 @@ fn a_folder_with_other_results_is_refused() {
 fn a_summary_counts_the_seeds_in_which_a_fault_took_effect() {
     let fake = Fake::new(|_, _| (Verdict::Pass, ""));
     let plan = plan_of(vec![scenario("raft/split", json!({}))], 30);
-    let folder = Folder::new("faults");
+    let folder = Folder::new();
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 2)).unwrap();
     assert_eq!(outcome.summary.faults["crash"], FaultTally { seeds: 20, times: 30 });
     let text = serde_json::to_value(&outcome.summary).unwrap();
@@ -192,7 +192,7 @@ fn a_summary_counts_the_seeds_in_which_a_fault_took_effect() {
 fn of_each_signature_the_ten_shortest_failures_get_files() {
     let fake = Fake::new(|_, _| (Verdict::Fail, "safe"));
     let plan = plan_of(vec![scenario("raft/split", json!({}))], 100);
-    let folder = Folder::new("ten");
+    let folder = Folder::new();
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 2)).unwrap();
     // Odd and even seeds have different messages, and so different signatures.
     assert_eq!(outcome.summary.signatures.len(), 2);
@@ -209,7 +209,7 @@ fn of_each_signature_the_ten_shortest_failures_get_files() {
 
 #[test]
 fn failure_files_name_protocol_and_point_only_where_there_are_more() {
-    let folder = Folder::new("names");
+    let folder = Folder::new();
     let fake = Fake::new(|_, _| (Verdict::Fail, "safe"));
     let plan =
         SweepPlan::new(two_scenarios().units, Seeds::Range { from: 3, count: 1 }, Shard::WHOLE);
@@ -239,7 +239,7 @@ fn two_scenarios_of_one_name_are_refused() {
 fn a_failing_run_that_differs_the_second_time_is_broken_and_named() {
     let fake = Fake { drifts: true, ..Fake::new(|_, _| (Verdict::Fail, "safe")) };
     let plan = plan_of(vec![scenario("a", json!({}))], 1);
-    let folder = Folder::new("drifts");
+    let folder = Folder::new();
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
     let [broken] = outcome.broken.as_slice() else { panic!("{:?}", outcome.broken) };
     assert_eq!((broken.seed, broken.event), (0, Some(5)));
@@ -253,7 +253,7 @@ fn fail_fast_starts_nothing_new_after_a_failure() {
         _ => (Verdict::Pass, ""),
     });
     let plan = plan_of(vec![scenario("a", json!({}))], 1000);
-    let folder = Folder::new("fail-fast");
+    let folder = Folder::new();
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
     assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::FailFast, 8));
@@ -265,7 +265,7 @@ fn an_expected_violation_stops_nothing() {
     let fake = Fake::new(|_, _| (Verdict::Fail, "safe"));
     let units = plan_units(vec![scenario("bug", expect)]).unwrap();
     let plan = SweepPlan::new(units, Seeds::Own { from: 0 }, Shard::WHOLE);
-    let folder = Folder::new("expected");
+    let folder = Folder::new();
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 2) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
     assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::Complete, 50));
@@ -281,7 +281,7 @@ fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
     let jobs: Vec<(usize, u64)> = plan.jobs().take(5).map(|job| (job.unit, job.seed)).collect();
     assert_eq!(jobs, [(0, 5), (1, 5), (0, 6), (1, 6), (0, 7)]);
     let fake = Fake { stop_after: 40, ..Fake::new(|_, _| (Verdict::Pass, "")) };
-    let folder = Folder::new("rounds");
+    let folder = Folder::new();
     let timed = SweepOptions { time_max: Some(Duration::ZERO), ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &timed).unwrap();
     assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::TimeUp, 0));
@@ -308,7 +308,7 @@ fn shards_together_are_the_whole() {
 fn findings(fields: Value, seeds: u64, verdict: fn(u64) -> (Verdict, &'static str)) -> Vec<String> {
     let fake = Fake::new(move |_, seed| verdict(seed));
     let plan = plan_of(vec![scenario("judged", fields)], seeds);
-    let folder = Folder::new("judged");
+    let folder = Folder::new();
     let options = SweepOptions { out: None, ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
     let expected = outcome.judgements[0].findings.is_empty();
@@ -406,7 +406,7 @@ fn a_run_that_does_not_end_is_given_up_and_not_made_again() {
         std::thread::sleep(pause);
         (Verdict::Pass, "")
     });
-    let folder = Folder::new("stuck");
+    let folder = Folder::new();
     let plan = plan_of(vec![scenario("calm", json!({}))], 8);
     let hasty = SweepOptions { patience: Duration::from_secs(2), ..options(&fake, &folder, 2) };
     let outcome = sweep(&plan, &fake, &hasty).unwrap();
@@ -424,7 +424,7 @@ fn a_run_that_does_not_end_is_given_up_and_not_made_again() {
 #[test]
 fn two_sweeps_do_not_share_a_folder() {
     let fake = Fake::new(|_, _| (Verdict::Pass, ""));
-    let folder = Folder::new("shared");
+    let folder = Folder::new();
     let plan = plan_of(vec![scenario("calm", json!({}))], 2);
     let other = std::fs::File::open(folder.path()).unwrap();
     other.lock().unwrap();

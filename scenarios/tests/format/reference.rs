@@ -94,13 +94,13 @@ fn code(cell: &str) -> &str {
     cell.split('`').nth(1).unwrap_or_default()
 }
 
-/// `examples/planted-bugs` takes many minutes to generate these pages. This test checks only that
+/// `cargo xtask planted-bugs` takes many minutes to generate these pages. This test checks only that
 /// they list exactly the planted bugs and the bugs that cannot be planted.
 #[test]
 fn the_bug_pages_list_exactly_the_registered_bugs() {
-    let raft = include_str!("../../examples/planted-bugs/unplantable/raft.json");
-    let kv = include_str!("../../examples/planted-bugs/unplantable/kv.json");
-    let gossip = include_str!("../../examples/planted-bugs/unplantable/gossip.json");
+    let raft = include_str!("../../../xtask/unplantable/raft.json");
+    let kv = include_str!("../../../xtask/unplantable/kv.json");
+    let gossip = include_str!("../../../xtask/unplantable/gossip.json");
     let family = ["swim", "heartbeat", "epidemic", "plumtree", "g-counter"];
     assert_page_lists_bugs("raft", &["raft"], raft);
     assert_page_lists_bugs("kv", &["kv"], kv);
@@ -109,8 +109,8 @@ fn the_bug_pages_list_exactly_the_registered_bugs() {
 
 fn assert_page_lists_bugs(name: &str, protocols: &[&str], unplantable: &str) {
     let page = reference(&format!("{name}-bugs.md"));
-    let measure = "cargo run --release -p seedbed-scenarios -F measuring --example planted-bugs";
-    let again = format!("{measure} -- {name} --page");
+    let measure = "cargo xtask planted-bugs";
+    let again = format!("{measure} {name} --page");
     let sections: Vec<&str> = page.split("\n## ").collect();
     let named = |section: &str| -> Vec<String> {
         rows(section).1.iter().map(|row| code(&row[0]).to_owned()).collect()
@@ -137,7 +137,7 @@ fn assert_page_lists_bugs(name: &str, protocols: &[&str], unplantable: &str) {
 fn the_table_of_faults_and_bugs_has_every_row_and_column() {
     let (columns, rows) = rows(&reference("faults-and-bugs.md"));
     let columns: Vec<&str> = columns.iter().map(|cell| cell.trim_matches('`')).collect();
-    let again = "cargo run --release -p seedbed-scenarios -F measuring --example bug-table";
+    let again = "cargo xtask bug-table";
     let drawn = seedbed_scenarios::format::schema();
     let drawn = drawn["$defs"]["RandomKind"]["oneOf"].as_array().expect("kinds").clone();
     for kind in drawn.iter().filter_map(|kind| kind["const"].as_str()) {

@@ -1,5 +1,7 @@
 //! Each scenario in the gallery of planted bugs fails with the documented message.
 
+use std::path::Path;
+
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
@@ -22,7 +24,6 @@ fn scenario(section: &str) -> Option<Value> {
 #[test]
 fn every_gallery_scenario_fails_as_documented() {
     let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()));
-    let mut stale = Vec::new();
     let mut count = 0;
     let mut updated = PAGE.to_owned();
     for section in PAGE.split("\n## ").skip(1) {
@@ -33,22 +34,16 @@ fn every_gallery_scenario_fails_as_documented() {
         let unit = runner.prepare(&scenario, protocol).expect(title);
         let record = runner.run(&unit, seed, &RunOptions::default()).record;
         let found = record.message.as_deref().unwrap_or_default();
-        assert_eq!(record.verdict, Verdict::Fail, "{title}: run `--example gallery -- NAME`");
+        assert_eq!(record.verdict, Verdict::Fail, "{title}: run `cargo xtask gallery NAME`");
         // The page shows only the first line.
         let first = found.lines().next().unwrap_or_default();
         if message.strip_suffix('.').unwrap_or(message) != first.trim_end_matches('.') {
             let sentence = format!("{}.", first.trim_end_matches('.'));
             updated = updated.replace(section, &section.replacen(message, &sentence, 1));
-            let name = scenario["name"].as_str().unwrap_or_default();
-            let name = name.trim_end_matches("-shrunk");
-            stale.push(format!("{name} with seed {seed}: {found:?} instead of {message:?}"));
         }
         count += 1;
     }
     assert!(count > 100, "the page has only {count} scenarios");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/gallery.md");
-        return std::fs::write(path, updated).expect("a writable page");
-    }
-    assert!(stale.is_empty(), "UPDATE_GOLDEN=1 updates these messages:\n{}", stale.join("\n"));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/gallery.md");
+    snapbox::assert_data_eq!(updated, snapbox::Data::read_from(&path, None).raw());
 }

@@ -1,22 +1,20 @@
 //! The scenarios of the library load and run.
 
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Expect, FileKind, load, load_text};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::study::load_study;
+use seedbed_scenarios::threads::parallel_for;
+use walkdir::WalkDir;
 
-fn scenarios(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(folder).expect("a readable folder") {
-        let path = entry.expect("a readable entry").path();
-        if path.is_dir() {
-            scenarios(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "json") {
-            found.push(path);
-        }
-    }
-    found.sort();
+/// The JSON files in a folder of the library and its subfolders, in order.
+fn json_files(folder: &str) -> Vec<PathBuf> {
+    let walk = WalkDir::new(Path::new(LIBRARY).join(folder)).sort_by_file_name().into_iter();
+    let paths = walk.map(|entry| entry.expect("a readable folder").into_path());
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "json")).collect()
 }
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
@@ -63,66 +61,31 @@ fn find_problem(registry: &Registry, path: &Path) -> Option<String> {
     })
 }
 
-/// Checks the scenarios of a library folder, and returns their number. Without `WHOLE_LIBRARY`, it
-/// runs only the quickstart and every eighth of the others. `.ci/long` sets that variable, and
-/// `.ci/run` sweeps all scenarios.
-fn check_folder(folder: &str) -> usize {
+/// Runs each quickstart, and every eighth of the other scenarios. `.ci/run` sweeps all of them.
+///
+/// With `LIBRARY_FOLDER=raft`, runs every scenario of that folder. `.ci/long bugs` sets it.
+#[test]
+fn scenarios_behave_as_expected() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
-    let mut found = Vec::new();
-    scenarios(&Path::new(LIBRARY).join(folder), &mut found);
-    let stride = if std::env::var_os("WHOLE_LIBRARY").is_some() { 1 } else { 8 };
-    let is_chosen = |(place, path): &(usize, &PathBuf)| {
-        place % stride == 0 || path.ends_with("quickstart.json")
-    };
-    let chosen = found.iter().enumerate().filter(is_chosen);
-    let wrong: Vec<String> = chosen.filter_map(|(_, path)| find_problem(&registry, path)).collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    found.len()
-}
-
-#[test]
-fn raft_scenarios_behave_as_expected() {
-    assert!(check_folder("raft") > 40);
-}
-
-#[test]
-fn store_scenarios_behave_as_expected() {
-    assert!(check_folder("kv") + check_folder("baselines") > 20);
-}
-
-#[test]
-fn gossip_scenarios_behave_as_expected() {
-    assert!(check_folder("gossip") > 5);
-}
-
-#[test]
-fn paxos_scenarios_behave_as_expected() {
-    let folders = ["paxos", "multi-paxos", "multi-paxos-log", "papers/commit"];
-    assert!(folders.map(check_folder).iter().sum::<usize>() > 50);
-}
-
-#[test]
-fn commit_scenarios_behave_as_expected() {
-    let folders = ["two-phase-commit", "three-phase-commit", "paxos-commit", "flp/bugs"];
-    assert!(folders.map(check_folder).iter().sum::<usize>() > 40);
-}
-
-#[test]
-fn ring_store_scenarios_behave_as_expected() {
-    assert!(["dynamo", "cassandra"].map(check_folder).iter().sum::<usize>() > 35);
-}
-
-#[test]
-fn weak_consistency_scenarios_behave_as_expected() {
-    let folders = ["ladder", "shop", "hat", "ramp", "papers/ramp"];
-    assert!(folders.map(check_folder).iter().sum::<usize>() > 30);
-}
-
-/// `.ci/run` sweeps the other scenarios of Spanner, of which `idle-groups` is slow.
-#[test]
-fn group_scenarios_behave_as_expected() {
-    let folders = ["sharded-kv", "outbox", "spanner/bugs", "spanner/two-phase"];
-    assert!(folders.map(check_folder).iter().sum::<usize>() > 30);
+    let folder = std::env::var("LIBRARY_FOLDER").ok();
+    let stride = if folder.is_some() { 1 } else { 8 };
+    let mut chosen = Vec::new();
+    for (index, path) in json_files(folder.as_deref().unwrap_or_default()).into_iter().enumerate() {
+        let is_scenario = FileKind::of_file(&path) == Some(FileKind::Scenario);
+        if is_scenario && (index % stride == 0 || path.ends_with("quickstart.json")) {
+            chosen.push(path);
+        }
+    }
+    assert!(folder.is_some() || chosen.len() > 100, "found only {} scenarios", chosen.len());
+    let problems = Mutex::new(Vec::new());
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    parallel_for(cores, chosen.len(), &|index| {
+        let problem = find_problem(&registry, &chosen[index]);
+        problems.lock().expect("no thread has panicked").extend(problem);
+        true
+    });
+    let problems = problems.into_inner().expect("no thread has panicked");
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
@@ -139,25 +102,6 @@ fn wrong_host_counts_are_rejected() {
     }
 }
 
-/// `.ci/run` sweeps the other scenarios of these protocols.
-#[test]
-fn storage_stack_bugs_are_found() {
-    assert!(
-        ["chubby/bugs", "bigtable/bugs", "colossus/bugs"].map(check_folder).iter().sum::<usize>()
-            > 12
-    );
-}
-
-#[test]
-fn kafka_and_memcache_scenarios_behave_as_expected() {
-    assert!(["kafka", "memcache"].map(check_folder).iter().sum::<usize>() > 50);
-}
-
-#[test]
-fn fallacy_scenarios_behave_as_expected() {
-    assert!(check_folder("fallacies") > 30);
-}
-
 /// In this seed, one step changes Raft's term, log and commit index. Its stamp once stayed the
 /// same, so the invariants missed the step and read an outdated disk.
 #[test]
@@ -169,7 +113,6 @@ fn a_new_term_changes_the_stamp_of_raft() {
     assert_eq!(output.expect("a run").record.message, None);
 }
 
-/// These folders are too slow to run in full here.
 #[test]
 fn selected_swim_and_gfs_scenarios_behave_as_expected() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
@@ -207,14 +150,11 @@ fn a_late_heartbeat_does_not_revive_a_trimmed_replica() {
 #[test]
 fn labs_papers_and_studies_load() {
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
-    let mut found = Vec::new();
-    for folder in ["labs", "papers", "studies"] {
-        scenarios(&Path::new(LIBRARY).join(folder), &mut found);
-    }
+    let found = ["labs", "papers", "studies"].map(json_files).concat();
     let (studies, found): (Vec<PathBuf>, Vec<PathBuf>) =
         found.into_iter().partition(|path| FileKind::of_file(path) == Some(FileKind::Study));
     for path in &studies {
-        load_study(&Default::default(), path, &registry.catalog())
+        load_study(&registry.files(Vec::new()), path, &registry.catalog())
             .unwrap_or_else(|errors| panic!("{errors}"));
     }
     for path in &found {

@@ -9,8 +9,6 @@ mod disks;
 mod ends;
 mod faults;
 mod gallery;
-#[path = "../format/golden.rs"]
-mod golden;
 mod gossip;
 mod hosts;
 mod labs;

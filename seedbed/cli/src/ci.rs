@@ -3,8 +3,9 @@
 use std::env;
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
+use std::time::Duration;
 
-use seedbed_reports::escape_xml;
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use seedbed_scenarios::format::Errors;
 use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan};
 
@@ -12,85 +13,95 @@ use crate::Console;
 use crate::commands::unit_name;
 use crate::text::replay_command;
 
-/// The JUnit result of a unit: `(element name, unexpected findings, replay command)`. Each finding
-/// is on its own line.
-///
-/// The element is:
-/// - `failure` for a violation
-/// - `error` if the runs proved nothing
-/// - `skipped` if a shard leaves the judgement to `merge`
-/// - empty if the result is as expected
-type TestResult = (&'static str, String, String);
+/// How a CI service should show a unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TestStatus {
+    AsExpected,
+    /// A shard leaves the judgement to `merge`.
+    NotJudged,
+    Violated,
+    /// The runs proved nothing.
+    Unproven,
+}
+
+/// The result of a unit.
+struct TestResult {
+    status: TestStatus,
+    /// The unexpected findings, one on each line.
+    findings: String,
+    /// The command that replays a failure. Empty if no run failed.
+    replay: String,
+}
 
 fn result_of(unit: usize, console: &Console, outcome: &SweepOutcome) -> TestResult {
     let judgement = &outcome.judgements[unit];
     let broken = outcome.broken.iter().filter(|broken| broken.unit == unit);
     let mut findings: Vec<String> =
         broken.map(|broken| format!("seed {} is non-deterministic", broken.seed)).collect();
-    let is_violated = !findings.is_empty() || judgement.findings.iter().any(|it| it.is_violation);
-    findings.extend(judgement.findings.iter().map(|it| it.text.clone()));
-    let element = match (findings.is_empty(), is_violated) {
-        (true, _) if judgement.as_expected.is_none() => "skipped",
-        (true, _) => "",
-        (false, true) => "failure",
-        (false, false) => "error",
+    let is_violated =
+        !findings.is_empty() || judgement.findings.iter().any(|finding| finding.is_violation);
+    findings.extend(judgement.findings.iter().map(|finding| finding.text.clone()));
+    let status = if is_violated {
+        TestStatus::Violated
+    } else if !findings.is_empty() {
+        TestStatus::Unproven
+    } else if judgement.as_expected.is_none() {
+        TestStatus::NotJudged
+    } else {
+        TestStatus::AsExpected
     };
     let written = outcome.written.iter().find(|written| written.job.unit == unit);
     let replay = written.map(|written| replay_command(console, &written.path)).unwrap_or_default();
-    (element, findings.join("\n"), replay)
+    TestResult { status, findings: findings.join("\n"), replay }
 }
 
-/// A JUnit file in which each scenario is a test.
+/// A JUnit file in which each scenario is a test. It has no timestamps.
 pub fn junit(
     console: &Console,
     plan: &SweepPlan,
     outcome: &SweepOutcome,
     invalid: &[Errors],
     unreached: &[Finding],
-) -> String {
-    let mut cases = String::new();
-    let mut add_error = |name: &str, message: &str| {
-        let name = escape_xml(name);
-        let error = format!("<error message=\"{}\"/>", escape_xml(message));
-        cases +=
-            &format!("    <testcase name=\"{name}\" classname=\"{name}\">{error}</testcase>\n");
-    };
+) -> io::Result<String> {
+    let mut suite = TestSuite::new("scenarios");
     for report in invalid.iter().map(|errors| errors.list()[0].report()) {
-        add_error(report.file.as_deref().unwrap_or("unreadable file"), &report.to_string());
+        let name = report.file.as_deref().unwrap_or("unreadable file");
+        suite.add_test_case(error_case(name, &report.to_string()));
     }
     for (index, finding) in unreached.iter().enumerate() {
-        add_error(&format!("require-reached {}", index + 1), &finding.text);
+        suite.add_test_case(error_case(&format!("require-reached {}", index + 1), &finding.text));
     }
     for (index, unit) in plan.units.iter().enumerate() {
-        let (element, findings, replay) = result_of(index, console, outcome);
-        let name = escape_xml(&unit_name(plan, unit));
-        let (class, seconds) = (escape_xml(&unit.scenario.name), outcome.seconds[index]);
-        let message = escape_xml(findings.lines().next().unwrap_or_default());
-        let text = escape_xml(&format!("{findings}\n{replay}"));
-        let result = match element {
-            "" => String::new(),
-            "skipped" => "<skipped/>".to_owned(),
-            _ => format!("<{element} message=\"{message}\">{text}</{element}>"),
-        };
-        cases += &format!(
-            "    <testcase name=\"{name}\" classname=\"{class}\" time=\"{seconds:.3}\">{result}\
-             </testcase>\n"
-        );
+        let status = junit_status(&result_of(index, console, outcome));
+        let mut case = TestCase::new(unit_name(plan, unit), status);
+        case.set_classname(&unit.scenario.name);
+        case.set_time(Duration::from_secs_f64(outcome.seconds[index]));
+        suite.add_test_case(case);
     }
-    // Escaping removes every `<` from the texts, so this pattern matches only XML tags.
-    let count = |element: &str| cases.matches(&format!("<{element}")).count();
-    let counts = format!(
-        "tests=\"{}\" failures=\"{}\" errors=\"{}\" skipped=\"{}\"",
-        count("testcase"),
-        count("failure"),
-        count("error"),
-        count("skipped")
-    );
-    format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
-         <testsuites name=\"seedbed\" {counts}>\n  <testsuite name=\"scenarios\" {counts}>\n\
-         {cases}  </testsuite>\n</testsuites>\n"
-    )
+    let mut report = Report::new("seedbed");
+    report.add_test_suite(suite);
+    report.to_string().map_err(io::Error::other)
+}
+
+fn error_case(name: &str, message: &str) -> TestCase {
+    let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
+    status.set_message(message);
+    let mut case = TestCase::new(name, status);
+    case.set_classname(name);
+    case
+}
+
+fn junit_status(TestResult { status, findings, replay }: &TestResult) -> TestCaseStatus {
+    let kind = match status {
+        TestStatus::AsExpected => return TestCaseStatus::success(),
+        TestStatus::NotJudged => return TestCaseStatus::skipped(),
+        TestStatus::Violated => NonSuccessKind::Failure,
+        TestStatus::Unproven => NonSuccessKind::Error,
+    };
+    let mut status = TestCaseStatus::non_success(kind);
+    status.set_message(findings.lines().next().unwrap_or_default());
+    status.set_description(format!("{findings}\n{replay}"));
+    status
 }
 
 /// Reports to GitHub Actions, if the sweep runs there. Writes an annotation to stderr for each
@@ -106,12 +117,12 @@ pub fn report_to_github(
     let mut page = String::from("| scenario | seeds | |\n|---|---:|---|\n");
     for (index, unit) in plan.units.iter().enumerate() {
         let (name, runs) = (unit_name(plan, unit), outcome.judgements[index].runs);
-        let (element, findings, replay) = result_of(index, console, outcome);
-        let result = match element {
-            "" => "as expected".to_owned(),
-            "skipped" => "not judged here".to_owned(),
-            _ => {
-                let level = if element == "failure" { "error" } else { "warning" };
+        let TestResult { status, findings, replay } = result_of(index, console, outcome);
+        let result = match status {
+            TestStatus::AsExpected => "as expected".to_owned(),
+            TestStatus::NotJudged => "not judged here".to_owned(),
+            TestStatus::Violated | TestStatus::Unproven => {
+                let level = if status == TestStatus::Violated { "error" } else { "warning" };
                 let title = escape_command(&name).replace(':', "%3A").replace(',', "%2C");
                 let text = escape_command(&format!("{findings}\n{replay}"));
                 let command = console.verbatim("::");

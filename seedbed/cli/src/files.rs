@@ -6,9 +6,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::library::{ROOT, is_built_in, is_listed};
 use seedbed_scenarios::sweep::holds_results;
+use walkdir::{DirEntry, WalkDir};
 
-use crate::{CommandError, Console, Exit};
+use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The files found at the given paths, by kind.
 #[derive(Debug, Default)]
@@ -19,6 +21,8 @@ pub struct Files {
     pub studies: Vec<PathBuf>,
     /// Other JSON files found in folders.
     pub skipped: Vec<PathBuf>,
+    /// The files that an argument names directly, not through a folder.
+    pub named: Vec<PathBuf>,
 }
 
 impl Files {
@@ -56,25 +60,29 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
     Err(CommandError::bad_file(path, problem))
 }
 
-/// Finds the scenario and study files at the paths, in order and without duplicates. Folders are
-/// expanded with [`json_files`]. Fails if there are none.
-pub fn find_files(paths: &[PathBuf]) -> Result<Files, CommandError> {
+/// Finds the scenario and study files that the arguments name, in order and without duplicates.
+/// Fails if there are none.
+pub fn find_files(laboratory: &Laboratory, arguments: &[PathBuf]) -> Result<Files, CommandError> {
+    let mut files = Files::default();
     let mut found = Vec::new();
-    for path in paths {
-        if path.is_dir() {
-            found.extend(json_files(path).map_err(CommandError::disk(path))?);
+    for argument in arguments {
+        let path = laboratory.locate(argument)?;
+        if !laboratory.is_folder(&path) {
+            files.named.push(path.clone());
+            found.push(path);
+        } else if is_built_in(&path) {
+            found.extend(laboratory.files.library.files_below(&path));
         } else {
-            found.push(path.clone());
+            found.extend(json_files(&path).map_err(CommandError::disk(&path))?);
         }
     }
     let mut seen = BTreeSet::new();
     found.retain(|path| seen.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())));
-    let mut files = Files::default();
     for path in found {
-        match FileKind::of_file(&path) {
+        match laboratory.kind_of(&path) {
             Some(FileKind::Study) => files.studies.push(path),
             Some(FileKind::Scenario) | None => files.scenarios.push(path),
-            Some(_) if paths.contains(&path) => {
+            Some(_) if files.named.contains(&path) => {
                 expect_kind(&path, FileKind::Scenario)?;
                 files.scenarios.push(path);
             }
@@ -82,36 +90,45 @@ pub fn find_files(paths: &[PathBuf]) -> Result<Files, CommandError> {
         }
     }
     if files.scenarios.is_empty() && files.studies.is_empty() {
-        let names: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
-        let message = format!("no scenario files in {}", names.join(", "));
-        return Err(CommandError::new(Exit::NothingRan, message));
+        return Err(nothing_found(laboratory, arguments));
     }
     Ok(files)
 }
 
-/// Every `*.json` below a folder, in order, except hidden files, schemas (`*.schema.json`) and
-/// files that others extend (`*.base.json`).
-pub fn json_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    walk(folder, &mut BTreeSet::new())
+fn nothing_found(laboratory: &Laboratory, arguments: &[PathBuf]) -> CommandError {
+    let names: Vec<String> = arguments.iter().map(|path| path.display().to_string()).collect();
+    let mut message = format!("no scenario files in {}", names.join(", "));
+    // A folder on disk may hide a built-in folder, as after `sweep raft --out raft`.
+    let hidden = names.iter().filter_map(|name| laboratory.files.library.find(name));
+    for path in hidden.filter(|path| path != Path::new(ROOT)) {
+        message += &format!("; for the built-in scenarios, write `{}`", path.display());
+    }
+    CommandError::new(Exit::NothingRan, message)
 }
 
-/// Visits each folder once, however many links lead to it.
-fn walk(folder: &Path, visited: &mut BTreeSet<PathBuf>) -> io::Result<Vec<PathBuf>> {
-    if !visited.insert(fs::canonicalize(folder)?) {
-        return Ok(Vec::new());
-    }
-    let entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
-    let mut paths = entries.collect::<io::Result<Vec<PathBuf>>>()?;
-    paths.sort();
+/// The JSON files below a folder, in order, without those that [`is_listed`] rejects. Visits each
+/// folder once, however many links lead to it.
+pub fn json_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut visited = BTreeSet::new();
+    let is_wanted = |entry: &DirEntry| {
+        let is_hidden = entry.depth() > 0 && entry.file_name().to_string_lossy().starts_with('.');
+        let is_folder = entry.file_type().is_dir();
+        !is_hidden && (!is_folder || visited.insert(fs::canonicalize(entry.path()).ok()))
+    };
+    let walk = WalkDir::new(folder).follow_links(true).sort_by_file_name();
     let mut found = Vec::new();
-    for path in paths {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let is_other = [".schema.json", ".base.json"].iter().any(|ending| name.ends_with(ending));
-        if name.starts_with('.') {
-            continue;
-        } else if path.is_dir() {
-            found.extend(walk(&path, visited)?);
-        } else if name.ends_with(".json") && !is_other {
+    for entry in walk.into_iter().filter_entry(is_wanted) {
+        let path = match entry {
+            Ok(entry) if entry.file_type().is_dir() => continue,
+            Ok(entry) => entry.into_path(),
+            Err(error) if error.loop_ancestor().is_some() => continue,
+            // Keep a broken link, so that the loader reports it if it is named like a scenario.
+            Err(error) => match error.path().filter(|path| path.is_symlink() && !path.is_dir()) {
+                Some(link) => link.to_owned(),
+                None => return Err(error.into()),
+            },
+        };
+        if is_listed(&path) {
             found.push(path);
         }
     }

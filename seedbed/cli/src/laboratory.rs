@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
-    DiskFiles, Document, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
-    load_document, load_from,
+    Document, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting, load_document,
+    load_from, nearest_path,
 };
+use seedbed_scenarios::library::{DiskAndLibrary, ROOT, is_built_in};
 use seedbed_scenarios::run::{RunOptions, RunOutput};
 use seedbed_scenarios::shrink::{RegistryRunner, ScenarioLoader};
 use seedbed_scenarios::sweep::{Point, Reachable, Runner, Unit, grid_points, plan_units};
@@ -27,20 +28,22 @@ pub struct Laboratory {
     pub bench: RegistryRunner,
     /// The commit that this program was built from.
     pub commit: &'static str,
-    /// The folders of `--allow-read`.
-    pub files: DiskFiles,
+    /// The disk with the folders of `--allow-read`, and the built-in scenarios.
+    pub files: DiskAndLibrary,
 }
 
 impl Laboratory {
     /// A laboratory with these protocols.
     pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Laboratory {
-        Laboratory { bench: RegistryRunner::new(registry), commit, files: DiskFiles { allowed } }
+        let files = registry.files(allowed);
+        Laboratory { bench: RegistryRunner::new(registry), commit, files }
     }
 
     /// Returns a copy that may also read the inputs of these units.
     pub fn with_inputs_of(&self, units: &[Unit]) -> Laboratory {
         let found = units.iter().flat_map(|unit| unit.scenario.given.found.values());
-        let allowed = found.map(|found| &found.at).chain(&self.files.allowed).cloned().collect();
+        let allowed =
+            found.map(|found| &found.at).chain(&self.files.disk.allowed).cloned().collect();
         Laboratory::new(self.bench.registry.clone(), self.commit, allowed)
     }
 
@@ -61,10 +64,70 @@ impl Laboratory {
         })
     }
 
-    /// Reads a scenario file and applies the settings. Returns one unit per protocol.
-    pub fn load_units(&self, path: &Path, settings: &[String]) -> Result<Vec<Unit>, CommandError> {
-        expect_kind(path, FileKind::Scenario)?;
-        units_of(self.load(path, settings)?, point_of(settings)?)
+    /// Resolves an argument that names a file, a folder or a part of the built-in library. The disk
+    /// comes first, so that a built-in name never hides a user's file.
+    pub fn locate(&self, argument: &Path) -> Result<PathBuf, CommandError> {
+        let name = argument.to_string_lossy();
+        let with_extension = PathBuf::from(format!("{name}.json"));
+        if argument.exists() {
+            return Ok(argument.to_owned());
+        }
+        let inside = argument.strip_prefix(ROOT).unwrap_or(argument).to_string_lossy();
+        if let Some(found) = self.files.library.find(&inside) {
+            return Ok(if with_extension.is_file() { with_extension } else { found });
+        }
+        let folder = Path::new(".").join(argument.parent().unwrap_or(argument));
+        let is_meant_as_file = argument.extension().is_some() && folder.is_dir();
+        if is_meant_as_file || argument.is_absolute() || nearest_path(argument).is_some() {
+            // The loader reports the missing file, and suggests a similar one.
+            return Ok(argument.to_owned());
+        }
+        Err(self.unknown(&name))
+    }
+
+    /// The error for a name that the library does not have.
+    pub fn unknown(&self, name: &str) -> CommandError {
+        let nearest = self.files.library.nearest_name(name);
+        let hint =
+            nearest.map(|nearest| format!("; did you mean `{nearest}`?")).unwrap_or_default();
+        let message = format!(
+            "unknown scenario or file `{name}`{hint}\n  \
+             help: `list scenarios` and `list studies` print the built-in names"
+        );
+        CommandError::new(Exit::BadFile, message)
+    }
+
+    /// Whether a located path is a folder.
+    pub fn is_folder(&self, path: &Path) -> bool {
+        path.is_dir() || self.files.library.is_folder(path)
+    }
+
+    /// The kind of the file at a located path. Returns `None` if the file is unreadable.
+    pub fn kind_of(&self, path: &Path) -> Option<FileKind> {
+        if !is_built_in(path) {
+            FileKind::of_file(path)
+        } else if self.files.library.is_study(path) {
+            Some(FileKind::Study)
+        } else {
+            Some(FileKind::Scenario)
+        }
+    }
+
+    /// Reads a scenario file or a built-in scenario, and applies the settings. Returns one unit per
+    /// protocol.
+    pub fn load_units(&self, name: &Path, settings: &[String]) -> Result<Vec<Unit>, CommandError> {
+        let path = self.locate(name)?;
+        if self.files.library.is_folder(&path) {
+            let folder = name.display();
+            let problem =
+                format!("this is a folder: use `sweep`, or see `list scenarios {folder}`");
+            return Err(CommandError::bad_file(name, problem));
+        }
+        if self.files.library.is_study(&path) {
+            return Err(CommandError::bad_file(name, "this is a study: use `sweep`"));
+        }
+        expect_kind(&path, FileKind::Scenario)?;
+        units_of(self.load(&path, settings)?, point_of(settings)?)
     }
 
     /// Reads a scenario from a JSON value. Error messages use `name` as the file name.

@@ -10,6 +10,7 @@ mod error;
 mod exit_codes;
 mod files;
 mod laboratory;
+mod next_steps;
 mod pages;
 mod panics;
 mod progress;
@@ -32,16 +33,30 @@ use crate::exit_codes::Exit;
 use crate::laboratory::Laboratory;
 use crate::text::shell_word;
 
-/// Reads the command line, executes the command, and returns the exit code. `commit` is the Git
-/// commit that the program was built from.
-#[must_use]
-pub fn main(registry: Registry, commit: &'static str) -> ExitCode {
-    panics::install_hook();
-    ExitCode::from(run_command(registry, commit) as u8)
+/// Facts about the program that only the package `seedbed` knows.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProgramInfo {
+    /// The Git commit that the program was built from.
+    pub commit: &'static str,
+    /// The packages of the built-in families, such as `seedbed_raft`, for `new --with`.
+    pub families: &'static [&'static str],
 }
 
-fn run_command(registry: Registry, commit: &'static str) -> Exit {
+/// Reads the command line, executes the command, and returns the exit code.
+#[must_use]
+pub fn main(registry: Registry, info: ProgramInfo) -> ExitCode {
+    panics::install_hook();
+    ExitCode::from(run_command(registry, info) as u8)
+}
+
+fn run_command(registry: Registry, ProgramInfo { commit, families }: ProgramInfo) -> Exit {
     let program = env::args().next().map_or_else(|| "seedbed".to_owned(), |word| shell_word(&word));
+    if env::args_os().len() == 1 {
+        let console = Console::new(Format::Human, program);
+        let laboratory = Laboratory::new(registry, commit, Vec::new());
+        console.print_stderr(&next_steps::welcome(&laboratory, &console));
+        return Exit::CommandLine;
+    }
     let line = match read_command_line(commit) {
         Ok(line) => line,
         // clap also returns `--help` as an error. Printing may fail if the pipe is closed.
@@ -52,7 +67,7 @@ fn run_command(registry: Registry, commit: &'static str) -> Exit {
     };
     let console = Console::new(line.format, program);
     let laboratory = Laboratory::new(registry, commit, line.allow_read);
-    let result = line.command.execute(&laboratory, &console);
+    let result = line.command.execute(&laboratory, &console, families);
     let exit = result.unwrap_or_else(|error| error.report(&console));
     if console.is_broken() { exit.or(Exit::Internal) } else { exit }
 }

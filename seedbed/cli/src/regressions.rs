@@ -10,11 +10,11 @@ use std::fs;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use seedbed_scenarios::format::Expect;
+use seedbed_scenarios::format::{Expect, FileKind};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{Criteria, Runner, SweepPlan, Unit, WrittenFailure};
 
-use crate::commands::replay::{is_scenario, read_failure};
+use crate::commands::replay::read_failure;
 use crate::files::json_files;
 use crate::{CommandError, Console, Exit, Laboratory};
 
@@ -88,8 +88,8 @@ fn replay(path: &Path, laboratory: &Laboratory) -> Result<Option<RunRecord>, Com
         };
         runs.map(|output| output.record).find(is_violated)
     };
-    if !is_scenario(path) {
-        let failure = read_failure(path, "")?;
+    if FileKind::of_file(path) != Some(FileKind::Scenario) {
+        let failure = read_failure(laboratory, path, "")?;
         let unit = laboratory.unit_of_failure(path, &failure)?;
         return Ok(search(&unit, failure.seed..=failure.seed, Some(&failure.property)));
     }

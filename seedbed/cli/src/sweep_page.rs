@@ -1,8 +1,10 @@
 //! Writes the page of a sweep, and the table and picture of a study.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::path::Path;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use seedbed_reports::results::{self, Results};
 use seedbed_reports::sweep::{FailureLinks, page};
 use seedbed_reports::{plot_panels, plots};
@@ -13,6 +15,9 @@ use seedbed_scenarios::sweep::Overview;
 use crate::files::{replace_file, write_file};
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console};
+
+/// The characters that are escaped in a segment of a URL.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Writes `index.html` beside the saved results in `out`, and prints its path. If the results are
 /// complete, also shows a study's table and picture. An error is reported, but does not change the
@@ -86,11 +91,7 @@ fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {
 /// The URL of `target` for a page in `folder`. Both paths must be canonical.
 fn relative_url(folder: &Path, target: &Path) -> String {
     let shared = folder.iter().zip(target).take_while(|(one, other)| one == other).count();
-    let encode = |byte: &u8| match byte.is_ascii_alphanumeric() || b"-._".contains(byte) {
-        true => char::from(*byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    let down = target.iter().skip(shared);
-    let down = down.map(|name| name.as_encoded_bytes().iter().map(encode).collect());
+    let encode = |name: &OsStr| percent_encode(name.as_encoded_bytes(), ESCAPED).to_string();
+    let down = target.iter().skip(shared).map(encode);
     "../".repeat(folder.iter().count() - shared) + &down.collect::<Vec<String>>().join("/")
 }

@@ -1,10 +1,12 @@
 //! Output formatting shared by several commands.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::Path;
 
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
+use seedbed_scenarios::library::is_built_in;
 use seedbed_scenarios::run::RUN_PANICKED;
 pub use seedbed_scenarios::text::seconds;
 use seedbed_sim::NODE_PANICKED;
@@ -73,6 +75,7 @@ pub fn replay_command(console: &Console, path: &Path) -> String {
 pub fn allow_inputs(scenario: &Value) -> String {
     let inputs = scenario["inputs"].as_array().into_iter().flatten();
     let paths = inputs.filter_map(|input| input["files"].as_str());
+    let paths = paths.filter(|path| !is_built_in(Path::new(path)));
     paths.map(|path| format!(" --allow-read {}", shell_word(path))).collect()
 }
 
@@ -105,12 +108,8 @@ pub fn shell_path(path: &Path) -> String {
 
 /// Quotes a word for a POSIX shell, if necessary.
 pub fn shell_word(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./=:,%+@".contains(&byte);
-    if !text.is_empty() && text.bytes().all(plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
+    // Quoting fails only for a NUL, which no path or argument can contain.
+    shlex::try_quote(text).map_or_else(|_| text.escape_default().to_string(), Cow::into_owned)
 }
 
 #[cfg(test)]
@@ -121,7 +120,7 @@ mod tests {
     fn words_survive_a_shell() {
         assert_eq!(shell_word("failures/a-1.json"), "failures/a-1.json");
         assert_eq!(shell_word("my file"), "'my file'");
-        assert_eq!(shell_word("it's"), r"'it'\''s'");
+        assert_eq!(shell_word("it's"), r#""it's""#);
         assert_eq!(shell_word(""), "''");
     }
 }

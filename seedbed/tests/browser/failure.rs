@@ -46,12 +46,9 @@ fn report_remakes_the_page_and_the_picture_of_the_readme() {
         &["report", file.to_str().unwrap(), "--html", "again.html", "--svg", "again.svg"],
     );
     assert!(fs::read(page).unwrap() == fs::read(folder.join("again.html")).unwrap());
-    let picture = fs::read(folder.join("again.svg")).unwrap();
-    let golden = format!("{ROOT}/docs/pictures/two-leaders.svg");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&golden, &picture).unwrap();
-    }
-    assert!(fs::read(&golden).unwrap() == picture, "{golden} is outdated; set UPDATE_GOLDEN=1");
+    let picture = fs::read_to_string(folder.join("again.svg")).unwrap();
+    let golden = Path::new(ROOT).join("docs/pictures/two-leaders.svg");
+    snapbox::assert_data_eq!(picture, snapbox::Data::read_from(&golden, None).raw());
 }
 
 #[test]

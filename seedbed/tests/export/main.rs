@@ -1,10 +1,7 @@
 //! End-to-end tests of `seedbed export`.
 //!
 //! Perfetto and `ShiViz` have no official parser package, so these tests check the format rules
-//! themselves. `.ci/exports` runs Mermaid's parser.
-
-#[path = "../../../scenarios/tests/format/golden.rs"]
-mod golden;
+//! themselves. `.ci/long exports` runs Mermaid's parser.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,6 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+use snapbox::data::DataFormat;
 
 const SMALL: &str = "tests/export/small.json";
 const STORM: &str = "tests/export/storm.json";
@@ -35,8 +33,8 @@ fn arrivals() -> Vec<Value> {
 
 #[test]
 fn a_failure_file_and_its_scenario_give_the_golden_files() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("export");
-    let _ = fs::remove_dir_all(&folder);
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path();
     seedbed(&["run", SMALL, "--seed", "1", "--output", folder.to_str().unwrap()], 100);
     assert_eq!(export(SMALL, "jsonl"), fs::read_to_string(folder.join("trace.jsonl")).unwrap());
     let mut files = fs::read_dir(folder.join("failures")).unwrap().map(|it| it.unwrap().path());
@@ -45,7 +43,9 @@ fn a_failure_file_and_its_scenario_give_the_golden_files() {
     let [failure, out] = [&failure, &out].map(|path| path.to_str().unwrap());
     for format in ["perfetto", "shiviz", "mermaid", "jsonl"] {
         let text = export(SMALL, format);
-        golden::assert_golden(&format!("tests/export/golden/small.{format}"), &text);
+        let golden = Path::new("tests/export/golden/small").with_extension(format);
+        let golden = snapbox::Data::read_from(&golden, Some(DataFormat::Text));
+        snapbox::assert_data_eq!(&text, golden.raw());
         assert_eq!(seedbed(&["export", failure, "--to", format, "-o", out], 0), "");
         assert_eq!(fs::read_to_string(out).unwrap(), text);
     }

@@ -1,4 +1,4 @@
-//! Golden tests of the output. `UPDATE_GOLDEN=1 cargo test` regenerates the files; review the diff.
+//! Golden tests of the output. `cargo xtask bless` rewrites the files; review the diff.
 
 use std::fs;
 

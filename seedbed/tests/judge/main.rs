@@ -9,11 +9,12 @@ use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+
+use tempfile::TempDir;
 
 /// A temporary working directory, removed on drop.
 pub(crate) struct TestDir {
-    folder: PathBuf,
+    folder: TempDir,
 }
 
 #[derive(Debug)]
@@ -23,20 +24,13 @@ pub(crate) struct CommandOutput {
     pub(crate) stderr: String,
 }
 
-static NEXT_DIR: AtomicU32 = AtomicU32::new(0);
-
 impl TestDir {
     pub(crate) fn new() -> TestDir {
-        let number = NEXT_DIR.fetch_add(1, Ordering::Relaxed);
-        let name = format!("seedbed-judge-{}-{number}", std::process::id());
-        let folder = std::env::temp_dir().join(name);
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).expect("a folder");
-        TestDir { folder }
+        TestDir { folder: TempDir::new().expect("a temporary folder") }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.folder.path().join(name)
     }
 
     pub(crate) fn write(&self, name: &str, text: impl AsRef<[u8]>) {
@@ -50,7 +44,7 @@ impl TestDir {
 
     pub(crate) fn run_with(&self, line: &str, stdin: &str) -> CommandOutput {
         let mut child = Command::new(env!("CARGO_BIN_EXE_seedbed"))
-            .args(words(line))
+            .args(shlex::split(line).expect("balanced quotes"))
             .current_dir(&self.folder)
             .env("NO_COLOR", "1")
             .env_remove("RUST_BACKTRACE")
@@ -62,26 +56,6 @@ impl TestDir {
         // A command that does not read stdin may have exited already.
         let _ = child.stdin.take().expect("a pipe").write_all(stdin.as_bytes());
         said(child.wait_with_output().expect("the command ends"))
-    }
-}
-
-/// Splits `line` at spaces outside single quotes.
-fn words(line: &str) -> Vec<String> {
-    let mut words = vec![String::new()];
-    let mut quoted = false;
-    for letter in line.chars() {
-        match letter {
-            '\'' => quoted = !quoted,
-            ' ' if !quoted => words.push(String::new()),
-            other => words.last_mut().expect("a word").push(other),
-        }
-    }
-    words
-}
-
-impl Drop for TestDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
@@ -100,11 +74,5 @@ pub(crate) fn repository(path: &str) -> PathBuf {
 }
 
 pub(crate) fn assert_golden(path: &str, text: &str) {
-    let path = repository(path);
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(path, text).expect("the golden file can be written");
-        return;
-    }
-    let wanted = fs::read_to_string(&path).unwrap_or_default();
-    assert!(wanted == text, "{} differs; it is now:\n{text}", path.display());
+    snapbox::assert_data_eq!(text, snapbox::Data::read_from(&repository(path), None).raw());
 }

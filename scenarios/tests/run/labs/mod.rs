@@ -14,8 +14,6 @@ use seedbed_scenarios::format::{Fault, Step, load};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::Value;
 
-use crate::golden::assert_golden;
-
 /// A lab and the content of its reference page.
 struct Lab {
     title: &'static str,
@@ -216,8 +214,7 @@ fn checked(check: &Value) -> Assertion {
 fn page(lab: &Lab) -> String {
     let mut page = format!(
         "# {}\n\n\
-         <!-- Generated from the scenarios' comments: `UPDATE_GOLDEN=1 cargo test -p \
-         seedbed-scenarios --test run labs` rewrites it. -->\n\n{}\n\n```console\n",
+         <!-- Generated from the scenarios' comments: `cargo xtask bless` rewrites it. -->\n\n{}\n\n```console\n",
         lab.title, lab.about
     );
     lab.commands.iter().for_each(|command| page.push_str(&format!("$ {command}\n")));
@@ -254,7 +251,10 @@ const LABS: [&Lab; 3] = [&mapreduce::LAB, &raft::LAB, &kv::LAB];
 
 #[test]
 fn lab_pages_are_up_to_date() {
-    LABS.iter().for_each(|lab| assert_golden(lab.page, &page(lab)));
+    for lab in LABS.iter() {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(lab.page);
+        snapbox::assert_data_eq!(page(lab), snapbox::Data::read_from(&path, None).raw());
+    }
 }
 
 #[test]

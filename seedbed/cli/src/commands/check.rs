@@ -16,7 +16,7 @@ use crate::{CommandError, Console, Exit, Laboratory};
 /// The arguments of `check`.
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// Scenario and study files, or folders of them.
+    /// Scenario and study files, folders of them, or built-in names.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -27,7 +27,7 @@ impl CheckArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let files = find_files(&self.paths)?;
+        let files = find_files(laboratory, &self.paths)?;
         files.report_skipped(console);
         let Files { scenarios, studies, .. } = files;
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());

@@ -33,7 +33,7 @@ impl RunSource {
     pub fn load(&self, laboratory: &Laboratory) -> Result<(Unit, u64), CommandError> {
         let path = &self.file;
         let Some(seed) = self.seed else {
-            let failure = read_failure(path, "add --seed")?;
+            let failure = read_failure(laboratory, path, "add --seed")?;
             return Ok((laboratory.unit_of_failure(path, &failure)?, failure.seed));
         };
         if FileKind::of_file(path) == Some(FileKind::Failure) {

@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use miniz_oxide::inflate::decompress_to_vec_with_limit;
+use flate2::read::MultiGzDecoder;
 use seedbed_checkers::formats::{self, Format as HistoryFormat, Source};
 use seedbed_checkers::judge::{Initial, Level, MODELS, ModelKind, Question, judge};
 use seedbed_checkers::{Budget, Value};
@@ -164,7 +164,8 @@ impl JudgeArgs {
             CommandError::bad_file(path, format!("{error}{help}"))
         })?;
         if bytes.starts_with(&GZIP) {
-            bytes = gunzip(&bytes).map_err(|problem| CommandError::bad_file(path, problem))?;
+            bytes = gunzip(&bytes, UNPACKED_MAX)
+                .map_err(|problem| CommandError::bad_file(path, problem))?;
         }
         let text = String::from_utf8(bytes).or_else(|error| {
             // The file ends in the middle of a UTF-8 character. This is harmless, because the
@@ -187,42 +188,22 @@ impl JudgeArgs {
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// The maximum size of a decompressed history, in bytes.
-const UNPACKED_MAX: usize = 1 << 30;
+const UNPACKED_MAX: u64 = 1 << 30;
 
-/// Unpacks a gzip file of one member (RFC 1952).
-fn gunzip(bytes: &[u8]) -> Result<Vec<u8>, String> {
-    const HEADER: usize = 10;
-    let flags = bytes.get(3).copied().unwrap_or_default();
-    let mut rest = bytes.get(HEADER..).unwrap_or_default();
-    if flags & 4 != 0 {
-        let length = rest.first_chunk().map_or(0, |length| u16::from_le_bytes(*length));
-        rest = rest.get(2 + usize::from(length)..).unwrap_or_default();
-    }
-    // Skip the zero-terminated file name and comment.
-    for _ in 0..(flags >> 3 & 1) + (flags >> 4 & 1) {
-        rest = rest.splitn(2, |byte| *byte == 0).nth(1).unwrap_or_default();
-    }
-    if flags & 2 != 0 {
-        rest = rest.get(2..).unwrap_or_default();
-    }
-    let content = decompress_to_vec_with_limit(rest, UNPACKED_MAX).map_err(|error| {
-        format!("cannot unpack this gzip file: {error}; try `zcat FILE | seedbed judge -`")
-    })?;
-    let trailer = [crc32(&content), content.len() as u32].map(u32::to_le_bytes);
-    if !bytes.ends_with(trailer.as_flattened()) {
-        return Err(
-            "this gzip file is damaged or has several members; try `zcat FILE | seedbed judge -`"
-                .to_owned(),
-        );
+/// Unpacks a gzip file with any number of members, to at most `bytes_max` bytes.
+fn gunzip(bytes: &[u8], bytes_max: u64) -> Result<Vec<u8>, String> {
+    let mut content = Vec::new();
+    MultiGzDecoder::new(bytes)
+        .take(bytes_max + 1)
+        .read_to_end(&mut content)
+        .map_err(|error| format!("this gzip file is damaged: {error}"))?;
+    if content.len() as u64 > bytes_max {
+        return Err(format!(
+            "this gzip file unpacks to more than {bytes_max} bytes; \
+             use `zcat FILE | seedbed judge -`"
+        ));
     }
     Ok(content)
-}
-
-/// The checksum of RFC 1952, section 8.
-fn crc32(bytes: &[u8]) -> u32 {
-    let shift = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0xedb8_8320);
-    let table: [u32; 256] = std::array::from_fn(|byte| (0..8).fold(byte as u32, shift));
-    !bytes.iter().fold(!0, |crc, byte| table[usize::from(crc as u8 ^ byte)] ^ (crc >> 8))
 }
 
 fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> CommandError {
@@ -253,27 +234,33 @@ fn is_of(model: &ModelKind, source: &Source) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{crc32, gunzip};
+    use std::io::Read;
 
-    /// A gzip file that stores `text` uncompressed. `extra` holds the header fields for `flags`.
-    fn gzip(text: &[u8], flags: u8, extra: &[u8]) -> Vec<u8> {
-        let length = text.len() as u16;
-        let header = [0x1f, 0x8b, 8, flags, 0, 0, 0, 0, 0, 3];
-        let block = [&[1][..], &length.to_le_bytes(), &(!length).to_le_bytes(), text].concat();
-        [&header[..], extra, &block, &crc32(text).to_le_bytes(), &u32::from(length).to_le_bytes()]
-            .concat()
+    use flate2::Compression;
+    use flate2::read::GzEncoder;
+
+    use super::gunzip;
+
+    fn gzip(text: &[u8]) -> Vec<u8> {
+        let mut packed = Vec::new();
+        GzEncoder::new(text, Compression::fast()).read_to_end(&mut packed).unwrap();
+        packed
     }
 
     #[test]
-    fn gzip_files_are_unpacked_whole_or_refused() {
-        assert_eq!(crc32(b"123456789"), 0xcbf4_3926);
-        let text = b"{:process 0}".to_vec();
-        assert_eq!(gunzip(&gzip(&text, 0, b"")), Ok(text.clone()));
-        assert_eq!(gunzip(&gzip(&text, 8, b"history.edn\0")), Ok(text.clone()));
-        assert_eq!(gunzip(&gzip(&text, 6, b"\x02\0ab12")), Ok(text.clone()));
-        let two = [gzip(&text, 0, b""), gzip(b"{:process 1}", 0, b"")].concat();
-        assert!(gunzip(&two).unwrap_err().contains("several members"));
-        let whole = gzip(&text, 0, b"");
-        assert!((0..whole.len()).all(|end| gunzip(&whole[..end]).is_err()), "it is cut off");
+    fn all_members_of_a_gzip_file_are_unpacked() {
+        let two = [gzip(b"first "), gzip(b"second")].concat();
+        assert_eq!(gunzip(&two, 12), Ok(b"first second".to_vec()));
+    }
+
+    #[test]
+    fn a_truncated_gzip_file_is_refused() {
+        let whole = gzip(b"{:process 0}");
+        assert!((1..whole.len()).all(|end| gunzip(&whole[..end], 100).is_err()));
+    }
+
+    #[test]
+    fn a_gzip_file_above_the_limit_is_refused() {
+        assert!(gunzip(&gzip(&[0; 101]), 100).unwrap_err().contains("more than 100 bytes"));
     }
 }

@@ -1,24 +1,28 @@
 //! `list`: protocols, scenarios, checks, faults and so on, with a line about each.
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::Path;
 
 use clap::{Args, ValueEnum};
-use seedbed_scenarios::format::Entry;
 use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::format::{Entry, FileKind};
+use seedbed_scenarios::library::ROOT;
 use seedbed_scenarios::reference::words::option_lines;
 use seedbed_scenarios::reference::{faults, pretty};
 use seedbed_scenarios::study::load_study;
 use serde_json::{Value, json};
 
-use crate::files::{Files, find_files};
+use crate::next_steps::command_table;
 use crate::text::indented;
-use crate::{CommandError, Console, Exit, Laboratory};
+use crate::{CommandError, Console, Exit, Format, Laboratory};
 
 /// The arguments of `list`.
 #[derive(Debug, Args)]
 pub struct ListArgs {
     /// Lists only this category.
     what: Option<Kind>,
+    /// Lists only the names that begin with this text: `list scenarios raft`.
+    prefix: Option<String>,
     /// Shows one item in detail: `list faults --about crash`.
     #[arg(long, value_name = "NAME", requires = "what")]
     about: Option<String>,
@@ -29,9 +33,9 @@ pub struct ListArgs {
 enum Kind {
     /// Protocols that scenarios can name.
     Protocols,
-    /// The scenarios in `scenarios/library`, if that folder exists.
+    /// The built-in scenarios.
     Scenarios,
-    /// The parameter studies of the library.
+    /// The built-in studies, which vary a scenario and plot the results.
     Studies,
     /// Invariants, history checkers, bounds.
     Checks,
@@ -40,9 +44,6 @@ enum Kind {
     /// Published bugs that `params.bug` plants.
     Bugs,
 }
-
-/// The library's folder, from the root of the repository.
-const LIBRARY: &str = "scenarios/library";
 
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service roles selectors milestones message_kinds invariants \
@@ -55,10 +56,17 @@ impl ListArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
+        if self.what.is_none() && console.format == Format::Human {
+            console.print(&overview(laboratory, console));
+            return Ok(Exit::Success);
+        }
         let kinds = Kind::value_variants().iter();
         let mut lists = Vec::new();
         for kind in kinds.filter(|kind| self.what.is_none_or(|only| only == **kind)) {
-            let mut items = kind.items(laboratory)?;
+            let mut items = kind.items(laboratory);
+            if let Some(prefix) = &self.prefix {
+                keep_prefix(&mut items, prefix)?;
+            }
             if let Some(name) = &self.about {
                 keep_one(&mut items, name)?;
             }
@@ -73,30 +81,62 @@ impl ListArgs {
 
 impl Kind {
     /// Everything of this kind: objects with `name`, `about` and more.
-    fn items(self, laboratory: &Laboratory) -> Result<Vec<Value>, CommandError> {
+    fn items(self, laboratory: &Laboratory) -> Vec<Value> {
         match self {
-            Kind::Protocols => return Ok(protocols(laboratory)),
-            Kind::Checks => return Ok(checks(laboratory)),
-            Kind::Faults => return Ok(faults().iter().map(|entry| json!(entry)).collect()),
-            Kind::Bugs => return Ok(bugs(laboratory)),
-            Kind::Scenarios | Kind::Studies if !Path::new(LIBRARY).is_dir() => return Ok(vec![]),
-            Kind::Scenarios | Kind::Studies => {}
+            Kind::Protocols => protocols(laboratory),
+            Kind::Scenarios => built_in(laboratory, FileKind::Scenario),
+            Kind::Studies => built_in(laboratory, FileKind::Study),
+            Kind::Checks => checks(laboratory),
+            Kind::Faults => faults().iter().map(|entry| json!(entry)).collect(),
+            Kind::Bugs => bugs(laboratory),
         }
-        let Files { scenarios, studies, .. } = find_files(&[PathBuf::from(LIBRARY)])?;
-        let mut items = Vec::new();
-        for path in if self == Kind::Studies { studies } else { scenarios } {
-            let (name, about) = if self == Kind::Studies {
-                let study = load_study(&laboratory.files, &path, &laboratory.bench.catalog)?.study;
-                (study.name, study.about)
-            } else {
-                let scenario = laboratory.load(&path, &[])?.scenario;
-                (scenario.name, scenario.about)
-            };
+    }
+}
+
+/// The text of `list` without arguments. It fits on one screen.
+fn overview(laboratory: &Laboratory, console: &Console) -> String {
+    let protocols = laboratory.bench.catalog.protocols.keys();
+    let protocols = protocols.map(String::as_str).collect::<Vec<&str>>().join(", ");
+    let layout = textwrap::Options::new(80)
+        .initial_indent("  ")
+        .subsequent_indent("  ")
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let mut examples = vec![
+        ("list protocols", "one line about each protocol"),
+        ("list scenarios", "the built-in scenarios"),
+        ("list scenarios raft/bugs", "only names with this prefix"),
+        ("list studies", "experiments that draw a plot"),
+        ("list faults", "the faults that scenarios inject"),
+        ("list faults --about crash", "one item in detail"),
+        ("list checks", "invariants and history checkers"),
+        ("list bugs", "the bugs that `params.bug` plants"),
+    ];
+    if !laboratory.bench.catalog.protocols.contains_key("raft") {
+        examples.retain(|(arguments, _)| !arguments.contains("raft"));
+    }
+    let protocols = textwrap::fill(&protocols, layout);
+    format!("Protocols:\n{protocols}\n\nMore:\n{}", command_table(console, &examples))
+}
+
+/// The built-in files of this kind. Omits those that need a protocol that this program lacks.
+fn built_in(laboratory: &Laboratory, kind: FileKind) -> Vec<Value> {
+    let mut items = Vec::new();
+    for path in laboratory.files.library.files_below(Path::new(ROOT)) {
+        if laboratory.kind_of(&path) != Some(kind) {
+            continue;
+        }
+        let described = if kind == FileKind::Study {
+            let loaded = load_study(&laboratory.files, &path, &laboratory.bench.catalog);
+            loaded.map(|loaded| (loaded.study.name, loaded.study.about))
+        } else {
+            laboratory.load(&path, &[]).map(|loaded| (loaded.scenario.name, loaded.scenario.about))
+        };
+        if let Ok((name, about)) = described {
             items.push(json!({ "name": name, "about": about, "path": path }));
         }
-        items.sort_by(|one, other| text_of(one, "name").cmp(text_of(other, "name")));
-        Ok(items)
     }
+    items.sort_by(|one, other| text_of(one, "name").cmp(text_of(other, "name")));
+    items
 }
 
 fn text_of<'a>(item: &'a Value, field: &str) -> &'a str {
@@ -172,6 +212,20 @@ fn bugs(laboratory: &Laboratory) -> Vec<Value> {
     items
 }
 
+/// Keeps only the items whose name begins with `prefix`.
+fn keep_prefix(items: &mut Vec<Value>, prefix: &str) -> Result<(), CommandError> {
+    let names = items.iter().map(|item| text_of(item, "name"));
+    if !names.clone().any(|name| name.starts_with(prefix)) {
+        let first_parts: BTreeSet<&str> =
+            names.filter_map(|name| name.split(['/', ':']).next()).collect();
+        let help = suggest(prefix, first_parts).unwrap_or_else(|| "the list is empty".to_owned());
+        let message = format!("no name begins with `{prefix}`; {help}");
+        return Err(CommandError::new(Exit::CommandLine, message));
+    }
+    items.retain(|item| text_of(item, "name").starts_with(prefix));
+    Ok(())
+}
+
 /// Keeps only the item with this name.
 fn keep_one(items: &mut Vec<Value>, name: &str) -> Result<(), CommandError> {
     let known: Vec<&str> = items.iter().map(|item| text_of(item, "name")).collect();
@@ -186,18 +240,14 @@ fn keep_one(items: &mut Vec<Value>, name: &str) -> Result<(), CommandError> {
 
 fn human(lists: &[(String, Vec<Value>)]) -> String {
     let mut text = String::new();
-    let indent = if lists.len() > 1 { "  " } else { "" };
-    for (kind, items) in lists {
-        if lists.len() > 1 {
-            text += &format!("{kind}:\n");
-        }
+    for (_, items) in lists {
         let width = items.iter().map(|item| text_of(item, "name").len()).max().unwrap_or(0);
         for item in items {
             let (name, about) = (text_of(item, "name"), one_line(text_of(item, "about")));
-            text += &format!("{indent}{name:width$}  {about}\n");
+            text += &format!("{name:width$}  {about}\n");
         }
         if items.is_empty() {
-            text += &format!("{indent}(none)\n");
+            text += "(none)\n";
         }
     }
     text

@@ -2,6 +2,7 @@
 
 mod check;
 mod compare;
+mod copy;
 mod determinism;
 mod explain;
 mod export;
@@ -66,6 +67,8 @@ pub enum Command {
     New(new::NewArgs),
     /// Lists protocols, scenarios, studies, checks, faults and planted bugs.
     List(list::ListArgs),
+    /// Copies a built-in scenario or study to a file, for editing.
+    Copy(copy::CopyArgs),
     /// Validates scenario and study files.
     Check(check::CheckArgs),
     /// Runs a scenario with one seed.
@@ -96,15 +99,17 @@ pub enum Command {
 }
 
 impl Command {
-    /// Executes the command.
+    /// Executes the command. `families` is [`ProgramInfo::families`](crate::ProgramInfo::families).
     pub fn execute(
         &self,
         laboratory: &Laboratory,
         console: &Console,
+        families: &[&str],
     ) -> Result<Exit, CommandError> {
         match self {
-            Command::New(arguments) => arguments.execute(laboratory, console),
+            Command::New(arguments) => arguments.execute(laboratory, console, families),
             Command::List(arguments) => arguments.execute(laboratory, console),
+            Command::Copy(arguments) => arguments.execute(laboratory, console),
             Command::Check(arguments) => arguments.execute(laboratory, console),
             Command::Run(arguments) => arguments.execute(laboratory, console),
             Command::Replay(arguments) => arguments.execute(laboratory, console),

@@ -1,11 +1,15 @@
 //! `new`: writes a package for a protocol of one's own.
 //!
-//! The sources are those of `examples/starter`, so the workspace's tests cover them.
+//! The folder `template` has the files. Its sources are a copy of `examples/starter`, which the
+//! workspace's tests cover. `cargo xtask bless` makes that copy, because a published package cannot
+//! include files from outside its folder.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use seedbed_scenarios::format::names::suggest;
 use serde_json::json;
 
 use crate::files::write_file;
@@ -14,51 +18,24 @@ use crate::{CommandError, Console, Exit, Laboratory};
 
 /// The name that the example uses for its package and its protocol.
 const STARTER: &str = "starter";
-/// The features of the crate `seedbed` that add protocols.
-const FAMILIES: [&str; 19] = [
-    "raft",
-    "paxos",
-    "multi-paxos",
-    "commit",
-    "flp",
-    "dynamo",
-    "hat",
-    "groups",
-    "bigtable",
-    "kafka",
-    "memcache",
-    "fallacies",
-    "oplog",
-    "gossip",
-    "membership",
-    "crdt",
-    "storage",
-    "baselines",
-    "standard",
-];
+/// The value of `--with` that stands for all families.
+const STANDARD: &str = "standard";
 /// Forbidden package names. Cargo rejects some, and the others clash with crates that the new
 /// package uses.
 const RESERVED: [&str; 8] =
     ["build", "core", "deps", "examples", "incremental", "self", "std", "test"];
 
-const MANIFEST: &str = include_str!("new.toml");
-/// Pins the dependencies to the versions that seedbed was tested with.
-const LOCK: &str = include_str!("../../../../Cargo.lock");
+const MANIFEST: &str = include_str!("../../template/manifest.toml");
 
-macro_rules! starter {
-    ($path:literal) => {
-        ($path, include_str!(concat!("../../../../examples/starter/", $path)))
-    };
-}
-
+/// The other files of a new package, by path.
 const FILES: [(&str, &str); 8] = [
-    starter!("README.md"),
-    starter!("src/main.rs"),
-    starter!("src/node.rs"),
-    starter!("src/service.rs"),
-    starter!("scenarios/faults.json"),
-    (".github/workflows/sweep.yml", include_str!("../../../../docs/ci/own-package.yml")),
-    ("clippy.toml", include_str!("../../../../clippy.toml")),
+    ("README.md", include_str!("../../template/README.md")),
+    ("src/main.rs", include_str!("../../template/src/main.rs")),
+    ("src/node.rs", include_str!("../../template/src/node.rs")),
+    ("src/service.rs", include_str!("../../template/src/service.rs")),
+    ("scenarios/faults.json", include_str!("../../template/scenarios/faults.json")),
+    (".github/workflows/sweep.yml", include_str!("../../template/sweep.yml")),
+    ("clippy.toml", include_str!("../../template/clippy.toml")),
     (".gitignore", "/target\n/failures\n/sweep\n"),
 ];
 
@@ -68,8 +45,9 @@ pub struct NewArgs {
     /// The new folder. Its name, such as `my-paxos`, also names the package and the protocol.
     #[arg(value_name = "NAME")]
     folder: PathBuf,
-    /// Includes a family of seedbed's protocols, or all with `standard`. The build takes longer.
-    #[arg(long, value_name = "FAMILY", value_delimiter = ',', value_parser = FAMILIES)]
+    /// Includes a family of seedbed's protocols, such as `raft`, or all with `standard`. The build
+    /// takes longer.
+    #[arg(long, value_name = "FAMILY", value_delimiter = ',')]
     with: Vec<String>,
     /// The Git repository to get seedbed from. By default the package depends on the checkout that
     /// built this program.
@@ -82,6 +60,7 @@ impl NewArgs {
         &self,
         laboratory: &Laboratory,
         console: &Console,
+        families: &[&str],
     ) -> Result<Exit, CommandError> {
         let invalid = |message| CommandError::new(Exit::CommandLine, message);
         let name = self.name().map_err(invalid)?;
@@ -90,18 +69,16 @@ impl NewArgs {
                 "seedbed already has a protocol `{name}`: use `my-{name}`"
             )));
         }
-        let features = ["mimalloc"].into_iter().chain(self.with.iter().map(String::as_str));
-        let mut manifest = MANIFEST
-            .replace(STARTER, &name)
-            .replace("FEATURES", &format!("{:?}", features.collect::<Vec<&str>>()))
-            .replace("SOURCE", &self.source().map_err(invalid)?);
-        for family in FAMILIES.iter().filter(|family| **family != "standard") {
-            if self.with.iter().any(|chosen| chosen == family || chosen == "standard") {
-                manifest += &format!("seedbed-{family}.opt-level = 2\n");
-            }
+        self.check_families(families).map_err(invalid)?;
+        let mut files = vec![("Cargo.toml", self.manifest(&name).map_err(invalid)?)];
+        // The lock file pins the dependencies to the versions that seedbed was tested with.
+        if let Ok(lock) = fs::read_to_string(checkout().join("Cargo.lock")) {
+            files.push(("Cargo.lock", lock));
         }
-        let mut files = vec![("Cargo.toml", manifest), ("Cargo.lock", LOCK.to_owned())];
-        files.extend(FILES.map(|(path, text)| (path, text.replace(STARTER, &name))));
+        for (path, text) in FILES {
+            let text = text.replace(STARTER, &name).replace("Registry::new()", &self.registry());
+            files.push((path, text));
+        }
         for (path, text) in &files {
             write_file(&self.folder.join(path), text.as_bytes())?;
         }
@@ -146,18 +123,68 @@ impl NewArgs {
         Ok(kebab)
     }
 
-    /// The source of the dependency. A JSON string is also a valid TOML string.
-    fn source(&self) -> Result<String, String> {
-        let checkout = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new(""));
+    fn check_families(&self, crates: &[&str]) -> Result<(), String> {
+        let folder_of = |name: &&str| name.trim_start_matches("seedbed_").replace('_', "-");
+        let mut known: Vec<String> = crates.iter().map(folder_of).collect();
+        known.push(STANDARD.to_owned());
+        let Some(unknown) = self.with.iter().find(|family| !known.contains(family)) else {
+            return Ok(());
+        };
+        let help = suggest(unknown, known.iter().map(String::as_str)).unwrap_or_default();
+        Err(format!("unknown family `{unknown}`; {help}"))
+    }
+
+    fn has_standard(&self) -> bool {
+        self.with.iter().any(|family| family == STANDARD)
+    }
+
+    /// The families that the package names as dependencies.
+    fn families(&self) -> BTreeSet<&str> {
+        self.with.iter().map(String::as_str).filter(|family| *family != STANDARD).collect()
+    }
+
+    fn manifest(&self, name: &str) -> Result<String, String> {
+        let features = if self.has_standard() { "" } else { ", default-features = false" };
+        let mut dependencies = format!("seedbed = {{ {}{features} }}\n", self.source("seedbed")?);
+        let mut profiles = String::new();
+        for family in self.families() {
+            let source = self.source(&format!("protocols/{family}"))?;
+            dependencies += &format!("seedbed-{family} = {{ {source} }}\n");
+            profiles += &format!("seedbed-{family}.opt-level = 2\n");
+        }
+        let mut manifest = MANIFEST.replace(STARTER, name).replace("# SEEDBED\n", &dependencies);
+        if self.has_standard() {
+            manifest = manifest.replace("opt-level = 0", "opt-level = 1");
+        }
+        Ok(manifest + &profiles)
+    }
+
+    /// The Rust expression for the protocols that the package has besides its own.
+    fn registry(&self) -> String {
+        if self.has_standard() {
+            return "Registry::standard()".to_owned();
+        }
+        let mut expression = "Registry::new()".to_owned();
+        for family in self.families() {
+            expression +=
+                &format!(".with_family(seedbed_{}::protocols())", family.replace('-', "_"));
+        }
+        expression
+    }
+
+    /// The source of the package in this folder of the repository. A JSON string is also a valid
+    /// TOML string.
+    fn source(&self, folder: &str) -> Result<String, String> {
+        let path = checkout().join(folder);
         match &self.git {
             Some(url) => Ok(format!("git = {}", json!(url))),
-            None if checkout.join("Cargo.toml").exists() => {
-                Ok(format!("path = {}", json!(checkout)))
-            }
-            None => Err(format!(
-                "the checkout `{}` no longer exists: pass `--git URL`",
-                checkout.display()
-            )),
+            None if path.join("Cargo.toml").exists() => Ok(format!("path = {}", json!(path))),
+            None => Err(format!("`{}` does not exist: pass `--git URL`", path.display())),
         }
     }
+}
+
+/// The root of the repository that this program was built from.
+fn checkout() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap_or(Path::new(""))
 }

@@ -81,7 +81,7 @@ impl ReplayArgs {
         laboratory: &Laboratory,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        let failure = read_failure(&self.file, "add --seed")?;
+        let failure = read_failure(laboratory, &self.file, "add --seed")?;
         let unit = laboratory.unit_of_failure(&self.file, &failure)?;
         let build = laboratory.build()?;
         let replay = replay_failure(&failure, &unit, laboratory, &build, self.digest)
@@ -159,8 +159,16 @@ impl ReplayArgs {
 }
 
 /// Reads a failure file. If it is a scenario instead, the error ends with `help`.
-pub fn read_failure(path: &Path, help: &str) -> Result<Failure, CommandError> {
-    Failure::read(path).map_err(|error| match is_scenario(path) {
+pub fn read_failure(
+    laboratory: &Laboratory,
+    path: &Path,
+    help: &str,
+) -> Result<Failure, CommandError> {
+    let names_scenario = || {
+        let kind = laboratory.locate(path).map(|found| laboratory.kind_of(&found));
+        matches!(kind, Ok(Some(FileKind::Scenario)))
+    };
+    Failure::read(path).map_err(|error| match names_scenario() {
         true => {
             let message = format!("`{}` is a scenario: {help}", path.display());
             CommandError::new(Exit::CommandLine, message)
@@ -169,11 +177,6 @@ pub fn read_failure(path: &Path, help: &str) -> Result<Failure, CommandError> {
             .err()
             .unwrap_or_else(|| CommandError::bad_file(path, error)),
     })
-}
-
-/// Whether a file is a scenario.
-pub fn is_scenario(path: &Path) -> bool {
-    FileKind::of_file(path) == Some(FileKind::Scenario)
 }
 
 fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {

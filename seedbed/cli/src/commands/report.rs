@@ -82,7 +82,8 @@ impl ReportArgs {
         console: &Console,
         path: &Path,
     ) -> Result<Exit, CommandError> {
-        let mut failure = read_failure(path, "run it, then report the resulting failure file")?;
+        let mut failure =
+            read_failure(laboratory, path, "run it, then report the resulting failure file")?;
         failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);
         let runs = explain_runs(laboratory, &console.portable_program, path, &failure)?;
         if runs.last().is_some_and(|run| run.explanation.output.record.digest != failure.digest) {

@@ -21,7 +21,7 @@ use crate::{CommandError, Console, Exit, Laboratory};
 /// The arguments of `run`.
 #[derive(Debug, Args)]
 pub struct RunArgs {
-    /// The scenario file.
+    /// A scenario file, or a built-in name such as `raft/quickstart`.
     scenario: PathBuf,
     /// The seed.
     #[arg(long, default_value_t = 0)]

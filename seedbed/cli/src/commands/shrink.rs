@@ -42,7 +42,8 @@ impl ShrinkArgs {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         let path = &self.file;
-        let mut failure = read_failure(path, "run it, then shrink the resulting failure file")?;
+        let mut failure =
+            read_failure(laboratory, path, "run it, then shrink the resulting failure file")?;
         // Resolve the input paths now, so that shrinking reads only files that passed the access
         // check.
         failure.scenario = Value::clone(&laboratory.unit_of_failure(path, &failure)?.json);

@@ -10,6 +10,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
+use seedbed_scenarios::library::is_built_in;
 use seedbed_scenarios::run::SeriesOptions;
 use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{
@@ -23,6 +24,7 @@ use serde_json::{Value, json};
 use crate::console::entropy;
 use crate::files::{Files, find_files};
 use crate::laboratory::{read_settings, require_unique_name};
+use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
 use crate::signals::{self, STOP};
@@ -34,7 +36,9 @@ use super::{cores, determinism, sweep_text};
 /// The arguments of `sweep`.
 #[derive(Debug, Args)]
 pub struct SweepArgs {
-    /// Scenario files, folders of scenarios, or one study file. Studies inside folders are skipped.
+    /// Scenario files, folders of scenarios, or one study file. Built-in names such as `raft` or
+    /// `raft/quickstart` work too, and `builtin:` is the whole library. Studies inside folders are
+    /// skipped.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`. Defaults to each
@@ -162,7 +166,7 @@ impl SweepArgs {
         let reporter = Reporter::new(console, plan.total);
         let (known, mut exit) =
             regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
-        if self.paths.iter().any(|path| path.is_dir()) {
+        if asked.has_folder {
             canary::check(laboratory)?;
         }
         self.warn_of_wider_bins(&plan, console);
@@ -196,7 +200,18 @@ impl SweepArgs {
         if !invalid.is_empty() {
             exit = exit.or(CommandError::Scenarios(invalid).report(console));
         }
-        Ok(exit.or(copied).or(sweep_text::exit_of(&outcome.judgements, &outcome.summary)))
+        let exit = exit.or(copied).or(sweep_text::exit_of(&outcome.judgements, &outcome.summary));
+        if exit == Exit::Success && self.is_first_look(&asked) {
+            suggest_next_steps(laboratory, console, &plan.units[0].scenario.name);
+        }
+        Ok(exit)
+    }
+
+    /// Whether the command line is as plain as the first command of the README.
+    fn is_first_look(&self, asked: &SweepRequest) -> bool {
+        let is_one_built_in = matches!(&asked.files[..], [file] if is_built_in(file));
+        let has_options = self.seeds.is_some() || self.time_max.is_some() || self.out.is_some();
+        is_one_built_in && asked.study.is_none() && asked.set.is_empty() && !has_options
     }
 
     /// Returns the shard, and prints it if it was detected.
@@ -216,11 +231,12 @@ impl SweepArgs {
     ) -> Result<SweepRequest, CommandError> {
         let setting = self.strategy.setting().map(|(path, value)| format!("{path}={value}"));
         let set: Vec<String> = setting.into_iter().chain(self.set.iter().cloned()).collect();
-        let found = find_files(&self.paths)?;
+        let found = find_files(laboratory, &self.paths)?;
         found.report_skipped(console);
-        let Files { scenarios: mut files, studies, .. } = found;
+        let Files { scenarios: mut files, studies, named, .. } = found;
+        let has_folder = named.len() < self.paths.len();
         // Studies take long, so those in a folder are skipped.
-        let Some(named) = studies.iter().find(|study| self.paths.contains(study)) else {
+        let Some(named) = studies.iter().find(|study| named.contains(study)) else {
             if files.is_empty() {
                 let message =
                     "found only studies, which `sweep DIR` skips; name a study file to run it";
@@ -230,7 +246,13 @@ impl SweepArgs {
             if self.strategy == Strategy::Pct {
                 keep_suitable(&mut files, laboratory, console)?;
             }
-            return Ok(SweepRequest { files, set, vary: self.vary.clone(), study: None });
+            return Ok(SweepRequest {
+                files,
+                has_folder,
+                set,
+                vary: self.vary.clone(),
+                study: None,
+            });
         };
         let problem = if self.paths.len() > 1 {
             "it cannot be combined with other paths"
@@ -242,7 +264,7 @@ impl SweepArgs {
             let (mut set, own) = (loaded.set, read_settings(&set)?);
             set.retain(|(path, _)| own.iter().all(|(other, _)| other != path));
             set.extend(own);
-            return Ok(SweepRequest { files, set, vary: loaded.vary, study });
+            return Ok(SweepRequest { files, has_folder, set, vary: loaded.vary, study });
         };
         let message = format!("`{}` is a study: {problem}", named.display());
         Err(CommandError::new(Exit::CommandLine, message))
@@ -275,8 +297,8 @@ impl SweepArgs {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
         let mut exit = kept.map_or_else(|error| error.report(console), |()| Exit::Success);
         if let Some(path) = &self.junit
-            && let Err(error) =
-                fs::write(path, ci::junit(console, plan, outcome, invalid, unreached))
+            && let Err(error) = ci::junit(console, plan, outcome, invalid, unreached)
+                .and_then(|text| fs::write(path, text))
         {
             exit = exit.or(CommandError::disk(path)(error).report(console));
         }
@@ -434,6 +456,8 @@ fn bin_width(text: &str) -> Result<Nanos, String> {
 #[derive(Debug)]
 pub struct SweepRequest {
     files: Vec<PathBuf>,
+    /// Whether an argument was a folder.
+    has_folder: bool,
     /// The settings that apply at every grid point.
     pub set: Vec<(String, Value)>,
     /// The axes of the grid.

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-use seedbed::common::{Protocol, Tolerance};
+use seedbed::prelude::{Protocol, Tolerance};
 use seedbed::sim::{Context, Invariant, Message, Node, NodeId, Op, OpId};
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed::common::{Protocol, Status, Tolerance};
+use seedbed::prelude::{Protocol, Status, Tolerance};
 use seedbed::sim::{Context, Invariant, Message, Milestone, Node, NodeId, Op, OpId};
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed::common::{Protocol, Tolerance};
+use seedbed::prelude::{Protocol, Tolerance};
 use seedbed::sim::{
     Context, Invariant, Message, Milestone, Node, NodeId, Observation, Op, OpId, Watch, ensure,
     invariant,

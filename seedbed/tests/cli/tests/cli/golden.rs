@@ -1,7 +1,5 @@
-//! Golden tests of the output. `UPDATE_GOLDEN=1 cargo test` regenerates the files; review the diff.
+//! Golden tests of the output. `cargo xtask bless` rewrites the files; review the diff.
 
-use std::env;
-use std::fs;
 use std::path::PathBuf;
 
 use serde_json::json;
@@ -10,13 +8,7 @@ use crate::TestDir;
 
 pub(crate) fn assert_golden(name: &str, text: &str) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
-    if env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, text).unwrap();
-        return;
-    }
-    let wanted = fs::read_to_string(&path).unwrap_or_default();
-    assert!(wanted == text, "{name} differs; it is now:\n{text}");
+    snapbox::assert_data_eq!(text, snapbox::Data::read_from(&path, None).raw());
 }
 
 /// A transcript of commands with their output and exit codes.
@@ -114,7 +106,12 @@ fn errors() {
 fn lists() {
     let lab = TestDir::new();
     let lines = [
+        "",
         "list",
+        "list checks",
+        "list faults",
+        "list faults disk",
+        "list faults dsk",
         "list protocols --format json",
         "list faults --about unclog",
         "list faults --about crush",

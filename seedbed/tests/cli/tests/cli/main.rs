@@ -17,13 +17,13 @@ mod untrusted;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 /// A temporary working directory, removed on drop.
 pub(crate) struct TestDir {
-    folder: PathBuf,
+    folder: TempDir,
 }
 
 #[derive(Debug)]
@@ -47,20 +47,13 @@ const CI_VARIABLES: [&str; 10] = [
     "SLURM_PROCID",
 ];
 
-static NEXT_DIR: AtomicU32 = AtomicU32::new(0);
-
 impl TestDir {
     pub(crate) fn new() -> TestDir {
-        let number = NEXT_DIR.fetch_add(1, Ordering::Relaxed);
-        let name = format!("seedbed-cli-{}-{number}", std::process::id());
-        let folder = std::env::temp_dir().join(name);
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).unwrap();
-        TestDir { folder }
+        TestDir { folder: TempDir::new().expect("a temporary folder") }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.folder.path().join(name)
     }
 
     pub(crate) fn write(&self, name: &str, text: &str) {
@@ -128,12 +121,6 @@ impl TestDir {
         let said = self.run(line);
         assert_eq!(said.code, code, "{line}\n{}\n{}", said.stdout, said.stderr);
         said.stdout
-    }
-}
-
-impl Drop for TestDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
     }
 }
 

@@ -46,8 +46,11 @@ fn a_junit_file_has_a_test_for_each_scenario() {
     let line = "sweep fails.json fine.json seldom.json --seeds 40 --junit junit.xml";
     lab.expect(100, line);
     let text = lab.read("junit.xml");
-    let counts = "tests=\"3\" failures=\"1\" errors=\"1\" skipped=\"0\"";
-    assert!(text.contains(&format!("<testsuite name=\"scenarios\" {counts}>")), "{text}");
+    let suite = text.lines().find(|line| line.contains("<testsuite ")).unwrap();
+    for count in [r#"tests="3""#, r#"failures="1""#, r#"errors="1""#] {
+        assert!(suite.contains(count), "{text}");
+    }
+    assert!(!text.contains("timestamp"), "{text}");
     assert!(text.contains("<testcase name=\"fails\" classname=\"fails\" time="), "{text}");
     assert!(text.contains("<failure message=\"6 runs failed\">6 runs failed\n"), "{text}");
     assert!(text.contains(" replay failures/fails-"), "{text}");

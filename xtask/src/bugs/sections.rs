@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use crate::measuring::reference;
+use super::reference;
 
 /// Writes the reference page `file`: first `head`, then the sections in the order of `titles`. Only
 /// the sections in `new` change. An empty text in `new` removes its section.

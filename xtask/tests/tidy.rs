@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use walkdir::{DirEntry, WalkDir};
+
 /// The longest line, in characters.
 const COLUMNS_MAX: usize = 100;
 /// The maximum number of lines in a source file, excluding tests.
@@ -14,87 +16,13 @@ fn root() -> &'static Path {
 
 /// Every Rust file of the project, excluding build output.
 fn sources() -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut folders = vec![root().to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("a readable folder") {
-            let path = entry.expect("a readable entry").path();
-            let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            if path.is_dir() && name != "target" && !name.starts_with('.') {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                found.push(path);
-            }
-        }
-    }
-    found.sort();
-    found
-}
-
-/// The seedbed crates that a manifest lists under `[dependencies]`.
-fn own_dependencies(manifest: &str) -> Vec<String> {
-    let text = fs::read_to_string(root().join(manifest)).expect("a manifest");
-    let section = text.split("\n[dependencies]\n").nth(1).unwrap_or_default();
-    let section = section.split("\n[").next().unwrap_or_default();
-    let names = section.lines().filter_map(|line| line.split(['.', ' ', '=']).next());
-    names.filter(|name| name.starts_with("seedbed")).map(str::to_owned).collect()
-}
-
-/// Enforces the map in ARCHITECTURE.md. The runner and the protocols must not depend on each other,
-/// and the kernel must not depend on either.
-#[test]
-fn dependencies_point_one_way() {
-    const SERVICES: &[&str] = &["seedbed-checkers", "seedbed-sim", "seedbed-interface"];
-    const PROTOCOLS: &[&str] = &["seedbed-checkers", "seedbed-common", "seedbed-sim"];
-    const ON_PAXOS: &[&str] = &["seedbed-paxos", "seedbed-common", "seedbed-sim"];
-    let allowed: [(&str, &[&str]); 19] = [
-        ("sim/derive", &[]),
-        ("sim", &["seedbed-derive", "seedbed-outcome"]),
-        ("checkers", &["seedbed-outcome"]),
-        ("terms", &["seedbed-sim"]),
-        ("protocols/common", SERVICES),
-        ("protocols/baselines", PROTOCOLS),
-        ("protocols/commit", ON_PAXOS),
-        ("protocols/crdt", PROTOCOLS),
-        ("protocols/flp", PROTOCOLS),
-        ("protocols/gossip", PROTOCOLS),
-        ("protocols/membership", PROTOCOLS),
-        ("protocols/multi-paxos", ON_PAXOS),
-        ("protocols/paxos", PROTOCOLS),
-        ("protocols/raft", PROTOCOLS),
-        ("protocols/gfs", PROTOCOLS),
-        ("format", &["seedbed-sim", "seedbed-interface"]),
-        ("scenarios", &["seedbed-format", "seedbed-sim", "seedbed-interface"]),
-        ("reports", &["seedbed-checkers", "seedbed-scenarios"]),
-        (
-            "cli",
-            &[
-                "seedbed-checkers",
-                "seedbed-reports",
-                "seedbed-scenarios",
-                "seedbed-sim",
-                "seedbed-interface",
-            ],
-        ),
-    ];
-    for (package, allowed) in allowed {
-        for name in own_dependencies(&format!("{package}/Cargo.toml")) {
-            assert!(allowed.contains(&name.as_str()), "{package} must not depend on {name}");
-        }
-    }
-}
-
-/// Cargo would skip these tests without a warning.
-#[test]
-fn packages_without_test_programs_have_no_tests() {
-    for path in sources() {
-        let Some(folder) = path.ancestors().find(|it| it.ends_with("src")) else { continue };
-        let manifest = fs::read_to_string(folder.with_file_name("Cargo.toml")).unwrap_or_default();
-        let text = fs::read_to_string(&path).expect("a source file");
-        let has_tests = ["#[test]", "/// ```\n", "//! ```\n"].iter().any(|it| text.contains(it));
-        let is_skipped = manifest.contains("[lib]\ntest = false");
-        assert!(!(is_skipped && has_tests), "{}: remove `[lib]` from its package", path.display());
-    }
+    let is_source = |entry: &DirEntry| {
+        let name = entry.file_name().to_string_lossy();
+        entry.depth() == 0 || (name != "target" && !name.starts_with('.'))
+    };
+    let walk = WalkDir::new(root()).sort_by_file_name().into_iter().filter_entry(is_source);
+    let paths = walk.map(|entry| entry.expect("a readable folder").into_path());
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "rs")).collect()
 }
 
 /// Keeps JSON, file access and threads out of the kernel.

@@ -1,7 +1,6 @@
 //! Searches several seed ranges for one bug with one scenario.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use seedbed_scenarios::canonical::{hash_value, hex};
 use seedbed_scenarios::format::{Check, load};
@@ -10,9 +9,9 @@ use seedbed_scenarios::{Registry, RunPlan};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::results::Measured;
-use crate::search::search;
-use crate::subject::{Planted, Subject};
+use super::results::Measured;
+use super::subject::{Planted, Subject};
+use crate::bugs::search::search;
 
 /// The maximum number of disjoint seed ranges.
 pub const RANGES: u64 = 20;
@@ -68,7 +67,7 @@ impl Task {
         way: ScenarioKind,
         without_early: bool,
     ) -> Result<Task, String> {
-        let library = Path::new(env!("CARGO_MANIFEST_DIR")).join("library");
+        let library = crate::bugs::library();
         let library = library.join(bug.location.folder);
         let (file, swarm) = match way {
             ScenarioKind::Own => (library.join("bugs").join(format!("{}.json", bug.name())), None),

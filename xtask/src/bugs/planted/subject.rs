@@ -48,7 +48,7 @@ pub const SUBJECTS: [Subject; 12] = [
         ],
         damage_words: "only the invariants from figure 3 of the Raft paper",
         inner: &[],
-        unplantable: include_str!("unplantable/raft.json"),
+        unplantable: include_str!("../../../unplantable/raft.json"),
     },
     Subject {
         name: "kv",
@@ -60,7 +60,7 @@ pub const SUBJECTS: [Subject; 12] = [
             "raft",
             &["read-before-own-commit", "read-without-round", "lease-of-longest-timeout"],
         )],
-        unplantable: include_str!("unplantable/kv.json"),
+        unplantable: include_str!("../../../unplantable/kv.json"),
     },
     Subject {
         name: "gossip",
@@ -75,7 +75,7 @@ pub const SUBJECTS: [Subject; 12] = [
         damage: &[],
         damage_words: "no invariants",
         inner: &[],
-        unplantable: include_str!("unplantable/gossip.json"),
+        unplantable: include_str!("../../../unplantable/gossip.json"),
     },
     Subject {
         name: "storage",
@@ -84,7 +84,7 @@ pub const SUBJECTS: [Subject; 12] = [
         damage: &[],
         damage_words: "no invariants",
         inner: &[],
-        unplantable: include_str!("unplantable/storage.json"),
+        unplantable: include_str!("../../../unplantable/storage.json"),
     },
     Subject {
         name: "paxos",
@@ -105,7 +105,7 @@ pub const SUBJECTS: [Subject; 12] = [
         damage: &["one-value-chosen"],
         damage_words: "only the invariant `one-value-chosen`",
         inner: &[],
-        unplantable: include_str!("unplantable/multi-paxos.json"),
+        unplantable: include_str!("../../../unplantable/multi-paxos.json"),
     },
     Subject {
         name: "commit",
@@ -118,7 +118,7 @@ pub const SUBJECTS: [Subject; 12] = [
         damage: &["agreement"],
         damage_words: "only the invariant `agreement`",
         inner: &[],
-        unplantable: include_str!("unplantable/commit.json"),
+        unplantable: include_str!("../../../unplantable/commit.json"),
     },
     Subject {
         name: "dynamo",

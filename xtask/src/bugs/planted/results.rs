@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::subject::Planted;
-use crate::task::{BUDGET, ScenarioKind};
+use super::subject::Planted;
+use super::task::{BUDGET, ScenarioKind};
 
 /// The result of one task.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,0 +1,192 @@
+//! The scenarios and studies that are built into a program.
+//!
+//! They form a read-only folder named `builtin:`. The loader reads it like a folder on disk, so
+//! `extends`, `inputs` and the `scenario` of a study work as usual.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use path_clean::PathClean;
+
+use crate::format::names::nearest;
+use crate::format::{DiskFiles, Document, Files};
+
+/// The folder of all built-in files, as in `builtin:/raft/quickstart.json`.
+pub const ROOT: &str = "builtin:";
+
+/// Whether `path` is in [`ROOT`]. The file need not exist.
+#[must_use]
+pub fn is_built_in(path: &Path) -> bool {
+    path.starts_with(ROOT)
+}
+
+/// Whether a search of a folder includes this file. It skips hidden files, schemas
+/// (`*.schema.json`) and files that others extend (`*.base.json`).
+#[must_use]
+pub fn is_listed(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_auxiliary = name.ends_with(".schema.json") || name.ends_with(".base.json");
+    name.ends_with(".json") && !name.starts_with('.') && !is_auxiliary
+}
+
+/// The built-in files, by their path in [`ROOT`]. Cloning is cheap.
+#[derive(Clone, Default)]
+pub struct Library(Arc<BTreeMap<PathBuf, &'static [u8]>>);
+
+impl std::fmt::Debug for Library {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Library({} files)", self.0.len())
+    }
+}
+
+impl Library {
+    /// Creates a library from relative paths, such as `raft/quickstart.json`, and their contents.
+    #[must_use]
+    pub fn new(files: Vec<(&Path, &'static [u8])>) -> Library {
+        let files = files.into_iter().map(|(path, bytes)| (Path::new(ROOT).join(path), bytes));
+        Library(Arc::new(files.collect()))
+    }
+
+    /// The path of the file or folder with this name.
+    ///
+    /// A name is a relative path, with or without `.json`, or the `name` inside a file. The two
+    /// differ for most studies: `raft/messages` is `studies/raft-messages.json`.
+    #[must_use]
+    pub fn find(&self, name: &str) -> Option<PathBuf> {
+        let path = Path::new(ROOT).join(name).clean();
+        let with_extension = Path::new(ROOT).join(format!("{name}.json")).clean();
+        if self.0.contains_key(&with_extension) {
+            return Some(with_extension);
+        }
+        if self.0.contains_key(&path) || self.is_folder(&path) {
+            return Some(path);
+        }
+        let mut files = self.files_below(Path::new(ROOT)).into_iter();
+        files.find(|file| self.name_inside(file).as_deref() == Some(name))
+    }
+
+    /// The valid name that is most similar to `wrong`. Returns `None` for an empty library.
+    #[must_use]
+    pub fn nearest_name(&self, wrong: &str) -> Option<String> {
+        let wrong = wrong.trim_end_matches(".json");
+        let names = self.names();
+        // The user may have given too many folders, or too few.
+        let with_fewer_folders = names.iter().filter(|name| wrong.ends_with(&format!("/{name}")));
+        let with_more_folders = names.iter().filter(|name| name.ends_with(&format!("/{wrong}")));
+        let similarity = |name: &&String| strsim::jaro_winkler(wrong, name);
+        let best = with_fewer_folders
+            .max_by_key(|name| name.len())
+            .or_else(|| with_more_folders.min_by_key(|name| name.len()))
+            .map(String::as_str)
+            .or_else(|| nearest(wrong, names.iter().map(String::as_str)))
+            .or_else(|| {
+                let most_similar =
+                    names.iter().max_by(|one, other| similarity(one).total_cmp(&similarity(other)));
+                most_similar.map(String::as_str)
+            });
+        best.map(str::to_owned)
+    }
+
+    /// Whether `path` is a folder of the library.
+    #[must_use]
+    pub fn is_folder(&self, path: &Path) -> bool {
+        let path = path.clean();
+        is_built_in(&path) && self.0.keys().any(|file| file.starts_with(&path) && *file != path)
+    }
+
+    /// The scenarios and studies in `folder` and its subfolders, in order.
+    #[must_use]
+    pub fn files_below(&self, folder: &Path) -> Vec<PathBuf> {
+        let folder = folder.clean();
+        self.0.keys().filter(|file| file.starts_with(&folder) && is_listed(file)).cloned().collect()
+    }
+
+    /// Whether `path` is a study of the library.
+    #[must_use]
+    pub fn is_study(&self, path: &Path) -> bool {
+        Document::read(self, path, &[]).is_ok_and(|read| read.value()["scenario"].is_string())
+    }
+
+    /// The names of all scenarios, studies and folders.
+    fn names(&self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for file in self.files_below(Path::new(ROOT)) {
+            names.extend(self.name_inside(&file));
+            let inside = file.strip_prefix(ROOT).unwrap_or(&file).with_extension("");
+            for path in inside.ancestors().filter(|path| *path != Path::new("")) {
+                names.insert(path.to_string_lossy().replace('\\', "/"));
+            }
+        }
+        names
+    }
+
+    fn name_inside(&self, file: &Path) -> Option<String> {
+        let document = Document::read(self, file, &[]).ok()?;
+        document.value()["name"].as_str().map(str::to_owned)
+    }
+}
+
+impl Files for Library {
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        self.0.get(&path.clean()).map(|bytes| bytes.to_vec()).ok_or_else(not_found)
+    }
+
+    fn identity(&self, path: &Path) -> PathBuf {
+        path.clean()
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {
+        let path = path.clean();
+        let is_match = |file: &&PathBuf| **file == path || file.parent() == Some(&path);
+        let found: Vec<PathBuf> = self.0.keys().filter(is_match).cloned().collect();
+        if found.is_empty() { Err(not_found()) } else { Ok(found) }
+    }
+
+    /// The library contains no secrets, so any scenario may read it.
+    fn allows(&self, _folder: &Path, _path: &Path) -> bool {
+        true
+    }
+}
+
+fn not_found() -> io::Error {
+    io::Error::new(io::ErrorKind::NotFound, "no such built-in file")
+}
+
+/// The disk, with the library mounted at [`ROOT`].
+#[derive(Clone, Debug)]
+pub struct DiskAndLibrary {
+    /// All files outside [`ROOT`].
+    pub disk: DiskFiles,
+    /// The files in [`ROOT`].
+    pub library: Library,
+}
+
+impl DiskAndLibrary {
+    fn owner(&self, path: &Path) -> &dyn Files {
+        if is_built_in(path) { &self.library } else { &self.disk }
+    }
+}
+
+impl Files for DiskAndLibrary {
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        self.owner(path).read(path)
+    }
+
+    fn identity(&self, path: &Path) -> PathBuf {
+        self.owner(path).identity(path)
+    }
+
+    fn resolve(&self, folder: &Path, written: &str) -> PathBuf {
+        if is_built_in(Path::new(written)) { PathBuf::from(written) } else { folder.join(written) }
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {
+        self.owner(path).list(path)
+    }
+
+    fn allows(&self, folder: &Path, path: &Path) -> bool {
+        self.owner(path).allows(folder, path)
+    }
+}

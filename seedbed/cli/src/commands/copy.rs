@@ -1,0 +1,178 @@
+//! `copy`: writes a built-in scenario or study to a file, for editing.
+//!
+//! The copy is self-contained. It has the fields that the original inherits through `extends`, and
+//! keeps their comments and layout.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use jsonc_parser::common::Ranged;
+use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
+use seedbed_scenarios::format::Files;
+use seedbed_scenarios::library::Library;
+use seedbed_scenarios::study::load_study;
+use serde_json::{Value, json};
+
+use crate::files::write_file;
+use crate::text::shell_path;
+use crate::{CommandError, Console, Exit, Laboratory};
+
+/// The arguments of `copy`.
+#[derive(Debug, Args)]
+pub struct CopyArgs {
+    /// A name that `list scenarios` or `list studies` prints, such as `raft/quickstart`.
+    name: String,
+    /// The new file. By default, `raft/quickstart` becomes `raft-quickstart.json`.
+    file: Option<PathBuf>,
+}
+
+/// A file that `copy` is about to write.
+struct NewFile {
+    path: PathBuf,
+    text: String,
+}
+
+impl CopyArgs {
+    pub fn execute(
+        &self,
+        laboratory: &Laboratory,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
+        let library = &laboratory.files.library;
+        let original = library.find(&self.name).ok_or_else(|| laboratory.unknown(&self.name))?;
+        if library.is_folder(&original) {
+            let name = &self.name;
+            let message =
+                format!("`{name}` is a folder: choose one name from `list scenarios {name}`");
+            return Err(CommandError::new(Exit::CommandLine, message));
+        }
+        let target = self.target();
+        let files = match library.is_study(&original) {
+            true => copy_study(laboratory, &original, &target)?,
+            false => vec![copy_scenario(laboratory, &original, &target)?],
+        };
+        if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
+            let message = format!("`{}` already exists: name another file", file.path.display());
+            return Err(CommandError::new(Exit::CommandLine, message));
+        }
+        for file in &files {
+            write_file(&file.path, file.text.as_bytes())?;
+        }
+        let paths: Vec<String> = files.iter().map(|file| file.path.display().to_string()).collect();
+        let (program, target) = (&console.program, shell_path(&target));
+        console.print_result(
+            || json!({ "files": paths }),
+            || {
+                format!(
+                    "Wrote {}. After editing:\n  {program} sweep {target}\n",
+                    paths.join(" and ")
+                )
+            },
+        );
+        Ok(Exit::Success)
+    }
+
+    fn target(&self) -> PathBuf {
+        let default = format!("{}.json", self.name.trim_end_matches(".json").replace('/', "-"));
+        match &self.file {
+            None => PathBuf::from(default),
+            Some(folder) if folder.is_dir() || folder.to_string_lossy().ends_with('/') => {
+                folder.join(default)
+            }
+            Some(file) if file.extension().is_some_and(|extension| extension == "json") => {
+                file.clone()
+            }
+            // A sweep of the folder would skip a file with another extension.
+            Some(file) => PathBuf::from(format!("{}.json", file.display())),
+        }
+    }
+}
+
+fn copy_scenario(
+    laboratory: &Laboratory,
+    original: &Path,
+    target: &Path,
+) -> Result<NewFile, CommandError> {
+    let loaded = laboratory.load(original, &[])?;
+    let mut fields = read_fields(&laboratory.files.library, original)?;
+    set_field(&mut fields, "name", &name_for(target));
+    if !loaded.scenario.given.found.is_empty() {
+        // The input files stay in the library.
+        let located = loaded.scenario.given.locate(loaded.document.value());
+        set_field(&mut fields, "inputs", &located["inputs"]);
+    }
+    Ok(NewFile { path: target.to_owned(), text: text_of(&fields) })
+}
+
+/// Copies a study, and its scenario to a second file beside it.
+fn copy_study(
+    laboratory: &Laboratory,
+    original: &Path,
+    target: &Path,
+) -> Result<Vec<NewFile>, CommandError> {
+    let study = load_study(&laboratory.files, original, &laboratory.bench.catalog)?;
+    let stem = target.file_stem().unwrap_or_default().to_string_lossy();
+    let scenario_file = format!("{stem}-scenario.json");
+    let scenario =
+        copy_scenario(laboratory, &study.scenario, &target.with_file_name(&scenario_file))?;
+    let mut fields = read_fields(&laboratory.files.library, original)?;
+    set_field(&mut fields, "name", &name_for(target));
+    set_field(&mut fields, "scenario", &json!(scenario_file));
+    Ok(vec![NewFile { path: target.to_owned(), text: text_of(&fields) }, scenario])
+}
+
+/// The `name` of a copy. Results then tell the copy from its original.
+fn name_for(target: &Path) -> Value {
+    let stem = target.file_stem().unwrap_or_default().to_string_lossy();
+    json!(stem.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-"))
+}
+
+/// A top-level field of a file.
+struct SourceField {
+    key: String,
+    /// The source text from the previous comma to the end of the value, including comments.
+    text: String,
+}
+
+/// The fields of a built-in file, followed by those that it inherits.
+fn read_fields(library: &Library, path: &Path) -> Result<Vec<SourceField>, CommandError> {
+    let bytes = library.read(path).map_err(CommandError::disk(path))?;
+    let text = String::from_utf8_lossy(&bytes);
+    let parsed = parse_to_ast(&text, &CollectOptions::default(), &ParseOptions::default())
+        .map_err(|error| CommandError::bad_file(path, error))?;
+    let object = parsed.value.as_ref().and_then(|value| value.as_object());
+    let object = object.ok_or_else(|| CommandError::bad_file(path, "expected a JSON object"))?;
+
+    let mut fields = Vec::new();
+    let mut start = object.start();
+    for property in &object.properties {
+        let source = text[start..property.end()].trim_start().trim_start_matches(['{', ',']);
+        start = property.end();
+        let key = property.name.as_str();
+        // Both hold paths that are relative to the original.
+        if key != "$schema" && key != "extends" {
+            fields.push(SourceField { key: key.to_owned(), text: source.to_owned() });
+        }
+    }
+    if let Some(base) = object.get_string("extends") {
+        let base = path.with_file_name(&*base.value);
+        for inherited in read_fields(library, &base)? {
+            let is_overridden = fields.iter().any(|field| field.key == inherited.key);
+            if !is_overridden && inherited.key != "$comment" {
+                fields.push(inherited);
+            }
+        }
+    }
+    Ok(fields)
+}
+
+fn set_field(fields: &mut [SourceField], key: &str, value: &Value) {
+    if let Some(field) = fields.iter_mut().find(|field| field.key == key) {
+        field.text = format!("\n  \"{key}\": {value}");
+    }
+}
+
+fn text_of(fields: &[SourceField]) -> String {
+    let texts: Vec<&str> = fields.iter().map(|field| field.text.as_str()).collect();
+    format!("{{{}\n}}\n", texts.join(","))
+}

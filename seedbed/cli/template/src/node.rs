@@ -1,0 +1,186 @@
+//! A register with a fixed primary.
+//!
+//! The first host orders all operations, and copies each new version to the backups. It replies
+//! when a majority has that version on disk. There is no failover: clients wait while it is down.
+
+use seedbed::prelude::*;
+
+use crate::service::{Op, Register};
+
+/// The file that holds a host's versions.
+const LOG: &str = "log";
+
+/// The memory of a host. A crash loses it.
+#[derive(Serialize)]
+pub struct Replica {
+    #[serde(skip)]
+    params: Params,
+    is_primary: bool,
+    version: u64,
+    value: u64,
+    /// On the primary: the latest durable version of each host.
+    acked: BTreeMap<NodeId, u64>,
+    /// On the primary: the operations that have no reply yet.
+    waiting: BTreeMap<OpId, PendingReply>,
+}
+
+#[derive(Serialize)]
+struct PendingReply {
+    /// The version that a majority must have on disk first.
+    version: u64,
+    result: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Message)]
+pub enum Msg {
+    Store { version: u64, value: u64 },
+    Ack { version: u64 },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Timer {
+    Resend,
+}
+
+options! {
+    /// The scenario's `params`.
+    pub struct Params {
+        /// The time after which the primary sends a version again.
+        #[range("1ms..1min", usual = "10ms..1s")]
+        resend: Nanos = Nanos::from_millis(100),
+        /// A bug to plant.
+        bug: Option<Bug> = None,
+    }
+}
+
+bugs! {
+    StaleRead = "stale-read" breaks "linearizable" {
+        about: "A backup answers reads from its own copy.",
+    }
+    AckBeforeSync = "ack-before-sync" breaks "acked-is-durable" {
+        about: "A backup acknowledges a version before it is on disk.",
+    }
+}
+
+impl Node for Replica {
+    type Service = Register;
+    type Message = Msg;
+    type Timer = Timer;
+    type Params = Params;
+
+    fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
+        let mut log = journal::open(&mut ctx.disk(), LOG).expect("the disk works");
+        let (version, value) = log.pop().unwrap_or((0, 0));
+        let is_primary = ctx.me() == ctx.members()[0];
+        Replica {
+            params: params.clone(),
+            is_primary,
+            version,
+            value,
+            acked: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+        }
+    }
+
+    fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: Op) {
+        if !self.is_primary {
+            planted!(self, StaleRead if matches!(op, Op::Read) => return ctx.reply(id, self.value));
+            return ctx.try_elsewhere(id, Some(ctx.members()[0]));
+        }
+        let before = self.value;
+        match op {
+            Op::Read => {}
+            Op::Write(value) => self.store(ctx, self.version + 1, value),
+        }
+        self.waiting.insert(id, PendingReply { version: self.version, result: before });
+        self.replicate(ctx);
+    }
+
+    fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Msg) {
+        match message {
+            Msg::Store { version, value } => {
+                if version > self.version {
+                    self.store(ctx, version, value);
+                }
+                planted!(self, AckBeforeSync => return ctx.send(from, Msg::Ack { version }));
+                // Messages after a sync leave only when the disk has finished.
+                ctx.sync();
+                ctx.send(from, Msg::Ack { version });
+            }
+            Msg::Ack { version } => {
+                let acked = self.acked.entry(from).or_default();
+                *acked = version.max(*acked);
+                self.reply_to_durable_operations(ctx);
+            }
+        }
+    }
+
+    fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: Timer) {
+        if !self.waiting.is_empty() {
+            ctx.reached("resent");
+            self.replicate(ctx);
+        }
+    }
+}
+
+impl Replica {
+    fn store(&mut self, ctx: &mut Context<'_, Self>, version: u64, value: u64) {
+        self.version = version;
+        self.value = value;
+        journal::append(&mut ctx.disk(), LOG, &(version, value)).expect("the disk works");
+    }
+
+    fn reply_to_durable_operations(&mut self, ctx: &mut Context<'_, Self>) {
+        self.waiting.retain(|id, pending| {
+            let copies = self.acked.values().filter(|acked| **acked >= pending.version).count();
+            let has_majority = copies > ctx.members().len() / 2;
+            if has_majority {
+                ctx.reply(*id, pending.result);
+            }
+            !has_majority
+        });
+    }
+
+    fn replicate(&self, ctx: &mut Context<'_, Self>) {
+        // The primary must not reuse a version number after a crash.
+        ctx.sync();
+        ctx.send(ctx.me(), Msg::Ack { version: self.version });
+        ctx.broadcast(Msg::Store { version: self.version, value: self.value });
+        ctx.set_timer(Timer::Resend, self.params.resend.duration());
+    }
+}
+
+impl Protocol for Replica {
+    const NAME: &'static str = "starter";
+    const ABOUT: &'static str = "a register with a fixed primary";
+    const OPTIONS: fn() -> Schema = Params::schema;
+
+    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
+        let about = "a host acknowledges only versions that would survive its crash";
+        vec![invariant::<Self>("acked-is-durable", about, Watch::SENT, |seen, world| {
+            let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
+                return Ok(());
+            };
+            let log: Vec<(u64, u64)> = journal::inspect(&world.durable(from), LOG);
+            let durable = log.last().map_or(0, |(version, _)| *version);
+            ensure(version <= durable, || {
+                format!("{from} acknowledged version {version}, but its disk has version {durable}")
+            })
+        })]
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        vec![Milestone::reported("resent", "the primary sent a version again")]
+    }
+
+    fn status(&self) -> Status {
+        match self.is_primary {
+            true => Status { name: "primary".into(), epoch: None, kind: RoleKind::Leader },
+            false => Status { name: "backup".into(), epoch: None, kind: RoleKind::Follower },
+        }
+    }
+
+    fn bugs() -> &'static [BugInfo] {
+        BUGS
+    }
+}

@@ -1,0 +1,33 @@
+//! The client operations, their workload and their checker.
+
+use seedbed::prelude::*;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Op {
+    Read,
+    Write(u64),
+}
+
+// Both operations return the value that the register had before.
+service!(pub Register = "register": Op => u64);
+
+impl TestableService for Register {
+    fn workloads() -> Vec<WorkloadKind<Self>> {
+        vec![WorkloadKind::from_fn("mixed", "reads and writes", Target::Any, |client| {
+            if client.rng.below(2) == 0 { Op::Read } else { Op::Write(client.rng.below(10_000)) }
+        })]
+    }
+
+    /// After the heal, every client must complete these operations in time.
+    fn final_operations(_: &[NodeId]) -> Vec<(Op, Target)> {
+        vec![(Op::Read, Target::Any)]
+    }
+
+    /// The cluster must behave like this single variable.
+    fn checks() -> Vec<CheckKind<Self>> {
+        vec![CheckKind::linearizable(0, |value, op| match *op {
+            Op::Read => *value,
+            Op::Write(new) => std::mem::replace(value, new),
+        })]
+    }
+}

@@ -1,0 +1,20 @@
+//! Measurements of the planted bugs, and their pages in `docs/reference`.
+
+pub mod gallery;
+pub mod planted;
+mod search;
+mod sections;
+pub mod strategies;
+pub mod table;
+
+use std::path::PathBuf;
+
+/// The path of `file` in `docs/reference`.
+fn reference(file: &str) -> PathBuf {
+    crate::root().join("docs/reference").join(file)
+}
+
+/// The folder of the built-in scenarios.
+fn library() -> PathBuf {
+    crate::root().join("scenarios/library")
+}

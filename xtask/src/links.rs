@@ -1,0 +1,98 @@
+//! Checks the links and anchors of generated HTML pages.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use path_clean::PathClean;
+use percent_encoding::percent_decode_str;
+use regex_lite::Regex;
+use walkdir::WalkDir;
+
+/// A link to a local file.
+pub struct Link {
+    /// The file that it leads to.
+    pub target: PathBuf,
+    /// The part after `#`, or nothing.
+    anchor: String,
+}
+
+impl Link {
+    /// Whether the file and its anchor exist.
+    pub fn is_alive(&self) -> bool {
+        // Rustdoc's links to source lines have no anchor in the page; a script finds them.
+        let is_line_number = self.anchor.chars().all(|letter| "0123456789-".contains(letter));
+        if is_line_number {
+            return self.target.exists();
+        }
+        let id = format!("id=\"{}\"", self.anchor);
+        fs::read_to_string(&self.target).is_ok_and(|page| page.contains(&id))
+    }
+
+    /// The line that reports this link as broken.
+    pub fn describe(&self, page: &Path) -> String {
+        format!("{}: broken link to {}#{}", page.display(), self.target.display(), self.anchor)
+    }
+}
+
+/// The local links in the `main` element of a page.
+pub fn links_of(page: &Path) -> Result<Vec<Link>> {
+    let html = fs::read_to_string(page).with_context(|| page.display().to_string())?;
+    let main = html.split("<main>").nth(1).and_then(|rest| rest.split("</main>").next());
+    let attribute = Regex::new(r#"(?:href|src)="([^"]+)""#)?;
+    let mut links = Vec::new();
+    for found in attribute.captures_iter(main.unwrap_or_default()) {
+        let url = &found[1];
+        if url.starts_with("https:") || url.starts_with("http:") {
+            continue;
+        }
+        let (path, anchor) = url.split_once('#').unwrap_or((url, ""));
+        let path = percent_decode_str(path).decode_utf8()?;
+        let target = if path.is_empty() { page.to_owned() } else { page.with_file_name(&*path) };
+        links.push(Link { target: target.clean(), anchor: anchor.to_owned() });
+    }
+    Ok(links)
+}
+
+/// The files with this extension in `folder` and its subfolders, in order.
+pub fn files_below(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in WalkDir::new(folder).sort_by_file_name() {
+        let path = entry?.into_path();
+        if path.extension().is_some_and(|found| found == extension) {
+            files.push(path);
+        }
+    }
+    Ok(files)
+}
+
+/// Checks the API documentation of the package `seedbed`. Rustdoc does not check the links in
+/// documentation that it copies from another package.
+pub fn check_api() -> Result<()> {
+    let pages = files_below(&crate::root().join("target/doc/seedbed"), "html")
+        .context("run `cargo doc -p seedbed` first")?;
+    // Rustdoc prints a link that it cannot resolve as it was written.
+    let unresolved = Regex::new(r"\[<code>[^<]+</code>\]")?;
+    let mut broken = Vec::new();
+    for page in &pages {
+        let dead = links_of(page)?.into_iter().filter(|link| !link.is_alive());
+        broken.extend(dead.map(|link| link.describe(page)));
+        for found in unresolved.find_iter(&fs::read_to_string(page)?) {
+            broken.push(format!("{}: unresolved link {}", page.display(), found.as_str()));
+        }
+    }
+    ensure!(broken.is_empty(), "{}", broken.join("\n"));
+    println!("{} pages have no broken link", pages.len());
+    Ok(())
+}
+
+#[test]
+fn missing_files_and_anchors_are_broken() {
+    let folder = tempfile::tempdir().unwrap();
+    let page = folder.path().join("a page.html");
+    let urls = ["#here", "a%20page.html#here", "https://example.org", "#there", "other.html"];
+    let links: String = urls.iter().map(|url| format!("<a href=\"{url}\"></a>")).collect();
+    fs::write(&page, format!("<main><p id=\"here\">{links}</p></main>")).unwrap();
+    let alive: Vec<bool> = links_of(&page).unwrap().iter().map(Link::is_alive).collect();
+    assert_eq!(alive, [true, true, false, false]);
+}

@@ -1,0 +1,27 @@
+//! Measures the CPU time and memory of a command with GNU time.
+
+use anyhow::{Context, Result, bail, ensure};
+use xshell::{Shell, cmd};
+
+/// The cost of a command and of the processes that it starts.
+#[derive(Clone, Copy)]
+pub struct Usage {
+    pub cpu_seconds: f64,
+    /// The peak memory of the largest process.
+    pub megabytes: f64,
+}
+
+/// Runs a program with its arguments. Prints its output only if it fails.
+pub fn measure(shell: &Shell, command: &[&str]) -> Result<Usage> {
+    let output = cmd!(shell, "/usr/bin/time -f '%U %S %M' {command...}")
+        .ignore_status()
+        .output()
+        .context("install GNU time with `.ci/install time`")?;
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "`{}` failed:\n{stdout}{stderr}", command.join(" "));
+    let last_line = stderr.lines().last().unwrap_or_default();
+    let numbers: Vec<f64> = last_line.split(' ').map(str::parse).collect::<Result<_, _>>()?;
+    let [user, system, kilobytes] = numbers[..] else { bail!("unexpected line `{last_line}`") };
+    Ok(Usage { cpu_seconds: user + system, megabytes: kilobytes / 1024.0 })
+}
