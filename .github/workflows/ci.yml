@@ -1,0 +1,38 @@
+name: ci
+on: [push, pull_request]
+permissions: { contents: read }
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    # A fresh Debian 12 with stable Rust. The script installs the rest.
+    container: rust:1-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - run: rustup component add clippy rustfmt
+      - run: .ci/run
+
+  long:
+    strategy:
+      fail-fast: false
+      matrix: { step: [minimum-rust, package, workflows, aarch64] }
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/long ${{ matrix.step }}
+
+  # Every system must make the runs that scenarios/library.digests records.
+  digests:
+    strategy:
+      fail-fast: false
+      matrix: { os: [ubuntu-latest, macos-latest, windows-latest] }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - run: cargo xtask digests
