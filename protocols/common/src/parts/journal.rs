@@ -6,9 +6,10 @@
 //! | 4..12 | the seeded checksum of the payload |
 //! | 12.. | the payload, an encoded value |
 //!
-//! Raft *chains* its records with [`encode_into`] and [`first`]: each checksum is the seed of the
-//! next, so a record is valid only after its original predecessor. The file functions use the same
-//! seed for all records. A crash may lose records at the end of a file, but only unsynced ones.
+//! Raft *chains* its records with [`encode_into`] and [`first_payload`]: each checksum is the seed
+//! of the next, so a record is valid only after its original predecessor. The file functions use
+//! the same seed for all records. A crash may lose records at the end of a file, but only unsynced
+//! ones.
 //!
 //! ```
 //! # use {seedbed_common::*, seedbed_sim::*};
