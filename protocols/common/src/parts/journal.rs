@@ -12,7 +12,7 @@
 //! ones.
 //!
 //! ```
-//! # use {seedbed_common::*, seedbed_sim::*};
+//! # use {seedbed_common::parts::journal, seedbed_sim::*};
 //! fn next_term<N: Node>(ctx: &mut Context<'_, N>) -> DiskResult<u64> {
 //!     let term = journal::open::<u64>(&mut ctx.disk(), "terms")?.pop().unwrap_or(0) + 1;
 //!     journal::append(&mut ctx.disk(), "terms", &term)?;

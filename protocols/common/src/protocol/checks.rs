@@ -93,8 +93,8 @@ impl<S: Service> CheckKind<S> {
     /// then starts from those operations.
     ///
     /// ```
-    /// # use seedbed_checkers::CounterRet;
-    /// # use seedbed_common::{CheckKind, Counter};
+    /// # use seedbed_common::services::counter::{Counter, CounterRet};
+    /// # use seedbed_common::CheckKind;
     /// # use seedbed_sim::{InvariantError, ensure};
     /// CheckKind::<Counter>::from_calls("never-negative", "no read is below 0", |calls| {
     ///     for call in calls {
@@ -127,8 +127,8 @@ impl<S: Service> CheckKind<S> {
     /// writes that timed out make the search expensive.
     ///
     /// ```
-    /// # use seedbed_checkers::{CounterOp, CounterRet};
-    /// # use seedbed_common::{CheckKind, Counter};
+    /// # use seedbed_common::services::counter::{Counter, CounterOp, CounterRet};
+    /// # use seedbed_common::CheckKind;
     /// CheckKind::<Counter>::linearizable(0, |sum, op| match op {
     ///     CounterOp::Read => CounterRet::Value(*sum),
     ///     CounterOp::Add(amount) => {

@@ -11,8 +11,8 @@ use crate::units::{Nanos, Probability, Rate};
 /// with its given probability. It invokes the first one that it picks.
 ///
 /// ```
-/// # use seedbed_checkers::SetOp;
-/// # use seedbed_common::{OperationMix, Set, units::Probability};
+/// # use seedbed_common::services::set::{Set, SetOp};
+/// # use seedbed_common::{OperationMix, units::Probability};
 /// # use seedbed_sim::Target;
 /// fn mix(reads: Probability, removals: Probability) -> OperationMix<Set> {
 ///     OperationMix::new()

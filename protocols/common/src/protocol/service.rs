@@ -170,8 +170,8 @@ impl<S: TestableService> WorkloadKind<S> {
     /// defaults are `clients` (3), `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
     ///
     /// ```
-    /// # use seedbed_checkers::CounterOp;
-    /// # use seedbed_common::{Counter, WorkloadKind};
+    /// # use seedbed_common::services::counter::{Counter, CounterOp};
+    /// # use seedbed_common::WorkloadKind;
     /// # use seedbed_sim::Target;
     /// WorkloadKind::<Counter>::from_fn("mixed", "reads and additions", Target::Any, |client| {
     ///     if client.rng.below(2) == 0 { CounterOp::Read } else { CounterOp::Add(1) }
@@ -191,8 +191,8 @@ impl<S: TestableService> WorkloadKind<S> {
     /// A workload with options of its own.
     ///
     /// ```
-    /// # use seedbed_checkers::CounterOp;
-    /// # use seedbed_common::{Counter, OperationMix, WorkloadKind, workload_options};
+    /// # use seedbed_common::services::counter::{Counter, CounterOp};
+    /// # use seedbed_common::{OperationMix, WorkloadKind, workload_options};
     /// # use seedbed_sim::Target;
     /// workload_options! {
     ///     struct Steps(clients = 2, timeout_secs = 1) {

@@ -24,9 +24,12 @@
 //! node offers [`counter`]. It is correct only while it is the only host and never crashes.
 //!
 //! ```
-//! # use {seedbed_common::Protocol, seedbed_sim::*, serde::Serialize};
+//! # use {seedbed_common::Protocol, seedbed_sim::*, serde::{Deserialize, Serialize}};
 //! # use seedbed_common::services;
 //! use services::counter::{Counter, CounterOp, CounterRet};
+//!
+//! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
+//! enum NoMessage {}
 //!
 //! #[derive(Serialize)]
 //! struct Lone {
@@ -35,7 +38,7 @@
 //!
 //! impl Node for Lone {
 //!     type Service = Counter;
-//!     type Message = Never;
+//!     type Message = NoMessage;
 //!     type Timer = Never;
 //!     type Params = ();
 //!
@@ -43,7 +46,7 @@
 //!         Lone { sum: 0 }
 //!     }
 //!
-//!     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Never) {}
+//!     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: NoMessage) {}
 //!
 //!     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: CounterOp) {
 //!         match op {
