@@ -1,21 +1,21 @@
 //! Decodes JSON values into Rust types, and locates the first error.
 //!
-//! [`decode`] differs from `serde_json::from_value` in two ways:
+//! [`decode`] differs from `serde_json::from_value` in three ways:
 //! - Its error has the path of the wrong value or key.
+//! - Its error has a kind, with the valid names. `serde_json` keeps only a message.
 //! - It reads a struct only from an object. `serde_json` also accepts a list of the fields in
 //!   declaration order, such as `"end": ["40s", "10s"]`.
 
 use std::fmt::{self, Display};
 
-use serde::de::value::{BorrowedStrDeserializer, MapAccessDeserializer};
+use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{
-    self, DeserializeOwned, DeserializeSeed, Deserializer, Expected, MapAccess, SeqAccess,
-    Unexpected, Visitor,
+    self, DeserializeOwned, Deserializer, Expected, IntoDeserializer, Unexpected, Visitor,
 };
 use serde::forward_to_deserialize_any;
-use serde_json::{Map, Value, map};
+use serde_json::{Map, Value};
 
-use crate::path::{Path, Segment};
+use crate::path::Path;
 
 /// Why a value cannot be read as a type.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,11 +38,18 @@ pub enum DecodeErrorKind {
     /// An object must have exactly one key, the variant's name, but has none or several.
     NotOneKey {
         /// The expected item, such as "a fault".
-        item: &'static str,
+        item: String,
         /// The keys that the object has.
         keys: Vec<String>,
     },
-    /// A value has the wrong type, length or range.
+    /// A list has the wrong length.
+    Length {
+        /// A description of the valid lists.
+        expected: String,
+        /// The actual length.
+        length: usize,
+    },
+    /// A value has the wrong type or range.
     Mismatch {
         /// A description of the valid values.
         expected: String,
@@ -51,12 +58,6 @@ pub enum DecodeErrorKind {
     },
     /// A message from the type's own parser.
     Custom(String),
-}
-
-impl From<DecodeErrorKind> for DecodeError {
-    fn from(kind: DecodeErrorKind) -> DecodeError {
-        DecodeError { path: Path::root(), kind }
-    }
 }
 
 impl Display for DecodeErrorKind {
@@ -76,6 +77,9 @@ impl Display for DecodeErrorKind {
             Self::NotOneKey { item, keys } => {
                 write!(formatter, "{item} must have exactly one key, but has {}", keys.len())
             }
+            Self::Length { expected, length } => {
+                write!(formatter, "expected {expected}, found length {length}")
+            }
             Self::Mismatch { expected, found } => {
                 write!(formatter, "expected {expected}, found {found}")
             }
@@ -89,24 +93,28 @@ impl Display for DecodeErrorKind {
 /// # Errors
 /// Returns the first error, with its path.
 pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<T, Box<DecodeError>> {
-    T::deserialize(Strict(value))
+    serde_path_to_error::deserialize(Strict(value)).map_err(|error| locate(error, value))
 }
 
-impl DecodeError {
-    /// Prepends a segment to the path.
-    #[cold]
-    #[must_use]
-    pub fn within(mut self: Box<Self>, segment: Segment) -> Box<Self> {
-        self.path.0.insert(0, segment);
-        self
-    }
+fn locate(error: serde_path_to_error::Error<DecodeErrorKind>, value: &Value) -> Box<DecodeError> {
+    use serde_path_to_error::Segment;
 
-    /// Prepends a key to the path.
-    #[cold]
-    #[must_use]
-    pub fn within_key(self: Box<Self>, key: &str) -> Box<Self> {
-        self.within(Segment::Key(key.to_owned()))
+    let mut path = Path::root();
+    for segment in error.path() {
+        path = match segment {
+            Segment::Seq { index } => path.index(*index),
+            Segment::Map { key } | Segment::Enum { variant: key } => path.key(key),
+            Segment::Unknown => break,
+        };
     }
+    let kind = match (error.into_inner(), path.find(value)) {
+        // serde has one error for the length of a list and for the number of keys.
+        (DecodeErrorKind::Length { expected, .. }, Some(Value::Object(object))) => {
+            DecodeErrorKind::NotOneKey { item: expected, keys: object.keys().cloned().collect() }
+        }
+        (kind, _) => kind,
+    };
+    Box::new(DecodeError { path, kind })
 }
 
 impl Display for DecodeError {
@@ -120,9 +128,11 @@ impl Display for DecodeError {
 
 impl std::error::Error for DecodeError {}
 
-impl de::Error for Box<DecodeError> {
+impl std::error::Error for DecodeErrorKind {}
+
+impl de::Error for DecodeErrorKind {
     fn custom<M: Display>(message: M) -> Self {
-        Box::new(DecodeErrorKind::Custom(message.to_string()).into())
+        DecodeErrorKind::Custom(message.to_string())
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
@@ -139,7 +149,7 @@ impl de::Error for Box<DecodeError> {
             Unexpected::UnitVariant => "a name without a value".to_owned(),
             _ => found.to_string(),
         };
-        mismatch(expected, found)
+        DecodeErrorKind::Mismatch { expected: in_json_terms(expected), found }
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
@@ -147,25 +157,25 @@ impl de::Error for Box<DecodeError> {
     }
 
     fn invalid_length(length: usize, expected: &dyn Expected) -> Self {
-        mismatch(expected, format!("length {length}"))
+        DecodeErrorKind::Length { expected: in_json_terms(expected), length }
     }
 
     fn unknown_variant(name: &str, valid: &'static [&'static str]) -> Self {
-        Box::new(DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec()).into())
+        DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec())
     }
 
     fn unknown_field(key: &str, valid: &'static [&'static str]) -> Self {
-        Box::new(DecodeErrorKind::UnknownKey(key.to_owned(), valid.to_vec()).into())
+        DecodeErrorKind::UnknownKey(key.to_owned(), valid.to_vec())
     }
 
     fn missing_field(key: &'static str) -> Self {
-        Box::new(DecodeErrorKind::MissingKey(key).into())
+        DecodeErrorKind::MissingKey(key)
     }
 }
 
-/// Builds a type mismatch error. serde names the expected type in Rust terms, such as `u32`. This
-/// function translates those names into JSON terms, for display only.
-fn mismatch(expected: &dyn Expected, found: String) -> Box<DecodeError> {
+/// serde names the expected type in Rust terms, such as `u32`. This function translates those names
+/// into JSON terms, for display only.
+fn in_json_terms(expected: &dyn Expected) -> String {
     let name = expected.to_string();
     let expected = match name.as_str() {
         "u8" | "u16" | "u32" | "u64" | "usize" | "i8" | "i16" | "i32" | "i64" => "a whole number",
@@ -178,13 +188,11 @@ fn mismatch(expected: &dyn Expected, found: String) -> Box<DecodeError> {
         "newtype variant" | "tuple variant" | "struct variant" => "an object",
         other => other,
     };
-    Box::new(DecodeErrorKind::Mismatch { expected: expected.to_owned(), found }.into())
+    expected.to_owned()
 }
 
 /// The error for a value of the wrong JSON type.
-#[cold]
-#[must_use]
-pub fn wrong_type(found: &Value, expected: &dyn Expected) -> Box<DecodeError> {
+fn wrong_type(found: &Value, expected: &str) -> DecodeErrorKind {
     let found = match found {
         Value::Null => Unexpected::Unit,
         Value::Bool(bool) => Unexpected::Bool(*bool),
@@ -197,62 +205,61 @@ pub fn wrong_type(found: &Value, expected: &dyn Expected) -> Box<DecodeError> {
         Value::Array(_) => Unexpected::Seq,
         Value::Object(_) => Unexpected::Map,
     };
-    de::Error::invalid_type(found, expected)
+    de::Error::invalid_type(found, &expected)
 }
 
-/// The error for an object that must have exactly one key. `item` describes the object.
-#[cold]
-#[must_use]
-pub fn not_one_key(object: &Map<String, Value>, item: &'static str) -> Box<DecodeError> {
-    Box::new(DecodeErrorKind::NotOneKey { item, keys: object.keys().cloned().collect() }.into())
+/// The text of `#[serde(expecting = "a fault")]`, if an enum has that attribute.
+fn own_description(visitor: &dyn Expected) -> Option<String> {
+    Some(visitor.to_string()).filter(|text| !text.starts_with("enum "))
 }
 
+/// The error for a value that cannot be a variant of an enum.
+fn not_a_variant(found: &Value, item: Option<String>, names: &[&str]) -> DecodeErrorKind {
+    match (found, item) {
+        (Value::Object(object), item) => {
+            let item = item.as_deref().unwrap_or("this object");
+            de::Error::invalid_length(object.len(), &item)
+        }
+        (_, Some(item)) => wrong_type(found, &format!("{item}, an object with one key")),
+        (_, None) => wrong_type(found, &format!("one of `{}`", names.join("`, `"))),
+    }
+}
+
+/// A JSON value as a deserializer whose errors are a [`DecodeErrorKind`].
 #[derive(Clone, Copy)]
 struct Strict<'de>(&'de Value);
 
-/// The remaining entries of a list, and the index of the next one.
-struct Entries<'de> {
-    entries: std::slice::Iter<'de, Value>,
-    index: usize,
+fn entries(
+    object: &Map<String, Value>,
+) -> MapDeserializer<'_, impl Iterator<Item = (&str, Strict<'_>)>, DecodeErrorKind> {
+    MapDeserializer::new(object.iter().map(|(key, value)| (key.as_str(), Strict(value))))
 }
 
-/// The remaining fields of an object, and the field whose key was read last.
-struct Fields<'de> {
-    fields: map::Iter<'de>,
-    last: Option<(&'de String, &'de Value)>,
+impl<'de> IntoDeserializer<'de, DecodeErrorKind> for Strict<'de> {
+    type Deserializer = Self;
+
+    fn into_deserializer(self) -> Self {
+        self
+    }
 }
 
-// Inlining would compile each protocol's option types several times.
 impl<'de> Deserializer<'de> for Strict<'de> {
-    type Error = Box<DecodeError>;
+    type Error = DecodeErrorKind;
 
-    #[inline(never)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
-            Value::Array(list) => {
-                let mut entries = Entries { entries: list.iter(), index: 0 };
-                let read = visitor.visit_seq(&mut entries)?;
-                match entries.entries.len() {
-                    0 => Ok(read),
-                    _ => Err(de::Error::invalid_length(list.len(), &"a shorter list")),
-                }
-            }
-            Value::Object(map) => {
-                let mut fields = Fields { fields: map.iter(), last: None };
-                let read = visitor.visit_map(&mut fields)?;
-                match fields.fields.len() {
-                    0 => Ok(read),
-                    _ => Err(de::Error::invalid_length(map.len(), &"an object with fewer keys")),
-                }
-            }
             Value::Null => visitor.visit_unit(),
             Value::Bool(bool) => visitor.visit_bool(*bool),
-            Value::String(text) => visitor.visit_borrowed_str(text),
             Value::Number(number) => match (number.as_u64(), number.as_i64()) {
                 (Some(number), _) => visitor.visit_u64(number),
                 (None, Some(number)) => visitor.visit_i64(number),
                 (None, None) => visitor.visit_f64(number.as_f64().unwrap_or(f64::NAN)),
             },
+            Value::String(text) => visitor.visit_borrowed_str(text),
+            Value::Array(list) => {
+                SeqDeserializer::new(list.iter().map(Strict)).deserialize_any(visitor)
+            }
+            Value::Object(object) => entries(object).deserialize_any(visitor),
         }
     }
 
@@ -271,6 +278,19 @@ impl<'de> Deserializer<'de> for Strict<'de> {
         visitor.visit_newtype_struct(self)
     }
 
+    fn deserialize_tuple<V: Visitor<'de>>(
+        self,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Self::Error> {
+        match self.0 {
+            Value::Array(list) if list.len() != length => {
+                Err(de::Error::invalid_length(list.len(), &visitor))
+            }
+            _ => self.deserialize_any(visitor),
+        }
+    }
+
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _: &'static str,
@@ -280,85 +300,35 @@ impl<'de> Deserializer<'de> for Strict<'de> {
         self.deserialize_map(visitor)
     }
 
-    #[inline(never)]
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
-            Value::Object(map) => visitor.visit_map(&mut Fields { fields: map.iter(), last: None }),
-            other => Err(wrong_type(other, &"an object")),
+            Value::Object(object) => entries(object).deserialize_any(visitor),
+            other => Err(wrong_type(other, "an object")),
         }
     }
 
-    #[inline(never)]
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: &'static [&'static str],
+        names: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Self::Error> {
         match self.0 {
-            Value::String(name) => visitor.visit_enum(BorrowedStrDeserializer::new(name)),
-            Value::Object(map) if map.len() == 1 => {
-                let fields = &mut Fields { fields: map.iter(), last: None };
-                visitor.visit_enum(MapAccessDeserializer::new(fields))
+            Value::Object(object) if object.len() == 1 => {
+                visitor.visit_enum(MapAccessDeserializer::new(entries(object)))
             }
-            Value::Object(map) => Err(not_one_key(map, "this object")),
-            other => Err(wrong_type(other, &"a name or an object")),
+            Value::String(name)
+                if names.contains(&name.as_str()) || own_description(&visitor).is_none() =>
+            {
+                visitor.visit_enum(name.as_str().into_deserializer())
+            }
+            other => Err(not_a_variant(other, own_description(&visitor), names)),
         }
     }
 
     forward_to_deserialize_any! {
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
-        unit_struct seq tuple tuple_struct identifier ignored_any
-    }
-}
-
-impl<'de> SeqAccess<'de> for &mut Entries<'de> {
-    type Error = Box<DecodeError>;
-
-    fn next_element_seed<T: DeserializeSeed<'de>>(
-        &mut self,
-        seed: T,
-    ) -> Result<Option<T::Value>, Self::Error> {
-        let Some(entry) = self.entries.next() else {
-            return Ok(None);
-        };
-        self.index += 1;
-        let read = seed.deserialize(Strict(entry)).map(Some);
-        read.map_err(|error| error.within(Segment::Index(self.index - 1)))
-    }
-
-    fn size_hint(&self) -> Option<usize> {
-        Some(self.entries.len())
-    }
-}
-
-impl<'de> MapAccess<'de> for &mut Fields<'de> {
-    type Error = Box<DecodeError>;
-
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Self::Error> {
-        self.last = self.fields.next();
-        let Some((key, _)) = self.last else {
-            return Ok(None);
-        };
-        let read = seed.deserialize(BorrowedStrDeserializer::<Self::Error>::new(key)).map(Some);
-        read.map_err(|error| error.within_key(key))
-    }
-
-    fn next_value_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<S::Value, Self::Error> {
-        let Some((key, value)) = self.last.take() else {
-            return Err(de::Error::custom("a value was asked for before its key"));
-        };
-        seed.deserialize(Strict(value)).map_err(|error| error.within_key(key))
-    }
-
-    fn size_hint(&self) -> Option<usize> {
-        Some(self.fields.len())
+        unit_struct seq tuple_struct identifier ignored_any
     }
 }
 
@@ -427,7 +397,15 @@ mod tests {
             ),
             (
                 json!({ "events": 5, "pairs": [[1, 2, 3]] }),
-                "pairs[0]: expected a shorter list, found length 3",
+                "pairs[0]: expected a list of two, found length 3",
+            ),
+            (
+                json!({ "events": 5, "shapes": { "a": 1 } }),
+                "shapes.a: expected one of `point`, `circle`, found the number 1",
+            ),
+            (
+                json!({ "events": 5, "shapes": { "a": {} } }),
+                "shapes.a: this object must have exactly one key, but has 0",
             ),
             (
                 json!({ "events": 5, "shapes": { "a": { "circle": "x" } } }),

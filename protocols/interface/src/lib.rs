@@ -7,6 +7,7 @@ mod inputs;
 pub mod path;
 mod protocol;
 pub mod ranges;
+pub mod schema;
 mod tolerance;
 pub mod units;
 

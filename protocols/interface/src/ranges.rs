@@ -3,13 +3,15 @@
 //! Ranges are inclusive and use the notation of scenario files: `1ms..10s`. A JSON schema stores an
 //! option's ranges as `"range": {"valid": .., "usual": ..}`.
 
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::path::Path;
+use crate::schema::{Descent, walk};
 use crate::units::{Bandwidth, Drift, Nanos, Rate, SignedNanos, Size, Throughput};
 
 /// The ranges of an option. For a list, they apply to each element.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct Ranges {
     /// A scenario with a value outside this range is refused.
     pub valid: &'static str,
@@ -20,58 +22,34 @@ pub struct Ranges {
 impl Ranges {
     /// Adds the ranges to the schema of an option.
     pub fn describe(self, schema: &mut Value) {
-        schema["range"] = json!({ "valid": self.valid, "usual": self.usual });
-    }
-
-    /// The error message for a value outside the valid range.
-    #[must_use]
-    pub fn refusal(self, value: &Value) -> Option<String> {
-        outside(value, "valid", self.valid)
+        schema["range"] = json!(self);
     }
 }
 
 /// Every part of a value that is outside its valid range, with a message.
 #[must_use]
 pub fn invalid(value: &Value, schema: &Value) -> Vec<(Path, String)> {
-    search("valid", value, schema, schema, &Path::root())
+    search("valid", value, schema)
 }
 
 /// Every part of a value that is outside its usual range, with a message.
 #[must_use]
 pub fn unusual(value: &Value, schema: &Value) -> Vec<(Path, String)> {
-    search("usual", value, schema, schema, &Path::root())
+    search("usual", value, schema)
 }
 
-fn search(
-    which: &str,
-    value: &Value,
-    schema: &Value,
-    root: &Value,
-    path: &Path,
-) -> Vec<(Path, String)> {
-    if let Some(range) = schema["range"][which].as_str() {
-        return Vec::from_iter(outside(value, which, range).map(|text| (path.clone(), text)));
-    }
+fn search(which: &str, value: &Value, schema: &Value) -> Vec<(Path, String)> {
     let mut found = Vec::new();
-    let mut enter = |value, schema: Option<&Value>, path: Path| {
-        found.extend(
-            schema.map(|schema| search(which, value, schema, root, &path)).unwrap_or_default(),
-        );
-    };
-    enter(value, schema["$ref"].as_str().and_then(|name| root.pointer(&name[1..])), path.clone());
-    for form in ["anyOf", "oneOf"].iter().filter_map(|key| schema[key].as_array()).flatten() {
-        enter(value, Some(form), path.clone());
-    }
-    for (key, field) in value.as_object().into_iter().flatten() {
-        enter(
-            field,
-            schema["properties"].get(key).or(schema.get("additionalProperties")),
-            path.key(key),
-        );
-    }
-    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-        enter(item, schema["prefixItems"].get(index).or(schema.get("items")), path.index(index));
-    }
+    walk(value, schema, &mut |part| {
+        let Some(range) = part.schema["range"][which].as_str() else {
+            return Descent::Enter;
+        };
+        if let Some(message) = outside(part.value, which, range) {
+            found.push((part.path.clone(), message));
+        }
+        // The range of a field replaces the range of its unit.
+        Descent::Skip
+    });
     found
 }
 
@@ -91,18 +69,24 @@ fn outside(value: &Value, which: &str, range: &str) -> Option<String> {
 
 /// Parses a number with any unit, and converts it to the base unit.
 fn magnitude(text: &str) -> Option<f64> {
-    let percent = || Some(text.strip_suffix('%')?.parse::<f64>().ok()? / 100.0);
-    let whole = || {
-        let time_or_size = Nanos::parse(text).map(|it| it.0).or(Size::parse(text).map(|it| it.0));
-        let speed =
-            Bandwidth::parse(text).map(|it| it.0).or(Throughput::parse(text).map(|it| it.0));
-        time_or_size.or(speed).ok().map(|number| number as f64)
-    };
-    let signed = || {
-        let number =
-            SignedNanos::parse(text).map(|it| it.0).or(Drift::parse(text).map(|it| it.ppm));
-        number.ok().map(|number| number as f64)
-    };
-    let rate = || Rate::parse(text).ok().map(|rate| rate.count as f64 / rate.per.0 as f64);
-    text.parse().ok().or_else(percent).or_else(whole).or_else(signed).or_else(rate)
+    if let Ok(number) = text.parse() {
+        Some(number)
+    } else if let Some(percent) = text.strip_suffix('%') {
+        Some(percent.parse::<f64>().ok()? / 100.0)
+    } else if let Ok(Nanos(number)) = Nanos::parse(text) {
+        Some(number as f64)
+    } else if let Ok(Size(number)) = Size::parse(text) {
+        Some(number as f64)
+    } else if let Ok(Bandwidth(number)) = Bandwidth::parse(text) {
+        Some(number as f64)
+    } else if let Ok(Throughput(number)) = Throughput::parse(text) {
+        Some(number as f64)
+    } else if let Ok(SignedNanos(number)) = SignedNanos::parse(text) {
+        Some(number as f64)
+    } else if let Ok(Drift { ppm }) = Drift::parse(text) {
+        Some(ppm as f64)
+    } else {
+        let rate = Rate::parse(text).ok()?;
+        Some(rate.count as f64 / rate.per.0 as f64)
+    }
 }

@@ -6,6 +6,7 @@
 //! value. See [`Nanos`] for an example.
 
 mod bandwidth;
+mod schemas;
 mod throughput;
 
 use std::fmt;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub use seedbed_sim::Probability;
 
 pub use self::bandwidth::Bandwidth;
+pub use self::schemas::ProbabilitySchema;
 pub use self::throughput::Throughput;
 
 /// A duration or a point of virtual time, in nanoseconds. Written `"10ms"`; `"0"` needs no unit.

@@ -1,9 +1,10 @@
-//! Converts decoding errors into messages with a path and a suggested fix.
+//! Finds the decoding errors of a value, each with a path and a suggested fix.
 
-use seedbed_interface::{DecodeError, DecodeErrorKind};
+use seedbed_interface::schema::{Descent, walk};
+use seedbed_interface::{DecodeError, DecodeErrorKind, ranges};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::json::JsonType;
 use super::names::{list_names, nearest, suggest};
 use super::path::{Path, Segment};
 
@@ -42,37 +43,156 @@ impl Problem {
 /// The maximum number of decoding errors reported per file.
 const PROBLEMS_MAX: usize = 20;
 
-/// Decodes a value, or returns its errors.
-pub(super) fn decode<T: JsonType>(value: &Value) -> Result<T, Vec<Problem>> {
-    T::read(value).map_err(|errors| {
-        let errors = errors.iter().take(PROBLEMS_MAX);
-        errors.map(|error| explain(&error.kind, &error.path, value)).collect()
-    })
+/// Decodes a value and checks the ranges in its schema, or returns its errors.
+pub(super) fn decode<T: DeserializeOwned>(
+    value: &Value,
+    schema: &Value,
+) -> Result<T, Vec<Problem>> {
+    let decoded = seedbed_interface::decode::<T>(value).ok();
+    let mut problems = match decoded {
+        Some(_) => Vec::new(),
+        None => find_problems(value, schema, &|value| seedbed_interface::decode::<T>(value).err()),
+    };
+    for (path, message) in ranges::invalid(value, schema).into_iter().take(PROBLEMS_MAX) {
+        if !problems.iter().any(|problem| path.holds(&problem.path)) {
+            problems.push(Problem::value(&path, message));
+        }
+    }
+    problems.truncate(PROBLEMS_MAX);
+    decoded.filter(|_| problems.is_empty()).ok_or(problems)
 }
 
-/// Finds the unknown keys in raw options, and at most one other error. serde stops at the first
-/// error, so this removes each unknown key from a copy and decodes again.
+/// Finds the errors that `read` has with a value. `schema` is `null` if the type has none.
+///
+/// serde stops at the first error. This function therefore repairs each error in a copy, and reads
+/// again. It corrects a misspelt key, and removes any other wrong value.
 pub(super) fn find_problems(
     value: &Value,
-    first: Box<DecodeError>,
-    decode_again: &dyn Fn(&Value) -> Option<Box<DecodeError>>,
+    schema: &Value,
+    read: &dyn Fn(&Value) -> Option<Box<DecodeError>>,
 ) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = Vec::new();
-    let mut rest = value.clone();
-    let mut next = Some(first);
-    while let Some(error) = next {
-        let problem = explain(&error.kind, &error.path, &rest);
-        let parent = problem.path.parent().find_mut(&mut rest).and_then(Value::as_object_mut);
-        let removed = match (parent, problem.path.0.last()) {
-            (Some(parent), Some(Segment::Key(key))) if problem.in_key => parent.remove(key),
-            (_, _) => None,
+    let mut copy = RepairedCopy { value: value.clone(), repairs: Vec::new() };
+    let mut problems = Vec::new();
+    while problems.len() < PROBLEMS_MAX
+        && let Some(error) = read(&copy.value)
+    {
+        let problem = explain(&error.kind, &error.path, &copy.value);
+        let path = problem.path.clone();
+        let original = copy.original_path(&path);
+        if let DecodeErrorKind::MissingKey(first) = error.kind {
+            for key in missing_keys(&copy.value, schema, &path, first) {
+                if !copy.has_removed_from(&original.key(&key)) {
+                    problems.push(Problem::value(&original, format!("`{key}` is missing")));
+                }
+            }
+        } else if !copy.has_removed_from(&original) {
+            problems.push(Problem { path: original, ..problem.clone() });
+        }
+        let is_repaired = match intended_key(&error.kind, &path, &copy.value) {
+            Some(key) if problem.in_key => copy.rename(&path, key),
+            _ => copy.remove(&path),
         };
-        next = removed.and_then(|_| decode_again(&rest));
-        // The unknown key may be a misspelling of the missing one.
-        next = next.filter(|next| !matches!(next.kind, DecodeErrorKind::MissingKey(_)));
-        problems.push(problem);
+        if is_repaired.is_none() {
+            break;
+        }
     }
     problems
+}
+
+/// The required keys that the object at `path` lacks. serde names only the `first`.
+fn missing_keys(value: &Value, schema: &Value, path: &Path, first: &str) -> Vec<String> {
+    let mut missing = vec![first.to_owned()];
+    walk(value, schema, &mut |part| {
+        if part.path == path
+            && let Some(required) = part.schema["required"].as_array()
+            && required.iter().any(|key| key == first)
+        {
+            let keys = required.iter().filter_map(Value::as_str);
+            missing = keys.filter(|key| part.value.get(key).is_none()).map(str::to_owned).collect();
+        }
+        if part.path.holds(path) { Descent::Enter } else { Descent::Skip }
+    });
+    missing
+}
+
+/// The valid key that the unknown key at `path` resembles, unless the object already has it.
+fn intended_key(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Option<&'static str> {
+    let (DecodeErrorKind::UnknownKey(key, valid) | DecodeErrorKind::UnknownName(key, valid)) = kind
+    else {
+        return None;
+    };
+    let object = path.parent().find(value)?;
+    nearest(key, valid.iter().copied().filter(|name| object.get(name).is_none()))
+}
+
+/// A copy of an invalid value, and the repairs that it has had.
+struct RepairedCopy {
+    value: Value,
+    /// The oldest first. Each has the paths that the copy had at its time.
+    repairs: Vec<Repair>,
+}
+
+enum Repair {
+    Removed { path: Path, original_path: Path },
+    Renamed { from: Path, to: Path },
+}
+
+impl RepairedCopy {
+    /// Removes a field or an item. Returns `None` for the root.
+    fn remove(&mut self, path: &Path) -> Option<()> {
+        path.find(&self.value)?;
+        match path.0.last()? {
+            Segment::Key(key) => {
+                path.parent().find_mut(&mut self.value)?.as_object_mut()?.remove(key)?
+            }
+            Segment::Index(index) => {
+                path.parent().find_mut(&mut self.value)?.as_array_mut()?.remove(*index)
+            }
+        };
+        let original_path = self.original_path(path);
+        self.repairs.push(Repair::Removed { path: path.clone(), original_path });
+        Some(())
+    }
+
+    /// Replaces the last key of a path.
+    fn rename(&mut self, path: &Path, key: &str) -> Option<()> {
+        let object = path.parent().find_mut(&mut self.value)?.as_object_mut()?;
+        let field = object.remove(path.last_key()?)?;
+        object.insert(key.to_owned(), field);
+        self.repairs.push(Repair::Renamed { from: path.clone(), to: path.parent().key(key) });
+        Some(())
+    }
+
+    /// Whether a repair removed the value at this original path, or a part of it. An error there
+    /// may be a result of that repair.
+    fn has_removed_from(&self, path: &Path) -> bool {
+        self.repairs.iter().any(|repair| {
+            matches!(repair, Repair::Removed { original_path, .. } if path.holds(original_path))
+        })
+    }
+
+    /// Translates a path in the copy to the path in the original value.
+    fn original_path(&self, path: &Path) -> Path {
+        let mut path = path.clone();
+        for repair in self.repairs.iter().rev() {
+            match repair {
+                Repair::Renamed { from, to } if to.holds(&path) => {
+                    path.0[..from.0.len()].clone_from_slice(&from.0);
+                }
+                // The later items of a list have moved up by one.
+                Repair::Removed { path: removed, .. } if removed.parent().holds(&path) => {
+                    if let Some((Segment::Index(gap), list)) = removed.0.split_last()
+                        && let Some(Segment::Index(index)) = path.0.get_mut(list.len())
+                        && *index >= *gap
+                    {
+                        *index += 1;
+                    }
+                }
+                Repair::Renamed { .. } | Repair::Removed { .. } => {}
+            }
+        }
+        path
+    }
 }
 
 /// Describes a decoding error at a path in `value`, and suggests a fix.
@@ -84,7 +204,8 @@ pub(super) fn explain(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Pro
         }
         DecodeErrorKind::UnknownName(name, valid) => {
             // The name is either the single key of an object, or a string.
-            let has_key = |path: &Path| path.find(value).is_some_and(|it| it.get(name).is_some());
+            let has_key =
+                |path: &Path| path.find(value).is_some_and(|object| object.get(name).is_some());
             if has_key(&path) || has_key(&path.parent()) {
                 return describe_unknown_key(variant_noun(&path), name, valid, path, value);
             }
@@ -98,6 +219,7 @@ pub(super) fn explain(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Pro
         }
         DecodeErrorKind::NotOneKey { .. }
         | DecodeErrorKind::MissingKey(_)
+        | DecodeErrorKind::Length { .. }
         | DecodeErrorKind::Mismatch { .. }
         | DecodeErrorKind::Custom(_) => Problem::value(&path, kind.to_string()),
     }

@@ -4,7 +4,9 @@
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
+use schemars::Schema;
 use seedbed_sim::VecMap;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use seedbed_interface::{DecodeError, DecodeErrorKind, OptionsError};
@@ -13,9 +15,9 @@ use super::decode::{Problem, decode, explain, find_problems};
 use super::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
 use super::extends::{Files, read_with_bases};
 use super::files::may_be_quoted;
-use super::json::JsonType;
 use super::path::{Path, Segment};
 use super::position::{Spans, line_and_column, offset_of};
+use super::schema::{SCENARIO, STUDY};
 use super::set::Setting;
 use super::spec::Scenario;
 use super::study::Study;
@@ -191,12 +193,12 @@ impl Document {
         self.source_of(field).path.parent().unwrap_or(FilePath::new(""))
     }
 
-    /// Decodes the JSON as a scenario. Validation resolves the names later.
+    /// Decodes the JSON as a scenario. Validation checks the names later.
     ///
     /// # Errors
     /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode(&self) -> Result<Scenario, Errors> {
-        self.read_as()
+        self.read_as(&SCENARIO)
     }
 
     /// Reads the JSON as a study.
@@ -204,12 +206,12 @@ impl Document {
     /// # Errors
     /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode_study(&self) -> Result<Study, Errors> {
-        self.read_as()
+        self.read_as(&STUDY)
     }
 
-    fn read_as<T: JsonType>(&self) -> Result<T, Errors> {
-        decode(&self.value).map_err(|problems| {
-            let errors = problems.into_iter().map(|it| self.locate(ErrorKind::Shape, it));
+    fn read_as<T: DeserializeOwned>(&self, schema: &Schema) -> Result<T, Errors> {
+        decode(&self.value, schema.as_value()).map_err(|problems| {
+            let errors = problems.into_iter().map(|problem| self.locate(ErrorKind::Shape, problem));
             Errors::check(errors.collect()).expect_err("a failed decode has at least one error")
         })
     }
@@ -225,8 +227,7 @@ impl Document {
     ) -> Vec<Error> {
         let nothing = Value::Object(Map::new());
         let value = if value.is_null() { &nothing } else { value };
-        let Some(first) = read(value) else { return Vec::new() };
-        let problems = find_problems(value, first, read).into_iter();
+        let problems = find_problems(value, &Value::Null, read).into_iter();
         let outward = |problem: Problem| Problem { path: path.join(&problem.path), ..problem };
         problems.map(|problem| self.locate(ErrorKind::Shape, outward(problem))).collect()
     }

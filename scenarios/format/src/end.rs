@@ -1,26 +1,32 @@
 //! The end of a run, and the limits that stop a runaway run.
 
-use super::json::record;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+
+use super::notation::is_default;
+use super::ranges::Ranges;
 use super::units::{Nanos, Size};
 
-record! {
-    /// How a run ends: `heal_at` and `settle`, or `when` and `at_most`.
-    #[derive(Default, Eq)]
-    pub struct End {
-        /// The time at which all faults end. No fault fires after it.
-        heal_at: Option<Nanos>,
-        /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
-        /// bound.
-        settle: Option<Nanos>,
-        /// Heals only the clients and a random core. A core is a set of hosts that is enough for
-        /// progress, such as a Raft majority. Faults on links and hosts outside the core stay
-        /// active after `heal_at`.
-        core_only: bool = false => omitted,
-        /// The milestone at which the run ends.
-        when: Option<String>,
-        /// The deadline for reaching `when`.
-        at_most: Option<Nanos>,
-    }
+/// How a run ends: `heal_at` and `settle`, or `when` and `at_most`.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct End {
+    /// The time at which all faults end. No fault fires after it.
+    pub heal_at: Option<Nanos>,
+    /// How long the run continues after `heal_at`. Must be at least the protocol's liveness
+    /// bound.
+    pub settle: Option<Nanos>,
+    /// Heals only the clients and a random core. A core is a set of hosts that is enough for
+    /// progress, such as a Raft majority. Faults on links and hosts outside the core stay
+    /// active after `heal_at`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub core_only: bool,
+    /// The milestone at which the run ends.
+    pub when: Option<String>,
+    /// The deadline for reaching `when`.
+    pub at_most: Option<Nanos>,
 }
 
 /// The validated form of [`End`].
@@ -65,20 +71,19 @@ impl End {
     }
 }
 
-record! {
-    /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
-    #[derive(Copy, Eq)]
-    pub struct Limits {
-        /// The maximum number of events in a run. Also limits script steps.
-        #[range("1..100000000000", usual = "1..10000000000")]
-        events: u64 = 50_000_000,
-        /// The maximum number of events at one instant of virtual time. Also limits script steps.
-        #[range("1..100000000000", usual = "1..100000000")]
-        events_per_instant: u64 = 1_000_000,
-        /// The maximum estimated memory of a run. The estimate is the same on every machine.
-        #[range("1KiB..1048576GiB", usual = "1MiB..1024GiB")]
-        memory: Size = Size(4 << 30),
-    }
+/// Resource limits. A run that exceeds one ends with the verdict `unknown`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Limits {
+    /// The maximum number of events in a run. Also limits script steps.
+    #[schemars(extend("range" = Ranges { valid: "1..100000000000", usual: "1..10000000000" }))]
+    pub events: u64,
+    /// The maximum number of events at one instant of virtual time. Also limits script steps.
+    #[schemars(extend("range" = Ranges { valid: "1..100000000000", usual: "1..100000000" }))]
+    pub events_per_instant: u64,
+    /// The maximum estimated memory of a run. The estimate is the same on every machine.
+    #[schemars(extend("range" = Ranges { valid: "1KiB..1048576GiB", usual: "1MiB..1024GiB" }))]
+    pub memory: Size,
 }
 
 impl Default for Limits {

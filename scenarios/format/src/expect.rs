@@ -1,14 +1,18 @@
 //! Checks on each run, and expectations over all seeds of a sweep. Invariants are on by default and
 //! need no check.
 
-use seedbed_sim::NodeId;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use std::borrow::Cow;
 
-use super::json::{
-    JsonType, Named, Read, json_by_serde, only_entry, read_under, record, serde_by_json,
-    unknown_name, words, write_under, wrong,
-};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use seedbed_sim::NodeId;
+use serde::de::{self, MapAccess};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::Value;
+use serde_with::skip_serializing_none;
+
+use super::named::Named;
+use super::notation::{Notations, deserialize_by_notations, is_default, only_key};
+use super::ranges::Ranges;
 use super::selector::{Selector, Targets};
 use super::units::{Nanos, Quantity};
 
@@ -23,122 +27,168 @@ pub enum Check {
     Without(Vec<String>),
 }
 
-record! {
-    /// A milestone must be reached in time.
-    #[derive(Eq)]
-    pub struct MilestoneCheck {
-        /// The milestone.
-        name: String,
-        /// The time limit.
-        within: Nanos,
-        /// The point from which `within` is counted.
-        after: Since = Since::default(),
+/// A milestone must be reached in time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MilestoneCheck {
+    /// The milestone.
+    pub name: String,
+    /// The time limit.
+    pub within: Nanos,
+    /// The point from which `within` is counted.
+    #[serde(default)]
+    pub after: Since,
+}
+
+/// The starting point of a time limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Since {
+    /// The start of the run.
+    #[default]
+    Start,
+    /// The time `end.heal_at`.
+    Heal,
+}
+
+impl Notations for Check {
+    const EXPECTED: &str = "a check: a name, or an object with one key";
+
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Ok(Check::Checker(Named { name: text.to_owned(), options: Value::Null }))
+    }
+
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        let name = only_key(&mut object, "a check")?;
+        match name.as_str() {
+            "milestone" => object.next_value().map(Check::Milestone),
+            "without" => object.next_value().map(Check::Without),
+            _ => Ok(Check::Checker(Named { name, options: object.next_value()? })),
+        }
     }
 }
 
-words! {
-    /// The starting point of a time limit.
-    pub enum Since default Start {
-        /// The start of the run.
-        Start = "start",
-        /// The time `end.heal_at`.
-        Heal = "heal",
-    }
-}
+deserialize_by_notations!(Check);
 
-impl JsonType for Check {
-    const NAME: &'static str = "Check";
-
-    fn read(value: &Value) -> Read<Self> {
-        if let Some(name) = value.as_str() {
-            return Ok(Check::Checker(Named { name: name.to_owned(), options: Value::Null }));
-        }
-        match only_entry(value, "a check")? {
-            ("milestone", check) => read_under("milestone", check).map(Check::Milestone),
-            ("without", names) => read_under("without", names).map(Check::Without),
-            (name, options) => {
-                Ok(Check::Checker(Named { name: name.to_owned(), options: options.clone() }))
-            }
-        }
-    }
-
-    fn write(&self) -> Value {
+impl Serialize for Check {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Check::Checker(check) if check.options.is_null() => json!(check.name),
-            Check::Checker(check) => check.write(),
-            Check::Milestone(check) => write_under("milestone", check.write()),
-            Check::Without(names) => write_under("without", names.write()),
+            Check::Checker(check) if check.options.is_null() => check.name.serialize(serializer),
+            Check::Checker(check) => check.serialize(serializer),
+            Check::Milestone(check) => serializer.collect_map([("milestone", check)]),
+            Check::Without(names) => serializer.collect_map([("without", names)]),
         }
     }
 }
 
-/// The expected result of a sweep.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+impl JsonSchema for Check {
+    fn schema_name() -> Cow<'static, str> {
+        "Check".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A check name, a check with options, or `without` to disable \
+                            invariants.",
+            "anyOf": [
+                { "description": "A history checker or a bound, by name.", "type": "string" },
+                {
+                    "description": "A milestone must be reached in time.",
+                    "type": "object",
+                    "properties": { "milestone": generator.subschema_for::<MilestoneCheck>() },
+                    "required": ["milestone"],
+                    "additionalProperties": false,
+                },
+                {
+                    "description": "Disables the named invariants.",
+                    "type": "object",
+                    "properties": { "without": generator.subschema_for::<Vec<String>>() },
+                    "required": ["without"],
+                    "additionalProperties": false,
+                },
+                {
+                    "description": "A history checker or a bound, with its options.",
+                    "type": "object",
+                    "minProperties": 1,
+                    "maxProperties": 2,
+                    "propertyNames": { "not": { "enum": ["milestone", "without"] } },
+                },
+            ],
+        })
+    }
+}
+
+/// The expected result of a sweep: a pass or a violation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum Expect {
-    /// `"pass"`: every seed passes.
+    /// Every seed passes.
     #[default]
     Pass,
-    /// `{"violation": {..}}`: the property is violated in some seed.
+    /// The property is violated in some seed.
     Violation(ExpectedViolation),
 }
 
-record! {
-    /// A violation that must be found.
-    #[derive(Eq)]
-    pub struct ExpectedViolation {
-        /// The property.
-        property: String,
-        /// The number of seeds within which the violation must occur.
-        within_seeds: u64,
-    }
+/// A violation that must be found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ExpectedViolation {
+    /// The property.
+    pub property: String,
+    /// The number of seeds within which the violation must occur.
+    pub within_seeds: u64,
 }
 
-words! {
-    /// Whether a scenario stays within the faults that the protocol claims to tolerate.
-    pub enum Contract default Within {
-        /// The scenario uses only faults that the protocol tolerates. Every property must hold.
-        Within = "within",
-        /// The scenario may also use faults that the protocol does not tolerate. A property is then
-        /// checked only if the protocol still guarantees it, or if `expect` or `checks` names it.
-        Beyond = "beyond",
-    }
+/// Whether a scenario stays within the faults that the protocol claims to tolerate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Contract {
+    /// The scenario uses only faults that the protocol tolerates. Every property must hold.
+    #[default]
+    Within,
+    /// The scenario may also use faults that the protocol does not tolerate. A property is then
+    /// checked only if the protocol still guarantees it, or if `expect` or `checks` names it.
+    Beyond,
 }
 
-record! {
-    /// A number measured in every run. A sweep checks the bounds given in `mean`, `p50`, `p99` and
-    /// `max`. Without bounds, the number is only reported.
-    pub struct Measure {
-        /// The name of a measure. Use `milestones.NAME` or `milestones_after_heal.NAME` for the
-        /// time of a milestone, in nanoseconds.
-        name: String,
-        /// Measures only some operations. `name` is then a new name for the result.
-        part: Option<MeasurePart>,
-        /// The allowed range of the mean.
-        mean: Option<Band>,
-        /// The allowed range of the median.
-        p50: Option<Band>,
-        /// The allowed range of the 99th percentile.
-        p99: Option<Band>,
-        /// The allowed range of the maximum.
-        max: Option<Band>,
-    }
+/// A number measured in every run. A sweep checks the bounds given in `mean`, `p50`, `p99` and
+/// `max`. Without bounds, the number is only reported.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Measure {
+    /// The name of a measure. Use `milestones.NAME` or `milestones_after_heal.NAME` for the
+    /// time of a milestone, in nanoseconds.
+    pub name: String,
+    /// Measures only some operations. `name` is then a new name for the result.
+    pub part: Option<MeasurePart>,
+    /// The allowed range of the mean.
+    pub mean: Option<Band>,
+    /// The allowed range of the median.
+    pub p50: Option<Band>,
+    /// The allowed range of the 99th percentile.
+    pub p99: Option<Band>,
+    /// The allowed range of the maximum.
+    pub max: Option<Band>,
 }
 
-record! {
-    /// The operations of some clients in some period, such as one side of a partition.
-    pub struct MeasurePart {
-        /// The measure: `availability`, `latency_p50_ns` or `latency_p99_ns`. Latency counts from
-        /// the actual start of an operation, even if its client was behind schedule.
-        of: String,
-        /// The clients, such as `["c1", "c2"]`. Defaults to all.
-        clients: Option<Targets>,
-        /// Counts the operations that start at this time or later.
-        #[range("0s..87600h", usual = "0s..24h")]
-        from: Nanos = Nanos::ZERO => omitted,
-        /// Counts the operations that start before this time.
-        #[range("1ns..87600h", usual = "1ms..24h")]
-        until: Option<Nanos>,
-    }
+/// The operations of some clients in some period, such as one side of a partition.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MeasurePart {
+    /// The measure: `availability`, `latency_p50_ns` or `latency_p99_ns`. Latency counts from
+    /// the actual start of an operation, even if its client was behind schedule.
+    pub of: String,
+    /// The clients, such as `["c1", "c2"]`. Defaults to all.
+    pub clients: Option<Targets>,
+    /// Counts the operations that start at this time or later.
+    #[schemars(extend("range" = Ranges { valid: "0s..87600h", usual: "0s..24h" }))]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub from: Nanos,
+    /// Counts the operations that start before this time.
+    #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..24h" }))]
+    pub until: Option<Nanos>,
 }
 
 impl MeasurePart {
@@ -158,8 +208,8 @@ impl MeasurePart {
 }
 
 /// The allowed range of a number.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case", expecting = "a bound")]
 pub enum Band {
     /// An inclusive range.
     Between((Quantity, Quantity)),
@@ -207,31 +257,26 @@ impl Band {
     }
 }
 
-impl JsonType for Expect {
-    const NAME: &'static str = "Expect";
+impl Notations for Expect {
+    const EXPECTED: &str = "\"pass\", or an object with `violation`";
 
-    fn read(value: &Value) -> Read<Self> {
-        match value.as_str() {
-            Some("pass") => Ok(Expect::Pass),
-            Some("violation") => Err(wrong(
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        match text {
+            "pass" => Ok(Expect::Pass),
+            "violation" => Err(E::custom(
                 "`violation` needs a property and a seed count: {\"violation\": {\"property\": \
                  .., \"within_seeds\": ..}}",
             )),
-            Some(other) => Err(unknown_name(other, &["pass", "violation"])),
-            None => match only_entry(value, "an expectation")? {
-                ("violation", it) => read_under("violation", it).map(Expect::Violation),
-                (other, _) => Err(unknown_name(other, &["violation"])),
-            },
+            other => Err(E::unknown_variant(other, &["pass", "violation"])),
         }
     }
 
-    fn write(&self) -> Value {
-        match self {
-            Expect::Pass => json!("pass"),
-            Expect::Violation(violation) => write_under("violation", violation.write()),
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        match only_key(&mut object, "an expectation")?.as_str() {
+            "violation" => object.next_value().map(Expect::Violation),
+            other => Err(de::Error::unknown_variant(other, &["violation"])),
         }
     }
 }
 
-json_by_serde!(Band: named);
-serde_by_json!(Expect, Measure);
+deserialize_by_notations!(Expect);

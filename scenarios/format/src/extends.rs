@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path as FilePath, PathBuf};
 
+use seedbed_interface::decode;
 use seedbed_sim::VecMap;
 use serde_json::{Map, Value};
 
@@ -10,7 +11,6 @@ use super::document::{Document, ParsedFile, Source, parse};
 use super::error::{Error, ErrorKind, Errors};
 use super::files::{may_be_quoted, read_regular};
 use super::inputs::list_disk;
-use super::json::JsonType;
 use super::path::Path;
 use super::spec::Scenario;
 
@@ -121,8 +121,8 @@ pub(super) fn read_with_bases(
         let message = "this file is not a scenario";
         let help = "a scenario has `format_version`, `name`, `protocol` and `nodes`, or `extends`";
         let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
-        let errors = Scenario::read(&Value::Object(first.fields)).err().into_iter().flatten();
-        let path = errors.map(|it| it.path).find(|path| !path.0.is_empty()).unwrap_or_default();
+        let cause = decode::<Scenario>(&Value::Object(first.fields)).err();
+        let path = cause.map(|cause| cause.path).unwrap_or_default();
         return Err(error.at(first.source.place(&path, true)).into());
     }
     let (mut sources, mut fields, mut origins) = (Vec::new(), Map::new(), VecMap::new());
@@ -184,9 +184,9 @@ fn read_base(
 
 /// Whether a file holds valid fields of a scenario, and nothing else.
 fn is_fragment(base: &ParsedFile) -> bool {
-    let errors = Scenario::read(&Value::Object(base.fields.clone())).err();
-    // Errors at the root are missing fields, which a fragment may have.
-    errors.iter().flatten().all(|error| error.path.0.is_empty())
+    let error = decode::<Scenario>(&Value::Object(base.fields.clone())).err();
+    // An error at the root is a missing field, which a fragment may have. serde reports it last.
+    error.is_none_or(|error| error.path == Path::root())
 }
 
 fn error_at_extends(

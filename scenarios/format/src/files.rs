@@ -7,8 +7,7 @@ use std::path::Path;
 use serde_json::{Map, Value};
 
 use super::names::nearest;
-use super::spec::Scenario;
-use super::study::Study;
+use super::schema::{self, SCENARIO, STUDY};
 
 /// The longest file that is read into memory, in bytes.
 const FILE_MAX: u64 = 1 << 30;
@@ -116,7 +115,7 @@ impl FileKind {
             FileKind::Study
         } else if has(&["type", "f"]) || has(&["process"]) {
             FileKind::History
-        } else if Scenario::KEYS.iter().copied().any(is_telling)
+        } else if schema::keys(&SCENARIO).any(is_telling)
             || (has(&["name"]) && (has(&["format_version"]) || has(&["about"])))
         {
             FileKind::Scenario
@@ -134,7 +133,8 @@ pub(super) fn may_be_quoted(text: &str) -> bool {
         let marks = [r#""format_version":1"#, "scenario.schema.json"];
         return compact.starts_with('{') && marks.iter().any(|mark| compact.contains(mark));
     };
-    let keys = [Scenario::KEYS, Study::KEYS, &["$comment"]].concat();
+    let keys: Vec<&str> =
+        schema::keys(&SCENARIO).chain(schema::keys(&STUDY)).chain(["$comment"]).collect();
     let is_foreign = |key: &&String| {
         !keys.contains(&key.as_str()) && nearest(key, keys.iter().copied()).is_none()
     };

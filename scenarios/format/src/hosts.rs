@@ -1,19 +1,25 @@
 //! The hosts of a scenario, and their settings.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::VecMap;
-use serde_json::{Value, json};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{self, MapAccess, SeqAccess};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::Value;
+use serde_with::skip_serializing_none;
 
-use super::json::{JsonType, Read, record, within, wrong, wrong_type};
 use super::latency::Latency;
-use super::path::Segment;
+use super::notation::{JsonNumber, Notations, deserialize_by_notations};
 use super::selector::{Selector, Targets};
 use super::speed::Speed;
 use super::units::{Bandwidth, Drift, Nanos, SignedNanos, Size, Throughput};
 
 /// The hosts, as a count or a list of names, optionally per role.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub enum Nodes {
     /// `5`, or `["n1", "n3"]`: hosts without roles.
     Plain(HostSet),
@@ -32,70 +38,82 @@ pub enum HostSet {
     Names(Vec<u32>),
 }
 
-record! {
-    /// Settings for specific hosts.
-    pub struct HostSettings {
-        /// The hosts, by name, role or zone.
-        select: Targets,
-        /// Clock settings.
-        clock: Option<ClockSettings>,
-        /// Disk settings.
-        disk: Option<DiskSettings>,
-        /// The total bandwidth of each host over all its links, per direction. Defaults to
-        /// `network.port`.
-        port: Option<Bandwidth>,
-        /// The relative CPU speed. At 0.5, both `step` and the CPU time that handlers report
-        /// double. Disk and network latencies do not change. Most protocols, including Raft, report
-        /// no CPU time, so also set `step` for them.
-        cpu: Option<Speed>,
-        /// The time per handler call at full speed, in addition to `ctx.busy`. Defaults to 0.
-        step: Option<Nanos>,
-        /// Overrides fields of `params` on these hosts.
-        params: Option<Value>,
+/// Settings for specific hosts.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HostSettings {
+    /// The hosts, by name, role or zone.
+    pub select: Targets,
+    /// Clock settings.
+    pub clock: Option<ClockSettings>,
+    /// Disk settings.
+    pub disk: Option<DiskSettings>,
+    /// The total bandwidth of each host over all its links, per direction. Defaults to
+    /// `network.port`.
+    pub port: Option<Bandwidth>,
+    /// The relative CPU speed. At 0.5, both `step` and the CPU time that handlers report
+    /// double. Disk and network latencies do not change. Most protocols, including Raft, report
+    /// no CPU time, so also set `step` for them.
+    pub cpu: Option<Speed>,
+    /// The time per handler call at full speed, in addition to `ctx.busy`. Defaults to 0.
+    pub step: Option<Nanos>,
+    /// Overrides fields of `params` on these hosts.
+    pub params: Option<Value>,
+}
+
+/// How a host's clocks run.
+#[skip_serializing_none]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ClockSettings {
+    /// How far the wall clock is ahead at the start.
+    #[serde(default)]
+    pub offset: SignedNanos,
+    /// How much faster both clocks run.
+    #[serde(default)]
+    pub drift: Drift,
+    /// Enables periodic correction by a time server. By default the wall clock is never
+    /// corrected and reports no uncertainty.
+    pub uncertainty: Option<UncertaintySettings>,
+}
+
+/// A wall clock that a time server corrects periodically. Its error bound grows between polls.
+/// The defaults are those of Spanner's TrueTime (Corbett et al. 2012, section 3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct UncertaintySettings {
+    /// The interval between corrections.
+    pub poll: Nanos,
+    /// The assumed maximum drift between polls.
+    pub drift_bound: Drift,
+    /// The maximum error right after a poll.
+    pub error: Nanos,
+}
+
+impl Default for UncertaintySettings {
+    fn default() -> UncertaintySettings {
+        UncertaintySettings {
+            poll: Nanos::from_secs(30),
+            drift_bound: Drift { ppm: 200 },
+            error: Nanos::from_millis(1),
+        }
     }
 }
 
-record! {
-    /// How a host's clocks run.
-    #[derive(Copy, Default, Eq)]
-    pub struct ClockSettings {
-        /// How far the wall clock is ahead at the start.
-        offset: SignedNanos = SignedNanos::default(),
-        /// How much faster both clocks run.
-        drift: Drift = Drift::default(),
-        /// Enables periodic correction by a time server. By default the wall clock is never
-        /// corrected and reports no uncertainty.
-        uncertainty: Option<UncertaintySettings>,
-    }
-}
-
-record! {
-    /// A wall clock that a time server corrects periodically. Its error bound grows between polls.
-    /// The defaults are those of Spanner's TrueTime (Corbett et al. 2012, section 3).
-    #[derive(Copy, Eq)]
-    pub struct UncertaintySettings {
-        /// The interval between corrections.
-        poll: Nanos = Nanos::from_secs(30),
-        /// The assumed maximum drift between polls.
-        drift_bound: Drift = Drift { ppm: 200 },
-        /// The maximum error right after a poll.
-        error: Nanos = Nanos::from_millis(1),
-    }
-}
-
-record! {
-    /// The behaviour of a host's disk without faults.
-    #[derive(Default)]
-    pub struct DiskSettings {
-        /// The latency of syncs and reads. By default a sync takes 0.1 to 1 ms and a read takes no
-        /// time.
-        latency: Option<Latency>,
-        /// Bytes per second. The transfer time is added to each sync and read. Unlimited by
-        /// default.
-        throughput: Option<Throughput>,
-        /// The maximum total size of all files. Unlimited by default.
-        capacity: Option<Size>,
-    }
+/// The behaviour of a host's disk without faults.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DiskSettings {
+    /// The latency of syncs and reads. By default a sync takes 0.1 to 1 ms and a read takes no
+    /// time.
+    pub latency: Option<Latency>,
+    /// Bytes per second. The transfer time is added to each sync and read. Unlimited by
+    /// default.
+    pub throughput: Option<Throughput>,
+    /// The maximum total size of all files. Unlimited by default.
+    pub capacity: Option<Size>,
 }
 
 /// One host: its number and its role.
@@ -171,74 +189,116 @@ impl HostSet {
     }
 }
 
-impl JsonType for HostSet {
-    const NAME: &'static str = "HostSet";
+impl Notations for HostSet {
+    const EXPECTED: &str = "a number of hosts, or a list of names such as [\"n1\", \"n3\"]";
 
-    fn read(value: &Value) -> Read<Self> {
-        match value {
-            Value::Number(number) if number.is_u64() => {
-                let number = number.as_u64().unwrap_or(u64::MAX);
-                let count = u32::try_from(number).ok().filter(|count| *count <= HOSTS_MAX);
-                let too_many =
-                    || wrong(format!("too many hosts: {number}; the maximum is {HOSTS_MAX}"));
-                count.map(HostSet::Count).ok_or_else(too_many)
-            }
-            Value::Array(names) => {
-                let mut numbers = Vec::with_capacity(names.len());
-                let mut seen = BTreeSet::new();
-                for (index, name) in names.iter().enumerate() {
-                    let number =
-                        read_host(name).map_err(|it| within(&Segment::Index(index), it))?;
-                    if !seen.insert(number) {
-                        return Err(wrong(format!("`n{number}` is listed twice")));
-                    }
-                    numbers.push(number);
-                }
-                Ok(HostSet::Names(numbers))
-            }
-            _ => Err(wrong_type(value, EXPECTED)),
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        let number = number.whole(Self::EXPECTED)?;
+        match u32::try_from(number) {
+            Ok(count) if count <= HOSTS_MAX => Ok(HostSet::Count(count)),
+            _ => Err(E::custom(format!("too many hosts: {number}; the maximum is {HOSTS_MAX}"))),
         }
     }
 
-    fn write(&self) -> Value {
+    fn from_list<'de, A: SeqAccess<'de>>(mut list: A) -> Result<Self, A::Error> {
+        let mut numbers = Vec::new();
+        let mut seen = BTreeSet::new();
+        while let Some(HostName(number)) = list.next_element()? {
+            if !seen.insert(number) {
+                return Err(de::Error::custom(format!("`n{number}` is listed twice")));
+            }
+            numbers.push(number);
+        }
+        Ok(HostSet::Names(numbers))
+    }
+}
+
+deserialize_by_notations!(HostSet);
+
+impl Serialize for HostSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            HostSet::Count(count) => json!(count),
+            HostSet::Count(count) => count.serialize(serializer),
             HostSet::Names(numbers) => {
-                numbers.iter().map(|number| Selector::Host(*number).write()).collect()
+                serializer.collect_seq(numbers.iter().copied().map(Selector::Host))
             }
         }
     }
 }
 
-/// The text after "expected" in error messages.
-const EXPECTED: &str = "a number of hosts, a list of names such as [\"n1\", \"n3\"]";
+impl JsonSchema for HostSet {
+    fn schema_name() -> Cow<'static, str> {
+        "HostSet".into()
+    }
 
-/// Reads a host's name, `n3`, as its number.
-fn read_host(value: &Value) -> Read<u32> {
-    match Selector::read(value)? {
-        Selector::Host(number) => Ok(number),
-        other => Err(wrong(format!("`{other}` is not a host name: write `n1`, `n2` ..."))),
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A number of hosts, or their names.",
+            "anyOf": [
+                { "type": "integer", "minimum": 1, "maximum": HOSTS_MAX },
+                {
+                    "type": "array",
+                    "items": { "type": "string", "pattern": "^n[1-9][0-9]*$" },
+                    "minItems": 1,
+                    "uniqueItems": true,
+                },
+            ],
+        })
     }
 }
 
-impl JsonType for Nodes {
-    const NAME: &'static str = "Nodes";
+/// The number of a host, read from its name: `n3`.
+struct HostName(u32);
 
-    fn read(value: &Value) -> Read<Self> {
-        match value {
-            Value::Object(_) => VecMap::read(value).map(Nodes::Roles),
-            Value::Number(_) | Value::Array(_) => HostSet::read(value).map(Nodes::Plain),
-            _ => {
-                let expected = format!("{EXPECTED}, or an object that maps roles to hosts");
-                Err(wrong_type(value, &expected))
-            }
+impl Notations for HostName {
+    const EXPECTED: &str = "a host name such as \"n1\"";
+
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        match Selector::from_text(text)? {
+            Selector::Host(number) => Ok(HostName(number)),
+            other => Err(E::custom(format!("`{other}` is not a host name: write `n1`, `n2` ..."))),
         }
     }
+}
 
-    fn write(&self) -> Value {
-        match self {
-            Nodes::Plain(set) => set.write(),
-            Nodes::Roles(roles) => roles.write(),
-        }
+deserialize_by_notations!(HostName);
+
+impl Notations for Nodes {
+    const EXPECTED: &str = "a number of hosts, a list of names such as [\"n1\", \"n3\"], or an \
+                            object that maps roles to hosts";
+
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        HostSet::from_number(number).map(Nodes::Plain)
+    }
+
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        HostSet::from_list(list).map(Nodes::Plain)
+    }
+
+    fn from_object<'de, A: MapAccess<'de>>(object: A) -> Result<Self, A::Error> {
+        VecMap::deserialize(MapAccessDeserializer::new(object)).map(Nodes::Roles)
+    }
+}
+
+deserialize_by_notations!(Nodes);
+
+impl JsonSchema for Nodes {
+    fn schema_name() -> Cow<'static, str> {
+        "Nodes".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A number of hosts, a list of host names, or an object that maps each \
+                            host role to a number or list.",
+            "anyOf": [
+                generator.subschema_for::<HostSet>(),
+                {
+                    "type": "object",
+                    "additionalProperties": generator.subschema_for::<HostSet>(),
+                    "minProperties": 1,
+                },
+            ],
+        })
     }
 }

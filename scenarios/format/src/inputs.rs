@@ -6,43 +6,52 @@
 
 mod text;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
+use schemars::JsonSchema;
 use seedbed_interface::{Content, InputFile};
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use strum::IntoStaticStr;
 
 use super::document::Document;
 use super::error::Errors;
 use super::extends::Files;
-use super::json::{one_key, record};
+use super::notation::{is_default, one};
 use super::path::Path;
 use super::spec::Scenario;
 use super::units::Size;
 
-one_key! {
-    /// Input files for a run.
-    #[derive(Eq)]
-    pub enum Input: "an input" {
-        /// A file, or all files directly in a folder. The path is relative to this scenario, or
-        /// else to the working directory.
-        Files(String) = "files",
-        /// Files of random words. The text depends only on these settings, not on the seed of the
-        /// run.
-        RandomText(RandomText) = "random_text",
-        /// Files with one integer per line.
-        Numbers(Numbers) = "numbers",
-        /// Files with a size but no content. Reading and writing them takes the usual time but no
-        /// memory.
-        Blank(Blank) = "blank",
-    }
+/// Input files for a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
+#[serde(rename_all = "snake_case", expecting = "an input")]
+#[strum(serialize_all = "snake_case")]
+pub enum Input {
+    /// A file, or all files directly in a folder. The path is relative to this scenario, or
+    /// else to the working directory.
+    Files(String),
+    /// Files of random words. The text depends only on these settings, not on the seed of the
+    /// run.
+    RandomText(RandomText),
+    /// Files with one integer per line.
+    Numbers(Numbers),
+    /// Files with a size but no content. Reading and writing them takes the usual time but no
+    /// memory.
+    Blank(Blank),
 }
 
 impl Input {
+    /// The name in scenario files.
+    #[must_use]
+    pub fn key(&self) -> &'static str {
+        self.into()
+    }
+
     /// The approximate memory needed to generate it, in bytes.
     fn memory(&self) -> u64 {
         let each = |count: u32, bytes: u64| u64::from(count).saturating_mul(bytes);
@@ -75,43 +84,56 @@ impl Input {
     }
 }
 
-record! {
-    /// Files of random words.
-    #[derive(Eq)]
-    pub struct RandomText {
-        /// The number of files.
-        files: u32 = 1,
-        /// The size of each file, rounded up to a whole line.
-        size: Size,
-        /// The vocabulary size. As in real text, a few words are frequent and most are rare.
-        words: u32 = 1_000,
-        /// The seed for the text.
-        seed: u64 = 0,
-        /// Words to insert at random positions, each with its number of occurrences.
-        hidden: VecMap<String, u32> = VecMap::new() => omitted,
-    }
+/// Files of random words.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RandomText {
+    /// The number of files.
+    #[serde(default = "one::<u32>")]
+    #[schemars(range(min = 1))]
+    pub files: u32,
+    /// The size of each file, rounded up to a whole line.
+    pub size: Size,
+    /// The vocabulary size. As in real text, a few words are frequent and most are rare.
+    #[serde(default = "default_words")]
+    #[schemars(range(min = 1))]
+    pub words: u32,
+    /// The seed for the text.
+    #[serde(default)]
+    pub seed: u64,
+    /// Words to insert at random positions, each with its number of occurrences.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, u32>")]
+    pub hidden: VecMap<String, u32>,
 }
 
-record! {
-    /// Files with whole numbers.
-    #[derive(Eq)]
-    pub struct Numbers {
-        /// The number of files.
-        files: u32 = 1,
-        /// The files contain the numbers from 0 to `below` - 1, distributed round-robin.
-        below: u32,
-    }
+fn default_words() -> u32 {
+    1_000
 }
 
-record! {
-    /// Files with a size but no content.
-    #[derive(Eq)]
-    pub struct Blank {
-        /// The number of files.
-        files: u32 = 1,
-        /// The size of each file.
-        size: Size,
-    }
+/// Files with whole numbers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Numbers {
+    /// The number of files.
+    #[serde(default = "one::<u32>")]
+    #[schemars(range(min = 1))]
+    pub files: u32,
+    /// The files contain the numbers from 0 to `below` - 1, distributed round-robin.
+    #[schemars(range(min = 1))]
+    pub below: u32,
+}
+
+/// Files with a size but no content.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Blank {
+    /// The number of files.
+    #[serde(default = "one::<u32>")]
+    #[schemars(range(min = 1))]
+    pub files: u32,
+    /// The size of each file.
+    pub size: Size,
 }
 
 /// The loaded inputs of a scenario.

@@ -1,94 +1,115 @@
 //! Latency distributions in scenario files.
 
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::Distribution;
+use serde::de::{self, MapAccess};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::json::{
-    JsonType, Read, only_entry, read_under, record, unknown_name, write_under, wrong, wrong_type,
-};
-use super::units::{Nanos, Probability};
+use super::notation::{JsonNumber, Notations, deserialize_by_notations, only_key};
+use super::ranges::Ranges;
+use super::units::{Nanos, Probability, ProbabilitySchema};
 
-/// A constant duration or a distribution.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A latency: a constant duration or a distribution.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(transform = allow_constant_object)]
 pub enum Latency {
-    /// `"10ms"` or `{"constant": "10ms"}`.
-    Constant(Nanos),
-    /// `{"uniform": ["1ms", "10ms"]}`: uniform over an inclusive range.
+    /// Uniform over an inclusive range: `{"uniform": ["1ms", "10ms"]}`.
     Uniform(Nanos, Nanos),
-    /// `{"exponential": {"mean": "5ms", "min": "1ms"}}`.
+    /// Exponential: `{"exponential": {"mean": "5ms", "min": "1ms"}}`.
     Exponential(Exponential),
-    /// `{"empirical": ["1ms", "2ms", "9ms"]}`: evenly spaced quantiles in ascending order,
-    /// interpolated linearly.
-    Empirical(Vec<Nanos>),
-    /// `{"normal": {"mean": "10ms", "deviation": "2ms", "min": "5ms"}}`.
+    /// Evenly spaced quantiles in ascending order, interpolated linearly:
+    /// `{"empirical": ["1ms", "2ms", "9ms"]}`.
+    Empirical(#[schemars(length(min = 2))] Vec<Nanos>),
+    /// Normal: `{"normal": {"mean": "10ms", "deviation": "2ms", "min": "5ms"}}`.
     Normal(Normal),
-    /// `{"lognormal": {"mean": "10ms", "deviation": "5ms"}}`.
+    /// Lognormal: `{"lognormal": {"mean": "10ms", "deviation": "5ms"}}`.
     LogNormal(LogNormal),
-    /// `{"pareto": {"scale": "1ms", "shape": 2.5}}`.
+    /// Pareto: `{"pareto": {"scale": "1ms", "shape": 2.5}}`.
     Pareto(Pareto),
+    /// One of several latencies, chosen by weight:
     /// `{"mixture": [{"weight": 999, "latency": "1ms"}, {"weight": 1, "latency": "100ms"}]}`.
-    Mixture(Vec<Part>),
-    /// `{"quantiles": [[0, "1ms"], ["50%", "2ms"], [1, "9ms"]]}`: pairs of quantile and value,
-    /// interpolated linearly.
-    Quantiles(Vec<(Probability, Nanos)>),
+    Mixture(#[schemars(length(min = 1))] Vec<Part>),
+    /// Pairs of quantile and value, interpolated linearly:
+    /// `{"quantiles": [[0, "1ms"], ["50%", "2ms"], [1, "9ms"]]}`.
+    Quantiles(
+        #[schemars(with = "Vec<(ProbabilitySchema, Nanos)>", length(min = 2))]
+        Vec<(Probability, Nanos)>,
+    ),
+    /// Always the same time: `"10ms"`.
+    #[serde(untagged)]
+    Constant(Nanos),
 }
 
-record! {
-    /// An exponential distribution that starts at `min`.
-    #[derive(Copy, Eq)]
-    pub struct Exponential {
-        /// The overall mean, including `min`.
-        mean: Nanos,
-        /// The minimum.
-        min: Nanos = Nanos::ZERO,
+/// Adds the long notation of a constant to the derived schema.
+fn allow_constant_object(schema: &mut Schema) {
+    if let Some(Value::Array(forms)) = schema.get_mut("anyOf") {
+        forms.push(json!({
+            "description": "Always the same time: `{\"constant\": \"10ms\"}`.",
+            "type": "object",
+            "properties": { "constant": { "$ref": "#/$defs/Nanos" } },
+            "required": ["constant"],
+            "additionalProperties": false,
+        }));
     }
 }
 
-record! {
-    /// A normal distribution, truncated below `min`.
-    #[derive(Copy, Eq)]
-    pub struct Normal {
-        /// The mean before truncation.
-        mean: Nanos,
-        /// The standard deviation before truncation.
-        deviation: Nanos,
-        /// The minimum. Smaller values are resampled.
-        min: Nanos = Nanos::ZERO,
-    }
+/// An exponential distribution that starts at `min`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Exponential {
+    /// The overall mean, including `min`.
+    pub mean: Nanos,
+    /// The minimum.
+    #[serde(default)]
+    pub min: Nanos,
 }
 
-record! {
-    /// A lognormal distribution: its logarithm is normal, so it is skewed and has a long tail.
-    #[derive(Copy, Eq)]
-    pub struct LogNormal {
-        /// The mean of the time itself, not of its logarithm.
-        mean: Nanos,
-        /// The standard deviation of the time itself.
-        deviation: Nanos,
-    }
+/// A normal distribution, truncated below `min`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Normal {
+    /// The mean before truncation.
+    pub mean: Nanos,
+    /// The standard deviation before truncation.
+    pub deviation: Nanos,
+    /// The minimum. Smaller values are resampled.
+    #[serde(default)]
+    pub min: Nanos,
 }
 
-record! {
-    /// A Pareto (power-law) distribution. The closer `shape` is to 1, the heavier the tail.
-    #[derive(Copy, Eq)]
-    pub struct Pareto {
-        /// The minimum.
-        scale: Nanos,
-        /// The exponent, greater than 1. The probability of exceeding `t` is `(scale / t)^shape`.
-        shape: Shape,
-    }
+/// A lognormal distribution: its logarithm is normal, so it is skewed and has a long tail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LogNormal {
+    /// The mean of the time itself, not of its logarithm.
+    pub mean: Nanos,
+    /// The standard deviation of the time itself.
+    pub deviation: Nanos,
 }
 
-record! {
-    /// One of the weighted latency distributions in a mixture.
-    #[derive(Eq)]
-    pub struct Part {
-        /// The relative probability of choosing this distribution.
-        #[range("0..1000000000", usual = "0..1000000")]
-        weight: u32,
-        /// The latency distribution.
-        latency: Latency,
-    }
+/// A Pareto (power-law) distribution. The closer `shape` is to 1, the heavier the tail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Pareto {
+    /// The minimum.
+    pub scale: Nanos,
+    /// The exponent, greater than 1. The probability of exceeding `t` is `(scale / t)^shape`.
+    pub shape: Shape,
+}
+
+/// One of the weighted latency distributions in a mixture.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Part {
+    /// The relative probability of choosing this distribution.
+    #[schemars(extend("range" = Ranges { valid: "0..1000000000", usual: "0..1000000" }))]
+    pub weight: u32,
+    /// The latency distribution.
+    pub latency: Latency,
 }
 
 /// The shape parameter of a Pareto distribution.
@@ -162,7 +183,7 @@ impl Latency {
     }
 
     /// The names of the distributions in files.
-    pub const NAMES: &'static [&'static str] = &[
+    const NAMES: &[&str] = &[
         "constant",
         "uniform",
         "exponential",
@@ -175,70 +196,72 @@ impl Latency {
     ];
 }
 
-impl JsonType for Latency {
-    const NAME: &'static str = "Latency";
+impl Notations for Latency {
+    const EXPECTED: &str = "a duration such as \"10ms\", or {\"uniform\": [\"1ms\", \"10ms\"]}";
 
-    fn read(value: &Value) -> Read<Self> {
-        match value {
-            Value::String(_) | Value::Number(_) => {
-                return Nanos::read(value).map(Latency::Constant);
-            }
-            Value::Object(_) => {}
-            _ => {
-                let expected = "a duration such as \"10ms\", or {\"uniform\": [\"1ms\", \"10ms\"]}";
-                return Err(wrong_type(value, expected));
-            }
-        }
-        let (form, inner) = only_entry(value, "a latency")?;
-        match form {
-            "constant" => read_under(form, inner).map(Latency::Constant),
-            "uniform" => read_under(form, inner).map(|(low, high)| Latency::Uniform(low, high)),
-            "exponential" => read_under(form, inner).map(Latency::Exponential),
-            "empirical" => read_under(form, inner).map(Latency::Empirical),
-            "normal" => read_under(form, inner).map(Latency::Normal),
-            "lognormal" => read_under(form, inner).map(Latency::LogNormal),
-            "pareto" => read_under(form, inner).map(Latency::Pareto),
-            "mixture" => read_under(form, inner).map(Latency::Mixture),
-            "quantiles" => read_under(form, inner).map(Latency::Quantiles),
-            _ => Err(unknown_name(form, Latency::NAMES)),
-        }
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        number.read().map(Latency::Constant)
     }
 
-    fn write(&self) -> Value {
-        let (form, inner) = match self {
-            Latency::Constant(time) => return time.write(),
-            Latency::Uniform(low, high) => ("uniform", json!([low, high])),
-            Latency::Exponential(shape) => ("exponential", shape.write()),
-            Latency::Empirical(table) => ("empirical", table.write()),
-            Latency::Normal(normal) => ("normal", normal.write()),
-            Latency::LogNormal(normal) => ("lognormal", normal.write()),
-            Latency::Pareto(pareto) => ("pareto", pareto.write()),
-            Latency::Mixture(parts) => ("mixture", parts.write()),
-            Latency::Quantiles(table) => ("quantiles", table.write()),
-        };
-        write_under(form, inner)
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Nanos::parse(text).map(Latency::Constant).map_err(E::custom)
+    }
+
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        match only_key(&mut object, "a latency")?.as_str() {
+            "constant" => object.next_value().map(Latency::Constant),
+            "uniform" => object.next_value().map(|(low, high)| Latency::Uniform(low, high)),
+            "exponential" => object.next_value().map(Latency::Exponential),
+            "empirical" => object.next_value().map(Latency::Empirical),
+            "normal" => object.next_value().map(Latency::Normal),
+            "lognormal" => object.next_value().map(Latency::LogNormal),
+            "pareto" => object.next_value().map(Latency::Pareto),
+            "mixture" => object.next_value().map(Latency::Mixture),
+            "quantiles" => object.next_value().map(Latency::Quantiles),
+            other => Err(de::Error::unknown_variant(other, Latency::NAMES)),
+        }
     }
 }
 
-impl JsonType for Shape {
-    const NAME: &'static str = "Shape";
+deserialize_by_notations!(Latency);
 
-    fn read(value: &Value) -> Read<Self> {
-        match value.as_f64() {
-            Some(number) if (0.0..=Shape::MAX).contains(&number) => {
-                Ok(Shape { millionths: (number * 1e6).round() as u64 })
-            }
-            Some(number) => Err(wrong(format!(
-                "`shape` must be greater than 1 and at most 1000000, not {number}"
-            ))),
-            None => Err(wrong_type(value, "a number above 1, such as 2.5")),
+impl Notations for Shape {
+    const EXPECTED: &str = "a number above 1, such as 2.5";
+
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        let shape: f64 = number.read()?;
+        if !(0.0..=Shape::MAX).contains(&shape) {
+            let message =
+                format!("`shape` must be greater than 1 and at most 1000000, not {shape}");
+            return Err(E::custom(message));
         }
+        Ok(Shape { millionths: (shape * 1e6).round() as u64 })
+    }
+}
+
+deserialize_by_notations!(Shape);
+
+impl Serialize for Shape {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.millionths.is_multiple_of(Shape::ONE.millionths) {
+            return serializer.serialize_u64(self.millionths / Shape::ONE.millionths);
+        }
+        serializer.serialize_f64(self.millionths as f64 / 1e6)
+    }
+}
+
+impl JsonSchema for Shape {
+    fn schema_name() -> Cow<'static, str> {
+        "Shape".into()
     }
 
-    fn write(&self) -> Value {
-        if self.millionths.is_multiple_of(Shape::ONE.millionths) {
-            return json!(self.millionths / Shape::ONE.millionths);
-        }
-        json!(self.millionths as f64 / 1e6)
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A number above 1 and up to 1000000. Smaller values give a heavier \
+                            tail.",
+            "type": "number",
+            "minimum": 1,
+            "maximum": 1_000_000,
+        })
     }
 }

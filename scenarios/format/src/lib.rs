@@ -8,14 +8,13 @@
 //!    origin of each value.
 //! 2. `decode`: convert the JSON to a [`Scenario`]. This finds unknown keys, missing keys and wrong
 //!    types.
-//! 3. [`validate()`]: check names against a [`Catalog`] and times against the end of the run, and
-//!    resolve selectors.
+//! 3. [`validate()`]: check names against a [`Catalog`], and times against the end of the run.
 //! 4. [`inputs`]: read the input files.
 //!
-//! **Every error has a location.** serde's `tag`, `flatten` and `untagged` lose the location, so
-//! the `json` module has its own decoder.  A variant is an object with
-//! one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`, `shape()`,
-//! `condition()`) returns the one that is set.
+//! **Every error has a location.** The types derive serde's traits and `JsonSchema`, but do not
+//! read through `tag`, `flatten` or `untagged`, which lose the location. A variant is an object
+//! with one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`,
+//! `shape()`, `condition()`) returns the one that is set.
 //!
 //! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. The protocol or
 //! service decodes them, and [`Document::errors_at`] locates their errors.
@@ -31,10 +30,11 @@ pub mod faults;
 mod files;
 pub mod hosts;
 pub mod inputs;
-pub mod json;
 pub mod latency;
+mod named;
 pub mod names;
 pub mod network;
+mod notation;
 pub mod placement;
 pub mod position;
 pub mod schema;
@@ -62,8 +62,8 @@ pub use faults::*;
 pub use files::{FileKind, nearest_path, open_regular, read_regular};
 pub use hosts::*;
 pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
-pub use json::Named;
 pub use latency::*;
+pub use named::Named;
 pub use network::*;
 pub use placement::*;
 pub use schema::{schema, schema_text, study_schema_text, unusual_values};
@@ -92,7 +92,7 @@ use std::path::Path as FilePath;
 pub struct LoadedScenario {
     /// The JSON, with source locations.
     pub document: Document,
-    /// The scenario. Names in its selectors are resolved to roles, zones or protocol selectors.
+    /// The scenario.
     pub scenario: Scenario,
 }
 
@@ -157,7 +157,7 @@ pub fn load_document(
         return Err(document.error(&Path::root(), message, help).into());
     }
     let mut scenario = document.decode()?;
-    validate(&document, &mut scenario, catalog)?;
+    validate(&document, &scenario, catalog)?;
     scenario.given = inputs::read_inputs(files, &document, &scenario)?;
     Ok(LoadedScenario { document, scenario })
 }

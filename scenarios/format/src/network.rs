@@ -1,12 +1,17 @@
 //! Network settings that apply without any fault.
 
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use seedbed_sim::{VecMap, VecSet};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
-use super::json::{record, words};
 use super::latency::Latency;
+use super::notation::is_default;
 use super::selector::Targets;
-use super::units::{Bandwidth, Nanos, Probability, Size};
+use super::units::{Bandwidth, Nanos, Probability, ProbabilitySchema, Size};
 use super::wan::Wan;
 
 /// The settings of some links. Unset fields are inherited.
@@ -41,51 +46,54 @@ pub struct LinkFields<'a> {
 /// Declares a struct, and prepends the fields for link settings.
 macro_rules! link_struct {
     (
-        $(#[doc = $about:literal])+
-        $(#[derive($derive:ident)])?
-        pub struct $name:ident {
-            $($(#[doc = $doc:literal])+ $field:ident: $type:ty $(= $default:expr => omitted)?,)*
-        }
+        $(#[$about:meta])+
+        pub struct $name:ident { $($own_fields:tt)* }
     ) => {
-        record! {
-            $(#[doc = $about])+
-            $(#[derive($derive)])?
-            pub struct $name {
-                /// The one-way latency of a message.
-                latency: Option<Latency>,
-                /// An extra delay per message, uniform between 0 and this value.
-                jitter: Option<Nanos>,
-                /// The probability that a message is lost.
-                loss: Option<Probability>,
-                /// How bursty the losses are: the correlation between losses of consecutive
-                /// messages on a link. The overall rate stays `loss`. The mean burst length is `1 /
-                /// ((1 - loss) * (1 - correlation))` messages.
-                correlation: Option<Probability>,
-                /// The probability that a message arrives twice.
-                duplicate: Option<Probability>,
-                /// The probability that a message is delayed, so that later ones overtake it.
-                reorder: Option<Probability>,
-                /// The extra delay of a reordered message. Defaults to a random time of up to eight
-                /// times the mean latency.
-                reorder_by: Option<Latency>,
-                /// The probability that one to eight bits flip in a message between hosts. The
-                /// receiver drops the message if it cannot be decoded or if `checksum` is on.
-                /// Otherwise the corrupted message is delivered. Client messages are never
-                /// corrupted.
-                corrupt: Option<Probability>,
-                /// The probability that a message between hosts reaches the wrong host. `addressee`
-                /// protects against this. Client messages are never misdirected.
-                misdirect: Option<Probability>,
-                /// The bandwidth of each directed link. Messages wait in a queue of `queue` bytes.
-                /// If the queue is full, datagrams are dropped and streams wait.
-                bandwidth: Option<Bandwidth>,
-                /// The queue size of a link that has a `bandwidth` or a `cost`. Defaults to 64KiB.
-                queue: Option<Size>,
-                /// A fixed time for which each message occupies its link. It models overhead such
-                /// as headers and system calls.
-                cost: Option<Nanos>,
-                $($(#[doc = $doc])+ $field: $type $(= $default => omitted)?,)*
-            }
+        #[skip_serializing_none]
+        $(#[$about])+
+        #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+        #[serde(deny_unknown_fields)]
+        pub struct $name {
+            /// The one-way latency of a message.
+            pub latency: Option<Latency>,
+            /// An extra delay per message, uniform between 0 and this value.
+            pub jitter: Option<Nanos>,
+            /// The probability that a message is lost.
+            #[schemars(with = "Option<ProbabilitySchema>")]
+            pub loss: Option<Probability>,
+            /// How bursty the losses are: the correlation between losses of consecutive
+            /// messages on a link. The overall rate stays `loss`. The mean burst length is `1 /
+            /// ((1 - loss) * (1 - correlation))` messages.
+            #[schemars(with = "Option<ProbabilitySchema>")]
+            pub correlation: Option<Probability>,
+            /// The probability that a message arrives twice.
+            #[schemars(with = "Option<ProbabilitySchema>")]
+            pub duplicate: Option<Probability>,
+            /// The probability that a message is delayed, so that later ones overtake it.
+            #[schemars(with = "Option<ProbabilitySchema>")]
+            pub reorder: Option<Probability>,
+            /// The extra delay of a reordered message. Defaults to a random time of up to eight
+            /// times the mean latency.
+            pub reorder_by: Option<Latency>,
+            /// The probability that one to eight bits flip in a message between hosts. The
+            /// receiver drops the message if it cannot be decoded or if `checksum` is on.
+            /// Otherwise the corrupted message is delivered. Client messages are never
+            /// corrupted.
+            #[schemars(with = "Option<ProbabilitySchema>")]
+            pub corrupt: Option<Probability>,
+            /// The probability that a message between hosts reaches the wrong host. `addressee`
+            /// protects against this. Client messages are never misdirected.
+            #[schemars(with = "Option<ProbabilitySchema>")]
+            pub misdirect: Option<Probability>,
+            /// The bandwidth of each directed link. Messages wait in a queue of `queue` bytes.
+            /// If the queue is full, datagrams are dropped and streams wait.
+            pub bandwidth: Option<Bandwidth>,
+            /// The queue size of a link that has a `bandwidth` or a `cost`. Defaults to 64KiB.
+            pub queue: Option<Size>,
+            /// A fixed time for which each message occupies its link. It models overhead such
+            /// as headers and system calls.
+            pub cost: Option<Nanos>,
+            $($own_fields)*
         }
 
         impl $name {
@@ -119,35 +127,41 @@ link_struct! {
         /// that need a rare message order. Links with lower priority are slower; the maximum delay
         /// is between 10 ms and 1.28 s. The value is the number of times that the priorities are
         /// reshuffled.
-        priorities: Option<u32>,
+        #[schemars(range(max = 100))]
+        pub priorities: Option<u32>,
         /// Whether messages between hosts carry a checksum, so that receivers drop every corrupted
         /// message.
-        checksum: bool = false => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub checksum: bool,
         /// Whether messages between hosts name their recipient, so that hosts drop misdirected
         /// messages.
-        addressee: bool = false => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub addressee: bool,
         /// The total bandwidth of each host over all its links, per direction. Concurrent messages
         /// share it. `hosts` can override it.
-        port: Option<Bandwidth>,
+        pub port: Option<Bandwidth>,
         /// The total bandwidth between each zone and all other zones, per direction.
-        uplink: Option<Bandwidth>,
+        pub uplink: Option<Bandwidth>,
         /// The transport between hosts. Clients always use one connection per attempt.
-        transport: Option<Transport>,
+        pub transport: Option<Transport>,
         /// The timeout after which a stream breaks. It applies while the link is cut or keeps
         /// losing the same message. Defaults to 10s. Streams only.
-        dead_link: Option<Nanos>,
+        pub dead_link: Option<Nanos>,
         /// The retransmission timeout, which doubles with each retry. Defaults to 200ms. Streams
         /// only.
-        retransmit: Option<Nanos>,
+        pub retransmit: Option<Nanos>,
         /// Uses measured wide-area latencies. The scenario's zones must be regions of that data
         /// set.
-        wan: Option<Wan>,
+        pub wan: Option<Wan>,
         /// Latencies from one zone (outer key) to others (inner keys). Each applies in both
         /// directions unless the reverse is also given. Other pairs use the general latency.
-        zones: VecMap<String, VecMap<String, Latency>> = VecMap::new() => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        #[schemars(with = "BTreeMap<String, BTreeMap<String, Latency>>")]
+        pub zones: VecMap<String, VecMap<String, Latency>>,
         /// Overrides for specific links. They take precedence over zone and general settings. Later
         /// entries win.
-        links: Vec<LinkSettings> = Vec::new() => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub links: Vec<LinkSettings>,
     }
 }
 
@@ -155,21 +169,21 @@ link_struct! {
     /// Settings for the links from some hosts to others, in one direction.
     pub struct LinkSettings {
         /// The senders: names, host roles, zones, or `clients`.
-        from: Targets,
+        pub from: Targets,
         /// The receivers.
-        to: Targets,
+        pub to: Targets,
     }
 }
 
-words! {
-    /// The transport between hosts.
-    pub enum Transport {
-        /// Messages are independent. Each can be silently lost, reordered or duplicated.
-        Datagram = "datagram",
-        /// One ordered stream per pair of hosts, with retransmission. A crash or long partition
-        /// breaks the stream: messages in flight are lost, and both ends are notified.
-        Stream = "stream",
-    }
+/// The transport between hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Transport {
+    /// Messages are independent. Each can be silently lost, reordered or duplicated.
+    Datagram,
+    /// One ordered stream per pair of hosts, with retransmission. A crash or long partition
+    /// breaks the stream: messages in flight are lost, and both ends are notified.
+    Stream,
 }
 
 /// The default queue size of a bandwidth-limited link.

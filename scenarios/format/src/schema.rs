@@ -2,55 +2,33 @@
 
 use std::sync::LazyLock;
 
-use seedbed_sim::VecMap;
+use schemars::transform::{RecursiveTransform, Transform};
+use schemars::{Schema, schema_for};
 use serde_json::{Value, json};
 
-use super::expect::{ExpectedViolation, MilestoneCheck};
-use super::json::{JsonType, Schemas};
-use super::latency::{Exponential, LogNormal, Normal, Pareto, Part};
-use super::placement::EveryObject;
-use super::ranges::{Ranges, unusual};
+use super::ranges::unusual;
 use super::spec::Scenario;
 use super::study::Study;
 use super::{Catalog, ErrorReport, Errors, LoadedScenario, Path};
 
-/// Extra bounds for the schema, as `(type, field, keyword, limit)`.
-const BOUNDS: &[(&str, &str, &str, u64)] = &[
-    ("Scenario", "format_version", "minimum", 1),
-    ("Scenario", "format_version", "maximum", 1),
-    ("Scenario", "seeds", "minimum", 1),
-    ("RandomText", "files", "minimum", 1),
-    ("RandomText", "words", "minimum", 1),
-    ("Numbers", "files", "minimum", 1),
-    ("Numbers", "below", "minimum", 1),
-    ("Blank", "files", "minimum", 1),
-    ("NetworkSettings", "priorities", "maximum", 100),
-];
+/// The schema of [`Scenario`], as derived. The loader finds ranges and selectors with it.
+pub(crate) static SCENARIO: LazyLock<Schema> = LazyLock::new(|| schema_for!(Scenario));
 
-/// The ranges of a unit, by its name in the schema. A field may declare narrower ones.
-pub(crate) fn unit_ranges(name: &str) -> Option<Ranges> {
-    let (valid, usual) = match name {
-        // Ten years, so that dozens of durations can be added without overflow.
-        "Nanos" => ("0s..87600h", "0s..24h"),
-        "SignedNanos" => ("-876000h..876000h", "-24h..24h"),
-        "Drift" => ("-999999ppm..999999ppm", "-500000ppm..500000ppm"),
-        "Size" => ("0B..1048576GiB", "0B..1024GiB"),
-        "Bandwidth" => ("1bit..1000000gbit", "1kbit..1000gbit"),
-        "Throughput" => ("1B/s..1000000GB/s", "1kB/s..100GB/s"),
-        "Probability" => ("0%..100%", "0%..100%"),
-        "Speed" => ("0.000001..1000", "0.001..10"),
-        _ => return None,
-    };
-    Some(Ranges { valid, usual })
+/// The schema of [`Study`], as derived.
+pub(crate) static STUDY: LazyLock<Schema> = LazyLock::new(|| schema_for!(Study));
+
+/// The keys that the schema of an object allows.
+pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
+    let properties = schema.get("properties").and_then(Value::as_object);
+    properties.into_iter().flatten().map(|(key, _)| key.as_str())
 }
 
 /// A warning for each value of a scenario that is outside its usual range.
 #[must_use]
 pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorReport> {
-    static SCHEMA: LazyLock<Value> = LazyLock::new(schema);
     let LoadedScenario { document, scenario } = loaded;
     let root = Path::root();
-    let mut parts = vec![(root.clone(), &*SCHEMA)];
+    let mut parts = vec![(root.clone(), SCENARIO.as_value())];
     let of_hosts = (0..scenario.hosts.len()).map(|index| root.key("hosts").index(index));
     let of_faults = scenario.all_faults().into_iter().map(|(path, fault)| path.key(fault.key()));
     let owners: Vec<Path> = [root.clone()].into_iter().chain(of_hosts).chain(of_faults).collect();
@@ -77,29 +55,16 @@ pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorRe
     Errors::check(warnings).err().map(|warnings| warnings.reports()).unwrap_or_default()
 }
 
-/// Types that only `data/notations.json` refers to.
-const IN_NOTATIONS: &[fn(&mut Schemas) -> Value] = &[
-    EveryObject::schema,
-    Exponential::schema,
-    ExpectedViolation::schema,
-    LogNormal::schema,
-    MilestoneCheck::schema,
-    Normal::schema,
-    Pareto::schema,
-    Part::schema,
-];
-
 /// The JSON schema of scenario files.
 ///
 /// It also allows `$comment` in every object, and lets a file with `extends` omit required fields.
 #[must_use]
 pub fn schema() -> Value {
-    let mut schema = schema_of::<Scenario>();
+    let mut schema = for_editors(&SCENARIO);
     schema["title"] = json!("A seedbed scenario");
     schema["properties"]["params"]["type"] = json!("object");
-    let required = schema["required"].take();
+    let required = schema.as_object_mut().and_then(|keywords| keywords.remove("required"));
     schema["anyOf"] = json!([{ "required": ["extends"] }, { "required": required }]);
-    schema.as_object_mut().map(|schema| schema.remove("required"));
     schema
 }
 
@@ -113,67 +78,28 @@ pub fn schema_text() -> String {
 /// The JSON schema of study files, as it is committed.
 #[must_use]
 pub fn study_schema_text() -> String {
-    format!("{:#}\n", schema_of::<Study>())
+    format!("{:#}\n", for_editors(&STUDY))
 }
 
-/// The schema of a named type, with the definitions of all types in it.
-fn schema_of<T: JsonType>() -> Value {
-    let mut schemas = Schemas::default();
-    T::schema(&mut schemas);
-    IN_NOTATIONS.iter().for_each(|schema| drop(schema(&mut schemas)));
-    let notations: VecMap<String, Value> =
-        serde_json::from_str(include_str!("../data/notations.json")).expect("JSON");
-    let mut known = schemas.0;
-    known.extend(notations);
-    for (name, schema) in known.iter_mut() {
-        if let Some(ranges) = unit_ranges(name) {
-            ranges.describe(schema);
-        }
-    }
-    for (name, field, bound, value) in BOUNDS {
-        if let Some(schema) = known.get_mut(*name) {
-            schema["properties"][field][bound] = json!(value);
-        }
-    }
-    let mut schema = known.remove(T::NAME).unwrap_or_default();
-    let mut used = VecMap::new();
-    move_used(&schema, &mut known, &mut used);
-    schema["$defs"] = json!(used);
-    schema["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
-    schema["title"] = json!(T::NAME);
-    allow_comments(&mut schema);
-    schema
+/// Adapts a derived schema, and every schema in it, for editors and reference pages.
+fn for_editors(derived: &Schema) -> Value {
+    let mut schema = derived.clone();
+    RecursiveTransform(unwrap_description).transform(&mut schema);
+    RecursiveTransform(allow_comment_key).transform(&mut schema);
+    schema.to_value()
 }
 
-/// Finds the definitions that a schema refers to, and moves them from `known` to `used`.
-fn move_used(schema: &Value, known: &mut VecMap<String, Value>, used: &mut VecMap<String, Value>) {
-    let name = schema.get("$ref").and_then(Value::as_str);
-    let name = name.map(|name| name.trim_start_matches("#/$defs/"));
-    if let Some(name) = name
-        && let Some(definition) = known.remove(name)
-    {
-        move_used(&definition, known, used);
-        used.insert(name.to_owned(), definition);
-    }
-    match schema {
-        Value::Object(fields) => fields.values().for_each(|inner| move_used(inner, known, used)),
-        Value::Array(items) => items.iter().for_each(|inner| move_used(inner, known, used)),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+/// Removes the line breaks of the doc comment.
+fn unwrap_description(schema: &mut Schema) {
+    if let Some(Value::String(description)) = schema.get_mut("description") {
+        *description = description.replace('\n', " ");
     }
 }
 
-/// Allows `$comment` in every object that forbids additional properties.
-fn allow_comments(schema: &mut Value) {
-    match schema {
-        Value::Object(fields) => {
-            let is_closed = fields.get("additionalProperties") == Some(&Value::Bool(false));
-            if is_closed {
-                let properties = fields.entry("properties").or_insert_with(|| json!({}));
-                properties["$comment"] = json!({});
-            }
-            fields.values_mut().for_each(allow_comments);
-        }
-        Value::Array(items) => items.iter_mut().for_each(allow_comments),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+/// Allows `$comment` in an object that forbids additional properties.
+fn allow_comment_key(schema: &mut Schema) {
+    if schema.get("additionalProperties") == Some(&Value::Bool(false)) {
+        let properties = schema.ensure_object().entry("properties").or_insert(Value::Null);
+        properties["$comment"] = json!({});
     }
 }

@@ -1,20 +1,16 @@
 //! Selectors choose the hosts of a fault or script step, at the moment when that fault or step
 //! runs.
 
+use std::borrow::Cow;
 use std::fmt;
 
-use serde_json::{Value, json};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::{self, SeqAccess};
+use serde::{Serialize, Serializer};
 
-use super::json::{
-    JsonType, Read, SelectorVisitor, read_one_or_many, write_one_or_many, wrong, wrong_type,
-};
-use super::path::Path;
+use super::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
 
 /// An expression that matches hosts or clients.
-///
-/// The parser reads a plain word as [`Selector::Named`]. Validation replaces it with
-/// [`Selector::Role`], [`Selector::Zone`] or [`Selector::Protocol`], so a loaded scenario contains
-/// no `Named`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Selector {
     /// `n1`: the host of that number, from 1.
@@ -44,22 +40,11 @@ pub enum Selector {
         /// The offset in the host list, which wraps around.
         offset: u32,
     },
-    /// A plain word that validation has not resolved yet.
+    /// `worker`, `east`, `leader+1`: a host role, else a zone, else a selector of the protocol.
     Named {
         /// The word.
         name: String,
-        /// The offset in the host list.
-        offset: u32,
-    },
-    /// Every host of a host role (`worker`).
-    Role(String),
-    /// Every host of a zone (`east`).
-    Zone(String),
-    /// A selector of the protocol: `leader`, `leader+1`.
-    Protocol {
-        /// The protocol's name for it.
-        name: String,
-        /// The offset in the host list, which wraps around.
+        /// The offset in the host list, which wraps around. Only a protocol's selector has one.
         offset: u32,
     },
 }
@@ -109,6 +94,16 @@ impl Selector {
     /// The words with a fixed meaning, for hints and completion.
     pub fn words() -> impl Iterator<Item = &'static str> {
         WORDS.iter().map(|(word, _)| *word)
+    }
+
+    /// The word, if the selector is a name without an offset. Only such a selector can be a host
+    /// role or a zone.
+    #[must_use]
+    pub fn plain_name(&self) -> Option<&str> {
+        match self {
+            Selector::Named { name, offset: 0 } => Some(name),
+            _ => None,
+        }
     }
 
     /// Reads `n1`, `n2..n40`, `leader+1`, `$L1`.
@@ -204,49 +199,79 @@ impl fmt::Display for Selector {
             Selector::Clients => formatter.write_str("clients"),
             Selector::Bound { name, offset: 0 } => write!(formatter, "${name}"),
             Selector::Bound { name, offset } => write!(formatter, "${name}+{offset}"),
-            Selector::Role(name)
-            | Selector::Zone(name)
-            | Selector::Named { name, offset: 0 }
-            | Selector::Protocol { name, offset: 0 } => formatter.write_str(name),
-            Selector::Named { name, offset } | Selector::Protocol { name, offset } => {
+            Selector::Named { name, offset: 0 } => formatter.write_str(name),
+            Selector::Named { name, offset } => {
                 write!(formatter, "{name}+{offset}")
             }
         }
     }
 }
 
-/// The text after "expected" in error messages.
-const EXPECTED: &str = "a selector such as \"n1\" or \"leader\"";
+impl Notations for Selector {
+    const EXPECTED: &str = "a selector such as \"n1\" or \"leader\"";
 
-impl JsonType for Selector {
-    const NAME: &'static str = "Selector";
-
-    fn read(value: &Value) -> Read<Self> {
-        let text = value.as_str().ok_or_else(|| wrong_type(value, EXPECTED))?;
-        Selector::parse(text).map_err(wrong)
-    }
-
-    fn write(&self) -> Value {
-        json!(self.to_string())
-    }
-
-    fn visit_selectors(&mut self, path: &Path, visit: &mut SelectorVisitor<'_>) {
-        visit(path, std::slice::from_mut(self));
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Selector::parse(text).map_err(E::custom)
     }
 }
 
-impl JsonType for Targets {
-    const NAME: &'static str = "Targets";
+deserialize_by_notations!(Selector);
 
-    fn read(value: &Value) -> Read<Self> {
-        read_one_or_many(value, EXPECTED).map(Targets)
+impl Serialize for Selector {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl JsonSchema for Selector {
+    fn schema_name() -> Cow<'static, str> {
+        "Selector".into()
     }
 
-    fn write(&self) -> Value {
-        write_one_or_many(&self.0)
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "Selects hosts when the fault fires: `n1`, `n2..n40`, `c1`, a host \
+                            role, a zone, a selector of the protocol (`leader`, `leader+1`), \
+                            `random`, `random:12`, `random:30%`, `majority`, `minority`, `all`, \
+                            `rest`, `clients`, or a script variable (`$L1`, `$L1+1`).",
+            "type": "string",
+            "pattern": r"^(random:[1-9][0-9]*%?|\$?[^\W\d][\w./-]*(\+[0-9]+)?)$",
+        })
+    }
+}
+
+impl Notations for Targets {
+    const EXPECTED: &str = "a selector such as \"n1\" or \"leader\", or a list of them";
+
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Ok(Targets(vec![Selector::from_text(text)?]))
     }
 
-    fn visit_selectors(&mut self, path: &Path, visit: &mut SelectorVisitor<'_>) {
-        visit(path, &mut self.0);
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        read_list(list).map(Targets)
+    }
+}
+
+deserialize_by_notations!(Targets);
+
+impl Serialize for Targets {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        write_one_or_many(&self.0, serializer)
+    }
+}
+
+impl JsonSchema for Targets {
+    fn schema_name() -> Cow<'static, str> {
+        "Targets".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "One selector, or a list of them.",
+            "anyOf": [
+                generator.subschema_for::<Selector>(),
+                { "type": "array", "items": generator.subschema_for::<Selector>(), "minItems": 1 },
+            ],
+        })
     }
 }

@@ -1,105 +1,151 @@
 //! The top-level type of a scenario file.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_interface::FaultClass;
 use seedbed_sim::{VecMap, VecSet};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{self, MapAccess, SeqAccess};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
+use serde_with::skip_serializing_none;
 
 use super::end::{End, Limits};
 use super::expect::{Check, Contract, Expect, Measure};
 use super::faults::Fault;
 use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
 use super::inputs::{Input, LoadedInputs};
-use super::json::{
-    JsonType, Named, Read, read_one_or_many, record, serde_by_json, write_one_or_many, wrong_type,
-};
+use super::named::Named;
 use super::network::NetworkSettings;
+use super::notation::{
+    Notations, deserialize_by_notations, is_default, read_list, write_one_or_many,
+};
 use super::path::Path;
+use super::ranges::Ranges;
 use super::script::Step;
 use super::search::SearchStage;
-use super::selector::Targets;
-use super::units::{Nanos, Probability};
+use super::selector::{Selector, Targets};
+use super::units::{Nanos, Probability, ProbabilitySchema};
 
 /// The version of the format that this build reads.
 pub const FORMAT_VERSION: u32 = 1;
 
-record! {
-    /// A scenario: the system to simulate, its workload, its faults, and the checks.
-    pub struct Scenario {
-        /// The location of the JSON schema, for editors.
-        schema as "$schema": Option<String>,
-        /// The version of the format: 1.
-        format_version: u32,
-        /// A base file that supplies the top-level fields missing here. The path is absolute or
-        /// relative to this file. Loading merges the base and removes this field.
-        extends: Option<String>,
-        /// The scenario's name, such as `kv/cut-leader`.
-        name: String,
-        /// A description in one or two sentences.
-        about: String = String::new() => omitted,
-        /// The protocol, or a list of protocols that offer the same service. Each protocol runs
-        /// separately.
-        protocol: Protocols,
-        /// The protocol's options. With several protocols, an object keyed by protocol name.
-        params: Value = Value::Null => omitted,
-        /// The hosts: a number, a list of names, or an object that maps roles to hosts.
-        nodes: Nodes,
-        /// The number of extra hosts, which stay off until a `join` fault boots them.
-        #[range("0..1000000", usual = "0..1000")]
-        spare: u32 = 0 => omitted,
-        /// Named sets of hosts (by host name or role): `{"east": ["n1", "n2"]}`. Clients in a zone
-        /// use its network settings. A fault on a zone affects only its hosts.
-        zones: VecMap<String, Targets> = VecMap::new() => omitted,
-        /// Clock, disk, CPU and `params` settings for specific hosts. Later entries win.
-        hosts: Vec<HostSettings> = Vec::new() => omitted,
-        /// The network's latency, loss, bandwidth and transport.
-        network: NetworkSettings = NetworkSettings::default(),
-        /// Each host boots at a random time between 0 and this value. `"0"` boots all hosts at
-        /// once, in order.
-        boot_spread: Nanos = Nanos::from_millis(10),
-        /// Files to place on the hosts before the first boot, for protocols that store files.
-        inputs: Vec<Input> = Vec::new() => omitted,
-        /// The client workloads. Each entry maps a workload name to its options.
-        workloads: Vec<Named> = Vec::new() => omitted,
-        /// The faults to inject.
-        faults: Vec<Fault> = Vec::new() => omitted,
-        /// The stages of a search over schedules. The search starts when the hosts have booted. A
-        /// `script` or an `end` continues the run afterwards, in simulated time.
-        search: Vec<SearchStage> = Vec::new() => omitted,
-        /// A sequence of operator actions and assertions.
-        script: Vec<Step> = Vec::new() => omitted,
-        /// How a run ends. Required unless there is a script or a search. By default, a run ends
-        /// with them.
-        end: Option<End>,
-        /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
-        limits: Limits = Limits::default(),
-        /// Checks on each run, in addition to the invariants.
-        checks: Vec<Check> = Vec::new() => omitted,
-        /// Maps milestones to the minimum share of seeds that must reach them.
-        sometimes: VecMap<String, Probability> = VecMap::new() => omitted,
-        /// Milestones and message kinds that this scenario need not reach. A sweep exempts a name
-        /// only if all of the protocol's scenarios list it.
-        unreachable: Vec<String> = Vec::new() => omitted,
-        /// Numbers to measure in each run. A sweep checks their bounds, if any.
-        measures: Vec<Measure> = Vec::new() => omitted,
-        /// How many seeds `sweep` runs by default.
-        seeds: u64 = 200,
-        /// The expected result of a sweep: `"pass"`, or a specific violation.
-        expect: Expect = Expect::default(),
-        /// Whether the faults stay `within` the protocol's stated tolerance, or go `beyond` it.
-        contract: Contract = Contract::default(),
-        /// Enables swarm testing: each seed disables a random subset of the fault kinds.
-        swarm: bool = false,
-        /// Enables unusual but legal protocol behaviour, such as sending late or giving up early.
-        /// `true` enables each buggify point in 25% of the seeds. An enabled point fires 25% of the
-        /// time.
-        buggify: BuggifySettings = BuggifySettings::OFF => omitted,
-        /// Times at which the run switches to another seed.
-        reseeds: Vec<Reseed> = Vec::new() => omitted,
-    }
-    not_in_files {
-        /// The loaded contents of `inputs`.
-        given: LoadedInputs,
-    }
+/// A scenario: the system to simulate, its workload, its faults, and the checks.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Scenario {
+    /// The location of the JSON schema, for editors.
+    #[serde(rename = "$schema")]
+    pub schema: Option<String>,
+    /// The version of the format: 1.
+    #[schemars(range(min = 1, max = 1))]
+    pub format_version: u32,
+    /// A base file that supplies the top-level fields missing here. The path is absolute or
+    /// relative to this file. Loading merges the base and removes this field.
+    pub extends: Option<String>,
+    /// The scenario's name, such as `kv/cut-leader`.
+    pub name: String,
+    /// A description in one or two sentences.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub about: String,
+    /// The protocol, or a list of protocols that offer the same service. Each protocol runs
+    /// separately.
+    pub protocol: Protocols,
+    /// The protocol's options. With several protocols, an object keyed by protocol name.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub params: Value,
+    /// The hosts: a number, a list of names, or an object that maps roles to hosts.
+    pub nodes: Nodes,
+    /// The number of extra hosts, which stay off until a `join` fault boots them.
+    #[schemars(extend("range" = Ranges { valid: "0..1000000", usual: "0..1000" }))]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spare: u32,
+    /// Named sets of hosts (by host name or role): `{"east": ["n1", "n2"]}`. Clients in a zone
+    /// use its network settings. A fault on a zone affects only its hosts.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, Targets>")]
+    pub zones: VecMap<String, Targets>,
+    /// Clock, disk, CPU and `params` settings for specific hosts. Later entries win.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hosts: Vec<HostSettings>,
+    /// The network's latency, loss, bandwidth and transport.
+    #[serde(default)]
+    pub network: NetworkSettings,
+    /// Each host boots at a random time between 0 and this value. `"0"` boots all hosts at
+    /// once, in order.
+    #[serde(default = "default_boot_spread")]
+    pub boot_spread: Nanos,
+    /// Files to place on the hosts before the first boot, for protocols that store files.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inputs: Vec<Input>,
+    /// The client workloads. Each entry maps a workload name to its options.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub workloads: Vec<Named>,
+    /// The faults to inject.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub faults: Vec<Fault>,
+    /// The stages of a search over schedules. The search starts when the hosts have booted. A
+    /// `script` or an `end` continues the run afterwards, in simulated time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub search: Vec<SearchStage>,
+    /// A sequence of operator actions and assertions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub script: Vec<Step>,
+    /// How a run ends. Required unless there is a script or a search. By default, a run ends
+    /// with them.
+    pub end: Option<End>,
+    /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
+    #[serde(default)]
+    pub limits: Limits,
+    /// Checks on each run, in addition to the invariants.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub checks: Vec<Check>,
+    /// Maps milestones to the minimum share of seeds that must reach them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, ProbabilitySchema>")]
+    pub sometimes: VecMap<String, Probability>,
+    /// Milestones and message kinds that this scenario need not reach. A sweep exempts a name
+    /// only if all of the protocol's scenarios list it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unreachable: Vec<String>,
+    /// Numbers to measure in each run. A sweep checks their bounds, if any.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub measures: Vec<Measure>,
+    /// How many seeds `sweep` runs by default.
+    #[serde(default = "default_seeds")]
+    #[schemars(range(min = 1))]
+    pub seeds: u64,
+    /// The expected result of a sweep: `"pass"`, or a specific violation.
+    #[serde(default)]
+    pub expect: Expect,
+    /// Whether the faults stay `within` the protocol's stated tolerance, or go `beyond` it.
+    #[serde(default)]
+    pub contract: Contract,
+    /// Enables swarm testing: each seed disables a random subset of the fault kinds.
+    #[serde(default)]
+    pub swarm: bool,
+    /// Enables unusual but legal protocol behaviour, such as sending late or giving up early.
+    /// `true` enables each buggify point in 25% of the seeds. An enabled point fires 25% of the
+    /// time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub buggify: BuggifySettings,
+    /// Times at which the run switches to another seed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub reseeds: Vec<Reseed>,
+    /// The loaded contents of `inputs`.
+    #[serde(skip)]
+    pub given: LoadedInputs,
+}
+
+fn default_boot_spread() -> Nanos {
+    Nanos::from_millis(10)
+}
+
+fn default_seeds() -> u64 {
+    200
 }
 
 /// One protocol, or several that offer the same service.
@@ -128,6 +174,12 @@ impl Scenario {
         } else {
             &self.params
         }
+    }
+
+    /// Whether a selector names one of the `zones`.
+    #[must_use]
+    pub fn is_zone(&self, selector: &Selector) -> bool {
+        selector.plain_name().is_some_and(|name| self.zones.contains_key(name))
     }
 
     /// Whether `measures` or `checks` request this optional measure.
@@ -252,41 +304,64 @@ fn merge(base: &mut Value, over: &Value) {
     }
 }
 
-impl JsonType for Protocols {
-    const NAME: &'static str = "Protocols";
+impl Notations for Protocols {
+    const EXPECTED: &str = "a name, or a list of them";
 
-    fn read(value: &Value) -> Read<Self> {
-        read_one_or_many(value, "a name").map(Protocols)
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Ok(Protocols(vec![text.to_owned()]))
     }
 
-    fn write(&self) -> Value {
-        write_one_or_many(&self.0)
-    }
-}
-
-record! {
-    /// Switches to another seed during a run. The new seed determines all later random choices:
-    /// latencies, losses, choices of hosts and clients, and pending `random` faults. Earlier events
-    /// do not change.
-    ///
-    /// Use it to estimate how likely an outcome was, or to explore from an interesting state.
-    #[derive(Copy, Eq)]
-    pub struct Reseed {
-        /// The time of the switch.
-        at: Nanos,
-        /// The new seed.
-        seed: u32,
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        read_list(list).map(Protocols)
     }
 }
 
-serde_by_json!(Reseed, Scenario);
+deserialize_by_notations!(Protocols);
 
-/// FoundationDB uses 25% for both probabilities.
-const QUARTER: Probability = Probability::from_ratio(1, 4);
+impl Serialize for Protocols {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        write_one_or_many(&self.0, serializer)
+    }
+}
+
+impl JsonSchema for Protocols {
+    fn schema_name() -> Cow<'static, str> {
+        "Protocols".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A protocol, or a list of protocols that offer the same service.",
+            "anyOf": [
+                { "type": "string" },
+                {
+                    "type": "array",
+                    "items": { "type": "string" },
+                    "minItems": 1,
+                    "uniqueItems": true,
+                },
+            ],
+        })
+    }
+}
+
+/// Switches to another seed during a run. The new seed determines all later random choices:
+/// latencies, losses, choices of hosts and clients, and pending `random` faults. Earlier events
+/// do not change.
+///
+/// Use it to estimate how likely an outcome was, or to explore from an interesting state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Reseed {
+    /// The time of the switch.
+    pub at: Nanos,
+    /// The new seed.
+    pub seed: u32,
+}
 
 /// How often a protocol's `buggify` points fire. Written `true`, `false` (the default), or as an
 /// object with both probabilities.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct BuggifySettings {
     /// The probability that a point is enabled in a run.
     pub on: Probability,
@@ -295,10 +370,6 @@ pub struct BuggifySettings {
 }
 
 impl BuggifySettings {
-    /// All points are disabled.
-    pub const OFF: BuggifySettings =
-        BuggifySettings { on: Probability::NEVER, fires: Probability::NEVER };
-
     /// Whether nothing ever fires.
     #[must_use]
     pub fn is_off(&self) -> bool {
@@ -306,35 +377,59 @@ impl BuggifySettings {
     }
 }
 
-record! {
-    /// The object form of `buggify`.
-    struct Chances {
-        /// The probability that a point is enabled.
-        on: Probability = QUARTER,
-        /// The probability that an enabled point fires.
-        fires: Probability = QUARTER,
+/// The object form of `buggify`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BuggifyObject {
+    #[serde(default = "quarter")]
+    on: Probability,
+    #[serde(default = "quarter")]
+    fires: Probability,
+}
+
+/// FoundationDB uses 25% for both probabilities.
+fn quarter() -> Probability {
+    Probability::from_ratio(1, 4)
+}
+
+impl Notations for BuggifySettings {
+    const EXPECTED: &str = "true, false, or { \"on\": \"25%\", \"fires\": \"25%\" }";
+
+    fn from_bool<E: de::Error>(is_on: bool) -> Result<Self, E> {
+        let chance = if is_on { quarter() } else { Probability::NEVER };
+        Ok(BuggifySettings { on: chance, fires: chance })
+    }
+
+    fn from_object<'de, A: MapAccess<'de>>(object: A) -> Result<Self, A::Error> {
+        let BuggifyObject { on, fires } =
+            BuggifyObject::deserialize(MapAccessDeserializer::new(object))?;
+        Ok(BuggifySettings { on, fires })
     }
 }
 
-impl JsonType for BuggifySettings {
-    const NAME: &'static str = "Buggify";
+deserialize_by_notations!(BuggifySettings);
 
-    fn read(value: &Value) -> Read<Self> {
-        match value {
-            Value::Bool(true) => Ok(BuggifySettings { on: QUARTER, fires: QUARTER }),
-            Value::Bool(false) => Ok(BuggifySettings::OFF),
-            Value::Object(_) => {
-                let Chances { on, fires } = Chances::read(value)?;
-                Ok(BuggifySettings { on, fires })
-            }
-            _ => {
-                let expected = "true, false, or { \"on\": \"25%\", \"fires\": \"25%\" }";
-                Err(wrong_type(value, expected))
-            }
-        }
+impl JsonSchema for BuggifySettings {
+    fn schema_name() -> Cow<'static, str> {
+        "Buggify".into()
     }
 
-    fn write(&self) -> Value {
-        Chances { on: self.on, fires: self.fires }.write()
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "Enables unusual but legal protocol behaviour. `true` enables 25% of \
+                            the buggify points in each run, and each fires 25% of the time. An \
+                            object sets both probabilities.",
+            "anyOf": [
+                { "type": "boolean" },
+                {
+                    "type": "object",
+                    "properties": {
+                        "on": generator.subschema_for::<ProbabilitySchema>(),
+                        "fires": generator.subschema_for::<ProbabilitySchema>(),
+                    },
+                    "additionalProperties": false,
+                },
+            ],
+        })
     }
 }

@@ -1,10 +1,14 @@
 //! Relative CPU speed.
 
+use std::borrow::Cow;
 use std::fmt;
 
-use serde_json::{Value, json};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::{self};
+use serde::{Serialize, Serializer};
 
-use super::json::{JsonType, Read, wrong, wrong_type};
+use super::notation::{JsonNumber, Notations, deserialize_by_notations};
+use super::ranges::Ranges;
 
 const FULL_PPM: f64 = 1e6;
 /// 1000 times the nominal speed.
@@ -20,6 +24,14 @@ pub struct Speed {
 impl Speed {
     /// Full speed.
     pub const FULL: Speed = Speed { ppm: 1_000_000 };
+
+    fn from_ratio(ratio: f64) -> Result<Speed, String> {
+        let ppm = (ratio * FULL_PPM).round();
+        if !(1.0..=PPM_MAX).contains(&ppm) {
+            return Err(format!("invalid speed {ratio}: must be from 0.000001 to 1000"));
+        }
+        Ok(Speed { ppm: ppm as u32 })
+    }
 }
 
 impl fmt::Display for Speed {
@@ -28,31 +40,54 @@ impl fmt::Display for Speed {
     }
 }
 
-impl JsonType for Speed {
-    const NAME: &'static str = "Speed";
+impl Default for Speed {
+    fn default() -> Speed {
+        Speed::FULL
+    }
+}
 
-    fn read(value: &Value) -> Read<Self> {
-        let ratio = match value {
-            Value::String(text) => {
-                let (number, scale) = match text.strip_suffix('%') {
-                    Some(number) => (number, 100.0),
-                    None => (text.as_str(), 1.0),
-                };
-                let wrong = |_| wrong(format!("invalid speed `{text}`: write 0.5 or \"50%\""));
-                number.trim().parse::<f64>().map_err(wrong)? / scale
-            }
-            Value::Number(number) => number.as_f64().unwrap_or(f64::NAN),
-            _ => return Err(wrong_type(value, "a speed such as 0.5 or \"50%\"")),
-        };
-        let ppm = (ratio * FULL_PPM).round();
-        if !(1.0..=PPM_MAX).contains(&ppm) {
-            return Err(wrong(format!("invalid speed {ratio}: must be from 0.000001 to 1000")));
-        }
-        Ok(Speed { ppm: ppm as u32 })
+impl Notations for Speed {
+    const EXPECTED: &str = "a speed such as 0.5 or \"50%\"";
+
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        Speed::from_ratio(number.read()?).map_err(E::custom)
     }
 
-    fn write(&self) -> Value {
-        json!(f64::from(self.ppm) / FULL_PPM)
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        let (number, scale) = match text.strip_suffix('%') {
+            Some(number) => (number, 100.0),
+            None => (text, 1.0),
+        };
+        let Ok(number) = number.trim().parse::<f64>() else {
+            return Err(E::custom(format!("invalid speed `{text}`: write 0.5 or \"50%\"")));
+        };
+        Speed::from_ratio(number / scale).map_err(E::custom)
+    }
+}
+
+deserialize_by_notations!(Speed);
+
+impl Serialize for Speed {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_f64(f64::from(self.ppm) / FULL_PPM)
+    }
+}
+
+impl JsonSchema for Speed {
+    fn schema_name() -> Cow<'static, str> {
+        "Speed".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A speed factor: 1 is full speed, and 0.5 or \"50%\" takes twice as \
+                            long.",
+            "anyOf": [
+                { "type": "number", "minimum": 1e-6, "maximum": 1000 },
+                { "type": "string", "pattern": r"^[0-9]+(\.[0-9]+)?%?$" },
+            ],
+            "range": Ranges { valid: "0.000001..1000", usual: "0.001..10" },
+        })
     }
 }
 
@@ -60,8 +95,8 @@ impl JsonType for Speed {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Read<Speed> {
-        Speed::read(&serde_json::from_str(text).expect("JSON"))
+    fn read(text: &str) -> Option<Speed> {
+        serde_json::from_str(text).ok()
     }
 
     #[test]
@@ -69,10 +104,10 @@ mod tests {
         for (text, ppm) in [("0.5", 500_000), ("\"50%\"", 500_000), ("2", 2_000_000), ("1e-6", 1)] {
             let speed = read(text).expect("a speed");
             assert_eq!(speed.ppm, ppm, "{text}");
-            assert_eq!(read(&speed.write().to_string()), Ok(speed));
+            assert_eq!(read(&serde_json::to_string(&speed).expect("JSON")), Some(speed));
         }
         for text in ["0", "-1", "1001", "1e-9", "\"fast\"", "\"\"", "null"] {
-            assert!(read(text).is_err(), "{text}");
+            assert!(read(text).is_none(), "{text}");
         }
     }
 }

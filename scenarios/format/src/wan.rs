@@ -10,27 +10,35 @@
 
 use std::sync::LazyLock;
 
+use schemars::JsonSchema;
 use seedbed_sim::VecMap;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Number;
+use strum::IntoStaticStr;
 
-use super::json::words;
 use super::latency::Latency;
 use super::units::{Nanos, Probability};
 
-words! {
-    /// A measured wide-area network.
-    pub enum Wan {
-        /// Eight regions of Amazon EC2 in 2013: california, ireland, oregon, sao-paulo, singapore,
-        /// sydney, tokyo, virginia.
-        Ec2 = "ec2",
-    }
+/// A measured wide-area network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum Wan {
+    /// Eight regions of Amazon EC2 in 2013: california, ireland, oregon, sao-paulo, singapore,
+    /// sydney, tokyo, virginia.
+    Ec2,
 }
 
 /// Latency by source and destination region.
 type Matrix = VecMap<(String, String), Latency>;
 
 impl Wan {
+    /// The name in scenario files.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        self.into()
+    }
+
     /// Its regions, in the order of their names.
     #[must_use]
     pub fn regions(self) -> Vec<&'static str> {
@@ -116,6 +124,7 @@ fn area_doubled(from: (Probability, Nanos), to: (Probability, Nanos)) -> i128 {
 
 #[cfg(test)]
 mod tests {
+
     use serde_json::Value;
 
     use super::*;

@@ -122,10 +122,7 @@ fn zone_number(names: &[&str], name: &str) -> Option<u16> {
 /// The source and destination zones of an entry, if it names only zones.
 fn zone_ends(settings: &LinkSettings, names: &[&str]) -> Option<(Vec<u16>, Vec<u16>)> {
     let zones = |targets: &Targets| -> Option<Vec<u16>> {
-        let number = |selector: &Selector| match selector {
-            Selector::Zone(name) => zone_number(names, name),
-            _ => None,
-        };
+        let number = |selector: &Selector| zone_number(names, selector.plain_name()?);
         targets.0.iter().map(number).collect()
     };
     Some((zones(&settings.from)?, zones(&settings.to)?))

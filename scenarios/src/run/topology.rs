@@ -80,9 +80,6 @@ impl Topology {
             }
             Selector::All => self.hosts.clone(),
             Selector::Clients => self.all_clients(),
-            Selector::Role(name) => self.roles.get(name).cloned().unwrap_or_default(),
-            Selector::Zone(name) => self.zone(name)?,
-            // This case occurs only in a scenario that skipped validation.
             Selector::Named { name, offset: 0 } => match self.roles.get(name) {
                 Some(hosts) => hosts.clone(),
                 None => self.zone(name)?,
@@ -93,8 +90,7 @@ impl Topology {
             | Selector::Majority
             | Selector::Minority
             | Selector::Rest
-            | Selector::Bound { .. }
-            | Selector::Protocol { .. } => return None,
+            | Selector::Bound { .. } => return None,
         };
         Some(found)
     }
@@ -107,9 +103,9 @@ impl Topology {
 
     /// Like [`Topology::fixed_targets`], but a zone includes its clients.
     pub(crate) fn link_ends(&self, targets: &Targets) -> Vec<NodeId> {
-        let found = targets.0.iter().filter_map(|selector| match selector {
-            Selector::Zone(name) => self.zone_with_clients(name),
-            other => self.fixed(other),
+        let found = targets.0.iter().filter_map(|selector| {
+            let zone = selector.plain_name().and_then(|name| self.zone_with_clients(name));
+            zone.or_else(|| self.fixed(selector))
         });
         distinct(found.flatten().collect())
     }
@@ -120,10 +116,8 @@ impl Topology {
     }
 
     pub(crate) fn zone_with_clients(&self, name: &str) -> Option<Vec<NodeId>> {
-        // Zones cannot contain zones, so the recursion ends.
-        let targets = self.zones.get(name)?;
-        let is_plain = |selector: &&Selector| !matches!(selector, Selector::Zone(_));
-        Some(self.fixed_targets(&Targets(targets.0.iter().filter(is_plain).cloned().collect())))
+        // Validation rejects a zone inside a zone, so the recursion ends.
+        Some(self.fixed_targets(self.zones.get(name)?))
     }
 
     /// The distinct matches of static selectors, in the order of the selectors.

@@ -62,13 +62,14 @@ fn the_sample_parses_to_the_expected_values() {
     let uniform = Latency::Uniform(Nanos::from_millis(1), Nanos::from_millis(10));
     assert_eq!(scenario.network.latency, Some(uniform));
     assert_eq!(scenario.network.loss, Probability::parse("1%").ok());
-    let leader = |offset| Selector::Protocol { name: "leader".to_owned(), offset };
+    let leader = |offset| Selector::Named { name: "leader".to_owned(), offset };
     let Fault::Partition(partition) = &scenario.faults[1] else { panic!("not a partition") };
     assert_eq!(partition.isolate.as_ref().map(|targets| &targets.0), Some(&vec![leader(1)]));
     let common = scenario.faults[1].common().expect("the fault has timing fields");
     assert_eq!(common.placement(), Placement::At(Nanos::from_secs(6)));
     let east = &scenario.network.links[0].from.0;
-    assert_eq!(east, &vec![Selector::Zone("virginia".to_owned())]);
+    assert_eq!(east, &vec![Selector::Named { name: "virginia".to_owned(), offset: 0 }]);
+    assert!(scenario.is_zone(&east[0]));
 }
 
 #[test]
@@ -175,7 +176,10 @@ fn hosts_are_numbered_role_by_role() {
     let expected = [(1, "coordinator"), (2, "worker"), (3, "worker")];
     assert_eq!(roles, expected.map(|(number, role)| (number, role.to_owned())));
     let Fault::Crash(crash) = &scenario.faults[0] else { panic!("not a crash") };
-    assert_eq!(crash.select.0, [Selector::Role("worker".to_owned()), Selector::Host(4)]);
+    assert_eq!(
+        crash.select.0,
+        [Selector::Named { name: "worker".to_owned(), offset: 0 }, Selector::Host(4)]
+    );
 }
 
 #[test]

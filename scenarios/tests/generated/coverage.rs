@@ -167,8 +167,5 @@ fn selector_form(text: &str) -> &'static str {
         Selector::Named { name, .. } if REGIONS.contains(&name.as_str()) => "zone",
         Selector::Named { offset: 0, .. } => "protocol's own",
         Selector::Named { .. } => "protocol's own+1",
-        Selector::Role(_) | Selector::Zone(_) | Selector::Protocol { .. } => {
-            unreachable!("only validation creates these selectors")
-        }
     }
 }

@@ -6,7 +6,7 @@ use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use super::kind::{Area, FaultKind, fault};
 use crate::latency::Latency;
 use crate::selector::{Selector, Targets};
-use crate::units::Probability;
+use crate::units::{Probability, ProbabilitySchema};
 use crate::validate::{Cursor, NameKind, check_correlation, check_latency};
 
 const AREA: Area = Area::Network;
@@ -14,23 +14,21 @@ const AREA: Area = Area::Network;
 /// Declares a link fault, and appends the fields `from`, `to` and `kinds`.
 macro_rules! shaping_fault {
     (
-        $(#[doc = $about:literal])+
-        pub struct $name:ident {
-            $($(#[doc = $doc:literal])+ $field:ident: $type:ty,)+
-        }
+        $(#[$about:meta])+
+        pub struct $name:ident { $($own_fields:tt)* }
         $($manual:tt)+
     ) => {
         fault! {
-            $(#[doc = $about])+
+            $(#[$about])+
             pub struct $name {
-                $($(#[doc = $doc])+ $field: $type,)+
+                $($own_fields)*
                 /// The senders. Defaults to all hosts and clients.
-                from: Option<Targets>,
+                pub from: Option<Targets>,
                 /// The receivers. Defaults to all hosts and clients.
-                to: Option<Targets>,
+                pub to: Option<Targets>,
                 /// The affected message kinds. Defaults to all. Client messages have the kinds
                 /// `client-request` and `client-reply`.
-                kinds: Option<Vec<String>>,
+                pub kinds: Option<Vec<String>>,
             }
             lasts: "The duration. By default the fault lasts until a heal.",
             $($manual)+
@@ -98,9 +96,11 @@ shaping_fault! {
     /// Loses messages at random, in addition to `network.loss`.
     pub struct Loss {
         /// The probability per message.
-        chance: Probability,
+        #[schemars(with = "ProbabilitySchema")]
+        pub chance: Probability,
         /// How bursty the losses are. See `network.correlation`.
-        correlation: Option<Probability>,
+        #[schemars(with = "Option<ProbabilitySchema>")]
+        pub correlation: Option<Probability>,
     }
     models: "A congested or broken link that drops packets, singly or in bursts. Uses a \
          two-state Markov chain (Gilbert 1960); compare tc-netem's `loss 20% 25%`.",
@@ -122,7 +122,8 @@ shaping_fault! {
     /// Delivers random messages twice, in addition to `network.duplicate`.
     pub struct Duplicate {
         /// The probability per message.
-        chance: Probability,
+        #[schemars(with = "ProbabilitySchema")]
+        pub chance: Probability,
     }
     models: "A sender or switch that retransmits a packet that has already arrived.",
     example: r#"{ "duplicate": { "at": "2s", "chance": "30%", "for": "2s" } }"#,
@@ -141,9 +142,10 @@ shaping_fault! {
     /// Delays messages at random, so that later ones overtake them.
     pub struct Reorder {
         /// The probability per message.
-        chance: Probability,
+        #[schemars(with = "ProbabilitySchema")]
+        pub chance: Probability,
         /// The extra delay. Defaults to a random time of up to eight times the link's mean latency.
-        by: Option<Latency>,
+        pub by: Option<Latency>,
     }
     models: "Several routes of different length between two hosts. `longReordering` in the MIT \
          6.5840 labs delays two thirds of the replies by 0.2 to 2.2 s.",
@@ -166,7 +168,7 @@ shaping_fault! {
     /// Adds a delay to the network latency.
     pub struct Delay {
         /// The extra delay.
-        by: Latency,
+        pub by: Latency,
     }
     models: "A long queue or a longer route that delays every message.",
     example: r#"{ "delay": { "at": "2s", "by": { "uniform": ["10ms", "50ms"] }, "for": "2s" } }"#,
@@ -184,7 +186,8 @@ shaping_fault! {
     /// Flips one to eight bits in random messages between hosts. See `network.corrupt`.
     pub struct Corrupt {
         /// The probability per message.
-        chance: Probability,
+        #[schemars(with = "ProbabilitySchema")]
+        pub chance: Probability,
     }
     models: "Bit errors from a bad cable, memory or network card that checksums miss (Stone and \
          Partridge, SIGCOMM 2000: one TCP segment in 16 million to 10 billion).",
@@ -207,7 +210,8 @@ shaping_fault! {
     /// Delivers random messages between hosts to the wrong host. See `network.misdirect`.
     pub struct Misdirect {
         /// The probability per message.
-        chance: Probability,
+        #[schemars(with = "ProbabilitySchema")]
+        pub chance: Probability,
     }
     models: "A reassigned address, or a wrong entry in a routing or port table.",
     example: r#"{ "misdirect": { "at": "2s", "chance": "10%", "for": "2s" } }"#,

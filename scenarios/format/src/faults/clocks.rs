@@ -1,10 +1,12 @@
 //! Clock faults. Each host has a wall clock, which can jump, and a monotonic clock, which drives
 //! timers and never jumps.
 
+use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
+use serde::{Deserialize, Serialize};
 
 use super::kind::{Area, FaultKind, fault};
-use crate::json::words;
+use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::{Drift, Nanos, SignedNanos};
 use crate::validate::Cursor;
@@ -19,9 +21,9 @@ fault! {
     /// `uncertainty` is corrected at its next poll.
     pub struct ClockStep {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The size of the step. A negative value steps backwards.
-        by: SignedNanos,
+        pub by: SignedNanos,
     }
     models: "A wrong time server, a manual clock change, or a resumed virtual machine (Jepsen's \
          clock nemesis: bump).",
@@ -41,9 +43,9 @@ fault! {
     /// accumulated offset remains when the fault ends.
     pub struct ClockDrift {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The drift added to the host's own. A negative value slows the clocks.
-        drift: Drift,
+        pub drift: Drift,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A faulty or overheated oscillator. Quartz drifts by about 20 ppm, and Spanner \
@@ -71,12 +73,12 @@ fault! {
     /// next.
     pub struct ClockStrobe {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The size of each jump. With a negative value, the first jump is backwards.
-        by: SignedNanos,
+        pub by: SignedNanos,
         /// The time from one jump to the next.
-        #[range("1ns..87600h", usual = "1ms..1min")]
-        period: Nanos,
+        #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..1min" }))]
+        pub period: Nanos,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "Two time servers that disagree, or a broken time daemon (Jepsen's clock nemesis: \
@@ -100,9 +102,10 @@ fault! {
     /// Freezes the clocks of hosts. They later resume from the frozen value.
     pub struct ClockFreeze {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The clocks to freeze. With `both`, no timer fires.
-        clock: WhichClocks = WhichClocks::default(),
+        #[serde(default)]
+        pub clock: WhichClocks,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A hung time source, or a running virtual machine whose clock has stopped. If both \
@@ -115,12 +118,13 @@ fault! {
 
 impl FaultKind for ClockFreeze {}
 
-words! {
-    /// The clocks to freeze.
-    pub enum WhichClocks default Both {
-        /// The wall clock and the monotonic clock.
-        Both = "both",
-        /// Only the wall clock. Timers keep running.
-        Wall = "wall",
-    }
+/// The clocks to freeze.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum WhichClocks {
+    /// The wall clock and the monotonic clock.
+    #[default]
+    Both,
+    /// Only the wall clock. Timers keep running.
+    Wall,
 }

@@ -1,15 +1,17 @@
 //! Composite faults: sequences and random faults.
 
 use std::iter;
+use std::sync::LazyLock;
 
-use serde_json::Value;
+use schemars::JsonSchema;
+use serde::de::{self, MapAccess};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
 
 use super::kind::{Area, CommonFields, FaultDeclaration, FaultKind, Manual, fault, manual};
 use super::{Fault, RandomKind};
-use crate::json::{
-    JsonType, Read, SelectorVisitor, only_entry, read_under, record, unknown_name, write_under,
-};
-use crate::path::Path;
+use crate::notation::{Notations, deserialize_by_notations, only_key};
+use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::Nanos;
 use crate::validate::{Cursor, check_random};
@@ -20,7 +22,7 @@ fault! {
     /// Runs a list of steps in order. Each step is a fault or a `wait`.
     pub struct Sequence {
         /// The steps. Faults in a sequence cannot have `at`, `when` or `every`.
-        steps: Vec<SequenceStep>,
+        pub steps: Vec<SequenceStep>,
     }
     models: "An incident in several stages.",
     example: r#"{ "sequence": { "at": "2s", "steps": [ { "pause": { "select": "n1" } }, { "wait":
@@ -34,81 +36,75 @@ impl FaultKind for Sequence {
     }
 }
 
-/// A step of a `sequence`.
-#[derive(Clone, Debug, PartialEq)]
+/// A `wait`, or a fault without `at`, `when` or `every`.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum SequenceStep {
     /// Waits.
     Wait(Nanos),
-    /// Fires a fault immediately. Boxed because it is much larger than a wait.
+    /// Fires a fault immediately.
+    #[serde(untagged)]
     Fault(Box<Fault>),
 }
 
-record! {
-    /// Injects random faults. Each run chooses their number, kinds, times and targets. A fault only
-    /// picks a target that it can affect.
-    pub struct RandomFaults {
-        /// The earliest start time.
-        from: Nanos,
-        /// The latest start time.
-        until: Nanos,
-        /// The fault kinds to choose from.
-        kinds: Vec<RandomKind>,
-        /// The number of faults, as `[min, max]`.
-        #[range("0..10000", usual = "0..1000")]
-        times: (u32, u32),
-        /// The duration of each fault, as `[min, max]`.
-        duration as "for": (Nanos, Nanos),
-        /// The minimum quiet time between the end of one fault and the start of the next. A fault
-        /// that is due earlier waits, and is dropped if it cannot start before `until`. By default,
-        /// faults may overlap.
-        #[range("1ns..87600h", usual = "10ms..1h")]
-        stable: Option<Nanos>,
-        /// The candidate hosts. Defaults to all.
-        select: Option<Targets>,
-        /// Injects only the faults with these numbers, counted from 1. The run still generates the
-        /// others, so the listed faults keep their times and targets. `shrink` writes this field.
-        #[range("1..10000", usual = "1..1000")]
-        only: Option<Vec<u32>>,
-        /// A name for reports. It also selects the fault's random stream.
-        name: Option<String>,
-        /// Allows this fault to have no effect without making the run vacuous. The text gives the
-        /// reason.
-        optional: Option<String>,
-    }
+/// Injects random faults. Each run chooses their number, kinds, times and targets. A fault only
+/// picks a target that it can affect.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RandomFaults {
+    /// The earliest start time.
+    pub from: Nanos,
+    /// The latest start time.
+    pub until: Nanos,
+    /// The fault kinds to choose from.
+    pub kinds: Vec<RandomKind>,
+    /// The number of faults, as `[min, max]`.
+    #[schemars(extend("range" = Ranges { valid: "0..10000", usual: "0..1000" }))]
+    pub times: (u32, u32),
+    /// The duration of each fault, as `[min, max]`.
+    #[serde(rename = "for")]
+    pub duration: (Nanos, Nanos),
+    /// The minimum quiet time between the end of one fault and the start of the next. A fault
+    /// that is due earlier waits, and is dropped if it cannot start before `until`. By default,
+    /// faults may overlap.
+    #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "10ms..1h" }))]
+    pub stable: Option<Nanos>,
+    /// The candidate hosts. Defaults to all.
+    pub select: Option<Targets>,
+    /// Injects only the faults with these numbers, counted from 1. The run still generates the
+    /// others, so the listed faults keep their times and targets. `shrink` writes this field.
+    #[schemars(extend("range" = Ranges { valid: "1..10000", usual: "1..1000" }))]
+    pub only: Option<Vec<u32>>,
+    /// A name for reports. It also selects the fault's random stream.
+    pub name: Option<String>,
+    /// Allows this fault to have no effect without making the run vacuous. The text gives the
+    /// reason.
+    pub optional: Option<String>,
 }
 
-impl JsonType for SequenceStep {
-    const NAME: &'static str = "SequenceStep";
+/// The keys that a step of a sequence can have. `sequence` and `random` need their own timing, so
+/// they cannot be steps.
+static STEP_NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let faults = Fault::NAMES.iter().filter(|kind| !["sequence", "random"].contains(kind));
+    iter::once("wait").chain(faults.copied()).collect()
+});
 
-    fn read(value: &Value) -> Read<Self> {
-        match only_entry(value, "a step")? {
-            ("wait", time) => read_under("wait", time).map(SequenceStep::Wait),
-            // `sequence` and `random` need their own timing, so they cannot be steps.
-            (kind, _)
-                if !Fault::NAMES.contains(&kind) || ["sequence", "random"].contains(&kind) =>
-            {
-                let steps =
-                    Fault::NAMES.iter().filter(|name| !["sequence", "random"].contains(name));
-                let valid: Vec<&str> = iter::once(&"wait").chain(steps).copied().collect();
-                Err(unknown_name(kind, &valid))
+impl Notations for SequenceStep {
+    const EXPECTED: &str = "a step, an object with one key";
+
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        match only_key(&mut object, "a step")?.as_str() {
+            "wait" => object.next_value().map(SequenceStep::Wait),
+            kind if STEP_NAMES.contains(&kind) => {
+                Ok(SequenceStep::Fault(Box::new(Fault::read_kind(kind, object)?)))
             }
-            _ => Fault::read(value).map(Box::new).map(SequenceStep::Fault),
-        }
-    }
-
-    fn write(&self) -> Value {
-        match self {
-            SequenceStep::Wait(time) => write_under("wait", time.write()),
-            SequenceStep::Fault(fault) => fault.write(),
-        }
-    }
-
-    fn visit_selectors(&mut self, path: &Path, visit: &mut SelectorVisitor<'_>) {
-        if let SequenceStep::Fault(fault) = self {
-            fault.visit_selectors(path, visit);
+            other => Err(de::Error::unknown_variant(other, &STEP_NAMES)),
         }
     }
 }
+
+deserialize_by_notations!(SequenceStep);
 
 impl RandomFaults {
     pub(crate) const MANUAL: Manual = manual!(

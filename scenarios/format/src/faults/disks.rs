@@ -7,8 +7,10 @@ use seedbed_interface::FaultClass;
 
 use super::chances::check_chance;
 use super::kind::{Area, FaultKind, fault};
+use crate::notation::{is_one, one};
+use crate::ranges::Ranges;
 use crate::selector::Targets;
-use crate::units::{Nanos, Probability, Size};
+use crate::units::{Nanos, Probability, ProbabilitySchema, Size};
 use crate::validate::Cursor;
 
 const AREA: Area = Area::Disks;
@@ -16,25 +18,24 @@ const AREA: Area = Area::Disks;
 /// Declares a fault that affects random disk operations, and adds the shared fields.
 macro_rules! disk_operation_fault {
     (
-        $(#[doc = $about:literal])+
-        pub struct $name:ident {
-            $($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:expr,)*
-        }
+        $(#[$about:meta])+
+        pub struct $name:ident { $($own_fields:tt)* }
         $($manual:tt)+
     ) => {
         fault! {
-            $(#[doc = $about])+
+            $(#[$about])+
             pub struct $name {
                 /// The hosts whose disks are affected.
-                select: Targets,
+                pub select: Targets,
                 /// The probability per operation.
-                chance: Probability,
+                #[schemars(with = "ProbabilitySchema")]
+                pub chance: Probability,
                 /// The maximum number of affected operations per disk.
-                #[range("1..1000000000", usual = "1..1000")]
-                times: Option<u32>,
+                #[schemars(extend("range" = Ranges { valid: "1..1000000000", usual: "1..1000" }))]
+                pub times: Option<u32>,
                 /// Affects only files whose names have this prefix. Defaults to all files.
-                files: Option<String>,
-                $($(#[doc = $doc])+ $field: $type = $default,)*
+                pub files: Option<String>,
+                $($own_fields)*
             }
             lasts: "The duration. By default the fault lasts until a heal.",
             $($manual)+
@@ -115,7 +116,8 @@ disk_operation_fault! {
     pub struct ReadErrors {
         /// Whether a failed sector stays unreadable until it is rewritten. Otherwise the next read
         /// may succeed.
-        sticky: bool = false,
+        #[serde(default)]
+        pub sticky: bool,
     }
     models: "Latent sector errors, found when a sector is read (Bairavasundaram et al., SIGMETRICS \
              2007: 3 % of disks in 32 months).",
@@ -130,16 +132,17 @@ fault! {
     /// them.
     pub struct BitRot {
         /// The hosts whose disks are affected.
-        select: Targets,
+        pub select: Targets,
         /// The number of bits to flip. Defaults to 1. If `contract` is `within`, each bit is in a
         /// different record.
-        #[range("1..10000", usual = "1..100")]
-        places: u32 = 1 => omitted,
+        #[schemars(extend("range" = Ranges { valid: "1..10000", usual: "1..100" }))]
+        #[serde(default = "one::<u32>", skip_serializing_if = "is_one")]
+        pub places: u32,
         /// Affects only files whose names have this prefix. Defaults to all files.
-        files: Option<String>,
+        pub files: Option<String>,
         /// Affects only the byte offsets `[start, end]`, excluding `end`.
-        #[range("0..1000000000000", usual = "0..1073741824")]
-        bytes: Option<(u64, u64)>,
+        #[schemars(extend("range" = Ranges { valid: "0..1000000000000", usual: "0..1073741824" }))]
+        pub bytes: Option<(u64, u64)>,
     }
     lasts: "The time until the original bits are restored. By default the damage is permanent.",
     models: "Silent media corruption: the disk consistently returns different bytes than were \
@@ -169,11 +172,11 @@ fault! {
     /// frees space again.
     pub struct DiskFull {
         /// The hosts whose disks are affected.
-        select: Targets,
+        pub select: Targets,
         /// The free space left when the fault starts.
-        free: Option<Size>,
+        pub free: Option<Size>,
         /// The total capacity. An alternative to `free`.
-        capacity: Option<Size>,
+        pub capacity: Option<Size>,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "ENOSPC: an unrotated log, or another process that fills the volume.",
@@ -194,12 +197,12 @@ fault! {
     /// Slows disks down: every sync and every read takes longer.
     pub struct DiskSlow {
         /// The hosts whose disks are affected.
-        select: Targets,
+        pub select: Targets,
         /// The latency multiplier, with a precision of 0.01.
-        #[range("1..1000000", usual = "1..10000")]
-        factor: Option<f64>,
+        #[schemars(extend("range" = Ranges { valid: "1..1000000", usual: "1..10000" }))]
+        pub factor: Option<f64>,
         /// Extra latency, added after `factor` is applied.
-        by: Option<Nanos>,
+        pub by: Option<Nanos>,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "Fail-slow hardware: a disk that works, but 10 to 1000 times slower (Gunawi et al., \
@@ -222,7 +225,7 @@ fault! {
     /// The disk stops responding. Syncs and reads block until the fault ends.
     pub struct DiskStuck {
         /// The hosts whose disks are affected.
-        select: Targets,
+        pub select: Targets,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A hung controller or an unreachable network volume: no response and no error.",

@@ -1,12 +1,15 @@
 //! Host faults (crash, restart, pause, slow, leave, join), and `heal`.
 
+use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::kind::{Area, FaultKind, fault};
 use super::{Fault, RandomKind};
-use crate::json::words;
+use crate::notation::is_default;
 use crate::path::Path;
+use crate::ranges::Ranges;
 use crate::selector::{Selector, Targets};
 use crate::speed::Speed;
 use crate::units::Nanos;
@@ -18,14 +21,16 @@ fault! {
     /// Crashes hosts. Memory is lost, and `lose` decides which unsynced writes survive.
     pub struct Crash {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The crash model: which unsynced writes are lost. `everything` erases the whole disk.
-        lose: CrashLoss = CrashLoss::default(),
+        #[serde(default)]
+        pub lose: CrashLoss,
         /// Delays the crash until the host reaches this point in its work. The fault waits up to 5
         /// s. By default the host crashes immediately.
-        moment as "in": Option<CrashMoment>,
+        #[serde(rename = "in")]
+        pub moment: Option<CrashMoment>,
         /// The message kind for `"in": "send"`. Defaults to any kind.
-        kind: Option<String>,
+        pub kind: Option<String>,
     }
     lasts: "The downtime. By default the host stays down until a restart or a heal.",
     models: "A power failure or kernel panic. `lose: everything` models a replaced machine. `in` \
@@ -57,11 +62,12 @@ fault! {
     /// Restarts hosts that have crashed, stopped or left.
     pub struct Restart {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The state of the disk at boot. Defaults to `kept`.
-        disk: RestartDisk = RestartDisk::Kept => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub disk: RestartDisk,
         /// Overrides fields of `params` on these hosts from the restart on.
-        params: Option<Value>,
+        pub params: Option<Value>,
     }
     models: "A supervisor or an operator who starts the machine again.",
     example: r#"{ "crash": { "at": "2s", "select": "n1" } }, { "restart": { "at": "3s", "select":
@@ -85,13 +91,15 @@ fault! {
     /// Disk and network latencies do not change.
     pub struct Slow {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
         /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
         /// protocol reports no CPU time, also set `step`, here or in `hosts`. Otherwise there is
         /// nothing to slow down.
-        factor: Speed = Speed::FULL => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub factor: Speed,
         /// Extra time per handler call, added before `factor` is applied. Defaults to 0.
-        step: Nanos = Nanos::ZERO => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub step: Nanos,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A throttled, overcommitted or busy CPU. The host works but cannot keep up.",
@@ -114,7 +122,7 @@ fault! {
     /// does not bring the hosts back, but `join` and `restart` do.
     pub struct Leave {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
     }
     models: "A planned decommissioning: SIGTERM, drain, power off.",
     example: r#"{ "leave": { "at": "2s", "select": "leader" } }"#,
@@ -128,7 +136,7 @@ fault! {
     /// Boots spare hosts, or hosts that have left.
     pub struct Join {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
     }
     models: "A new machine (see `spare`), or a machine that returns to service. A protocol \
          without membership changes ignores spare hosts.",
@@ -161,19 +169,29 @@ fault! {
     /// for `down`, and boots, optionally with new `params`.
     pub struct RollingRestart {
         /// The hosts, in restart order.
-        select: Targets,
+        pub select: Targets,
         /// Overrides fields of `params` on each host from its restart on.
-        params: Option<Value>,
+        pub params: Option<Value>,
         /// The downtime of each host.
-        #[range("1ns..87600h", usual = "1ms..1h")]
-        down: Nanos = Nanos::from_millis(500),
+        #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..1h" }))]
+        #[serde(default = "default_down")]
+        pub down: Nanos,
         /// The time between one host's boot and the next host's shutdown.
-        gap: Nanos = Nanos::from_secs(2),
+        #[serde(default = "default_gap")]
+        pub gap: Nanos,
     }
     models: "A rolling upgrade or configuration change, during which old and new settings coexist.",
     example: r#"{ "rolling_restart": { "at": "1s", "select": ["n1", "n2"], "params": { "heartbeat":
         "40ms" }, "down": "200ms", "gap": "300ms" } }"#,
     evidence: "The milestone `restarted`. The trace shows each shutdown and boot.",
+}
+
+fn default_down() -> Nanos {
+    Nanos::from_millis(500)
+}
+
+fn default_gap() -> Nanos {
+    Nanos::from_secs(2)
 }
 
 impl FaultKind for RollingRestart {
@@ -186,10 +204,10 @@ fault! {
     /// Ends the active faults on some hosts.
     pub struct Heal {
         /// The hosts to heal. Defaults to all.
-        select: Option<Targets>,
+        pub select: Option<Targets>,
         /// Ends only faults of these kinds. Defaults to all. For example, `["partition"]`
         /// reconnects hosts but keeps a `loss` fault active.
-        kinds: Option<Vec<RandomKind>>,
+        pub kinds: Option<Vec<RandomKind>>,
     }
     models: "An operator who repairs all hosts, or some of them.",
     example: r#"{ "pause": { "at": "2s", "select": "n1" } }, { "heal": { "at": "4s", "select": "n1"
@@ -211,7 +229,7 @@ fault! {
     /// Pauses the process on hosts.
     pub struct Pause {
         /// The affected hosts.
-        select: Targets,
+        pub select: Targets,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A process pause: garbage collection, virtual machine migration, or SIGSTOP.",
@@ -221,44 +239,46 @@ fault! {
 
 impl FaultKind for Pause {}
 
-words! {
-    /// The crash model: which unsynced writes survive a crash.
-    pub enum CrashLoss default Torn {
-        /// No unsynced write survives.
-        Strict = "strict",
-        /// A random prefix of the writes survives.
-        Ordered = "ordered",
-        /// A random prefix survives, and its last write is cut at a sector boundary.
-        Torn = "torn",
-        /// A random subset of the writes survives.
-        Reorder = "reorder",
-        /// The whole disk is lost, including synced data. The host restarts with a blank disk.
-        Everything = "everything",
-    }
+/// The crash model: which unsynced writes survive a crash.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CrashLoss {
+    /// No unsynced write survives.
+    Strict,
+    /// A random prefix of the writes survives.
+    Ordered,
+    /// A random prefix survives, and its last write is cut at a sector boundary.
+    #[default]
+    Torn,
+    /// A random subset of the writes survives.
+    Reorder,
+    /// The whole disk is lost, including synced data. The host restarts with a blank disk.
+    Everything,
 }
 
-words! {
-    /// The point at which a host crashes.
-    pub enum CrashMoment {
-        /// During the next handler call that sends a message or uses the disk. Only a random prefix
-        /// of its effects is applied.
-        Step = "step",
-        /// While the next sync is in flight.
-        Write = "write",
-        /// Right after the next message (of `kind`, if set) or client reply is sent. The remaining
-        /// effects of that handler call are discarded.
-        Send = "send",
-    }
+/// The point at which a host crashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CrashMoment {
+    /// During the next handler call that sends a message or uses the disk. Only a random prefix
+    /// of its effects is applied.
+    Step,
+    /// While the next sync is in flight.
+    Write,
+    /// Right after the next message (of `kind`, if set) or client reply is sent. The remaining
+    /// effects of that handler call are discarded.
+    Send,
 }
 
-words! {
-    /// The state of the disk after a restart.
-    pub enum RestartDisk default Kept {
-        /// The disk keeps the data that survived.
-        Kept = "kept",
-        /// The disk is empty.
-        Blank = "blank",
-    }
+/// The state of the disk after a restart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RestartDisk {
+    /// The disk keeps the data that survived.
+    #[default]
+    Kept,
+    /// The disk is empty.
+    Blank,
 }
 
 impl Heal {

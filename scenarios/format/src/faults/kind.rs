@@ -4,6 +4,7 @@ use seedbed_interface::FaultClass;
 use serde_json::Value;
 
 use crate::placement::{Condition, Every, Placement};
+use crate::ranges::Ranges;
 use crate::units::Nanos;
 use crate::validate::Cursor;
 
@@ -134,6 +135,9 @@ impl CommonFields<'_> {
     }
 }
 
+/// The ranges of a fault's `for`.
+pub(super) const DURATION_RANGES: Ranges = Ranges { valid: "1ns..87600h", usual: "1us..24h" };
+
 /// Builds the catalogue entry of a fault kind. The calling file must define the constant `AREA`.
 macro_rules! manual {
     (
@@ -161,49 +165,44 @@ macro_rules! manual {
     };
 }
 
-/// Declares the struct and the catalogue entry of a fault kind. The struct gets the common fields.
-/// The optional argument `lasts` adds a `for` field and supplies its documentation.
+/// Declares the struct and the catalogue entry of a fault kind. The optional argument `lasts` adds
+/// a `for` field and supplies its documentation.
+///
+/// The macro appends the common fields, because `#[serde(flatten)]` would lose the location of
+/// errors and accept unknown keys.
 macro_rules! fault {
     (
-        $(#[doc = $about:literal])+
-        pub struct $name:ident {
-            $(
-                $(#[doc = $doc:literal])+
-                $(#[range($valid:literal, usual = $usual:literal)])?
-                $field:ident $(as $key:literal)?: $type:ty
-                    $(= $default:expr $(=> $omitted:ident)?)?,
-            )*
-        }
+        $(#[$about:meta])+
+        pub struct $name:ident { $($own_fields:tt)* }
         $(lasts: $lasts:literal,)?
         models: $($manual:tt)+
     ) => {
-        $crate::json::record! {
-            $(#[doc = $about])+
-            pub struct $name {
-                $(
-                    $(#[doc = $doc])+
-                    $(#[range($valid, usual = $usual)])?
-                    $field $(as $key)?: $type $(= $default $(=> $omitted)?)?,
-                )*
-                $(
-                    #[doc = $lasts]
-                    #[range("1ns..87600h", usual = "1us..24h")]
-                    duration as "for": Option<$crate::units::Nanos>,
-                )?
-                /// The time at which the fault fires.
-                at: Option<$crate::units::Nanos>,
-                /// The condition that triggers the fault.
-                when: Option<$crate::placement::Condition>,
-                /// The delay between `when` and the fault.
-                after: Option<$crate::units::Nanos>,
-                /// Repeats the fault periodically.
-                every: Option<$crate::placement::Every>,
-                /// A name for reports. It also selects the fault's random stream.
-                name: Option<String>,
-                /// Allows this fault to have no effect without making the run vacuous. The text
-                /// gives the reason.
-                optional: Option<String>,
-            }
+        $(#[$about])+
+        #[serde_with::skip_serializing_none]
+        #[derive(Clone, Debug, PartialEq)]
+        #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        #[serde(deny_unknown_fields)]
+        pub struct $name {
+            $($own_fields)*
+            $(
+                #[doc = $lasts]
+                #[serde(rename = "for")]
+                #[schemars(extend("range" = $crate::faults::kind::DURATION_RANGES))]
+                pub duration: Option<$crate::units::Nanos>,
+            )?
+            /// The time at which the fault fires.
+            pub at: Option<$crate::units::Nanos>,
+            /// The condition that triggers the fault.
+            pub when: Option<$crate::placement::Condition>,
+            /// The delay between `when` and the fault.
+            pub after: Option<$crate::units::Nanos>,
+            /// Repeats the fault periodically.
+            pub every: Option<$crate::placement::Every>,
+            /// A name for reports. It also selects the fault's random stream.
+            pub name: Option<String>,
+            /// Allows this fault to have no effect without making the run vacuous. The text gives
+            /// the reason.
+            pub optional: Option<String>,
         }
 
         impl $name {

@@ -2,7 +2,9 @@
 //!
 //! # Adding a fault kind
 //!
-//! 1. Declare it with `fault!` and implement `FaultKind`, in the file of its area.
+//! 1. Write its struct inside `fault!`, in the file of its area, and implement `FaultKind`. The
+//!    fields take the attributes of serde and schemars. The macro adds the derives, and the fields
+//!    that all faults have, such as `at`.
 //! 2. Add it to [`Fault`] below, and to [`RandomKind`] if it needs no settings.
 //! 3. Implement its effect in the director. The compiler reports the missing match arm.
 //!
@@ -17,8 +19,12 @@ mod kind;
 mod network;
 mod partitions;
 
+use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
+use serde::de::{self, MapAccess};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use strum::IntoStaticStr;
 
 pub use self::chances::*;
 pub use self::clocks::*;
@@ -29,23 +35,42 @@ use self::kind::FaultKind;
 pub use self::kind::{Area, CommonFields, Manual};
 pub use self::network::*;
 pub use self::partitions::*;
-use super::json::{one_key, words};
 use super::units::Nanos;
 use super::validate::Cursor;
+use crate::notation::{Notations, deserialize_by_notations, only_key};
 
 /// Declares the kinds of faults.
 macro_rules! faults {
     ($($(#[doc = $doc:literal])+ $variant:ident($type:ident) = $name:literal,)+) => {
-        one_key! {
-            /// A fault. One object with one key, which names its kind.
-            pub enum Fault: "a fault" {
-                $($(#[doc = $doc])+ $variant($type) = $name,)+
-            }
+        /// A fault. One object with one key, which names its kind.
+        #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+        pub enum Fault {
+            $($(#[doc = $doc])+ #[serde(rename = $name)] $variant($type),)+
         }
 
         impl Fault {
+            /// The keys, in the order in which the documentation lists them.
+            pub const NAMES: &'static [&'static str] = &[$($name),+];
+
             /// The catalogue entry of each kind.
             pub const MANUALS: &'static [(&'static str, Manual)] = &[$(($name, $type::MANUAL)),+];
+
+            /// The JSON key of this fault.
+            #[must_use]
+            pub fn key(&self) -> &'static str {
+                match self { $(Fault::$variant(_) => $name,)+ }
+            }
+
+            /// Reads a fault from an object whose key, `kind`, has already been read.
+            pub(crate) fn read_kind<'de, A: MapAccess<'de>>(
+                kind: &str,
+                mut object: A,
+            ) -> Result<Fault, A::Error> {
+                match kind {
+                    $($name => object.next_value().map(Fault::$variant),)+
+                    _ => Err(de::Error::unknown_variant(kind, Fault::NAMES)),
+                }
+            }
 
             fn kind(&self) -> &dyn FaultKind {
                 match self { $(Fault::$variant(fault) => fault,)+ }
@@ -129,71 +154,100 @@ faults! {
     Random(RandomFaults) = "random",
 }
 
-words! {
-    /// A fault kind that `random` can choose, because it needs no settings.
-    #[derive(PartialOrd, Ord)]
-    pub enum RandomKind {
-        /// A host crashes and restarts.
-        Crash = "crash",
-        /// A host's process pauses and resumes.
-        Pause = "pause",
-        /// The handlers of a host take longer.
-        Slow = "slow",
-        /// The wall clock of a host jumps once.
-        ClockStep = "clock_step",
-        /// The clocks of a host run faster or slower.
-        ClockDrift = "clock_drift",
-        /// The wall clock of a host jumps back and forth.
-        ClockStrobe = "clock_strobe",
-        /// The clocks of a host freeze.
-        ClockFreeze = "clock_freeze",
-        /// The partition cuts off a random minority or one host. It may cut off a single host in
-        /// one direction only.
-        Partition = "partition",
-        /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
-        PartialPartition = "partial_partition",
-        /// A host's links are clogged.
-        Clog = "clog",
-        /// A disk loses acknowledged writes.
-        LostWrites = "lost_writes",
-        /// A disk tears acknowledged writes.
-        TornWrites = "torn_writes",
-        /// A disk misdirects acknowledged writes.
-        MisdirectedWrites = "misdirected_writes",
-        /// Bits on a disk flip, and are restored when the fault ends.
-        BitRot = "bit_rot",
-        /// Reads of a disk fail.
-        ReadErrors = "read_errors",
-        /// Writes to a disk fail.
-        WriteErrors = "write_errors",
-        /// Syncs of a disk fail.
-        FailedSync = "failed_sync",
-        /// A disk is full.
-        DiskFull = "disk_full",
-        /// A disk is slow.
-        DiskSlow = "disk_slow",
-        /// A disk stops responding.
-        DiskStuck = "disk_stuck",
-        /// Hosts are clogged one by one, and unclogged in another order.
-        SwizzleClog = "swizzle_clog",
-        /// Messages are lost, either on all links or on the links of one host.
-        Loss = "loss",
-        /// Messages arrive twice.
-        Duplicate = "duplicate",
-        /// Messages overtake each other.
-        Reorder = "reorder",
-        /// Messages are delayed, up to a random maximum.
-        Delay = "delay",
-        /// Bits of messages flip.
-        Corrupt = "corrupt",
-        /// Messages reach the wrong host.
-        Misdirect = "misdirect",
-        /// The bandwidth of links is limited to a random rate.
-        Bandwidth = "bandwidth",
+impl Notations for Fault {
+    const EXPECTED: &str = "a fault, an object with one key";
+
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        let kind = only_key(&mut object, "a fault")?;
+        Fault::read_kind(&kind, object)
     }
 }
 
+deserialize_by_notations!(Fault);
+
+/// A fault kind that `random` can choose, because it needs no settings.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum RandomKind {
+    /// A host crashes and restarts.
+    Crash,
+    /// A host's process pauses and resumes.
+    Pause,
+    /// The handlers of a host take longer.
+    Slow,
+    /// The wall clock of a host jumps once.
+    ClockStep,
+    /// The clocks of a host run faster or slower.
+    ClockDrift,
+    /// The wall clock of a host jumps back and forth.
+    ClockStrobe,
+    /// The clocks of a host freeze.
+    ClockFreeze,
+    /// The partition cuts off a random minority or one host. It may cut off a single host in
+    /// one direction only.
+    Partition,
+    /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
+    PartialPartition,
+    /// A host's links are clogged.
+    Clog,
+    /// A disk loses acknowledged writes.
+    LostWrites,
+    /// A disk tears acknowledged writes.
+    TornWrites,
+    /// A disk misdirects acknowledged writes.
+    MisdirectedWrites,
+    /// Bits on a disk flip, and are restored when the fault ends.
+    BitRot,
+    /// Reads of a disk fail.
+    ReadErrors,
+    /// Writes to a disk fail.
+    WriteErrors,
+    /// Syncs of a disk fail.
+    FailedSync,
+    /// A disk is full.
+    DiskFull,
+    /// A disk is slow.
+    DiskSlow,
+    /// A disk stops responding.
+    DiskStuck,
+    /// Hosts are clogged one by one, and unclogged in another order.
+    SwizzleClog,
+    /// Messages are lost, either on all links or on the links of one host.
+    Loss,
+    /// Messages arrive twice.
+    Duplicate,
+    /// Messages overtake each other.
+    Reorder,
+    /// Messages are delayed, up to a random maximum.
+    Delay,
+    /// Bits of messages flip.
+    Corrupt,
+    /// Messages reach the wrong host.
+    Misdirect,
+    /// The bandwidth of links is limited to a random rate.
+    Bandwidth,
+}
+
 impl RandomKind {
+    /// The name in scenario files.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        self.into()
+    }
+
     /// The class of fault that a protocol must tolerate.
     pub(crate) fn fault_class(self) -> Option<FaultClass> {
         Fault::manual(self.key())?.fault_class

@@ -1,10 +1,13 @@
 //! Network faults between connected hosts: clogs, bandwidth limits and single-message faults.
 
+use schemars::JsonSchema;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde::de::{self, MapAccess};
 
 use super::kind::{Area, FaultKind, fault};
-use crate::json::{JsonType, Read, only_entry, read_under, unknown_name, write_under, wrong};
+use crate::notation::{Notations, deserialize_by_notations, one, only_key};
+use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::{Bandwidth, Nanos, Size};
 use crate::validate::{Cursor, NameKind, check_effect_on_streams};
@@ -16,11 +19,11 @@ fault! {
     /// `select`.
     pub struct Clog {
         /// The senders. Defaults to all hosts.
-        from: Option<Targets>,
+        pub from: Option<Targets>,
         /// The receivers. Defaults to all hosts.
-        to: Option<Targets>,
+        pub to: Option<Targets>,
         /// Selects all links to and from these hosts.
-        select: Option<Targets>,
+        pub select: Option<Targets>,
     }
     lasts: "The duration. By default the fault lasts until an unclog or a heal.",
     models: "A full buffer or a slow path: messages are not lost, but arrive late and all at \
@@ -40,11 +43,11 @@ fault! {
     /// `select`.
     pub struct Unclog {
         /// The senders. Defaults to all hosts.
-        from: Option<Targets>,
+        pub from: Option<Targets>,
         /// The receivers. Defaults to all hosts.
-        to: Option<Targets>,
+        pub to: Option<Targets>,
         /// Selects all links to and from these hosts.
-        select: Option<Targets>,
+        pub select: Option<Targets>,
     }
     models: "A congested path that clears.",
     example: r#"{ "clog": { "at": "2s", "select": "n1" } }, { "unclog": { "at": "3s", "select":
@@ -64,11 +67,12 @@ fault! {
     /// and gaps are random. FoundationDB calls this swizzle-clogging.
     pub struct SwizzleClog {
         /// The affected hosts. Defaults to a random half, but at least two.
-        select: Option<Targets>,
+        pub select: Option<Targets>,
         /// The time from the first clog to the last unclog. Hosts are clogged in the first half of
         /// this time and unclogged in the second.
-        #[range("1ns..87600h", usual = "1ms..24h")]
-        duration as "for": Nanos,
+        #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..24h" }))]
+        #[serde(rename = "for")]
+        pub duration: Nanos,
     }
     models: "A network that fails and recovers gradually, so that hosts have different views of \
          each other (FoundationDB, Simulation and Testing).",
@@ -88,16 +92,18 @@ fault! {
     /// the run.
     pub struct MessageFault {
         /// The sender. With several hosts, any of them matches.
-        from: Targets,
+        pub from: Targets,
         /// The receiver. With several hosts, any of them matches.
-        to: Targets,
+        pub to: Targets,
         /// The message kind. Client messages have the kinds `client-request` and `client-reply`.
-        kind: String,
+        pub kind: String,
         /// The position among the matching messages, counted from 1.
-        #[range("1..1000000000000", usual = "1..100000")]
-        nth: u64 = 1,
+        #[schemars(extend("range" = Ranges { valid: "1..1000000000000", usual: "1..100000" }))]
+        #[serde(default = "one::<u64>")]
+        pub nth: u64,
         /// The action to apply to the message.
-        action as "do": MessageAction,
+        #[serde(rename = "do")]
+        pub action: MessageAction,
     }
     models: "A hand-written corner case: one specific message is lost, late or duplicated.",
     example: r#"{ "message": { "from": "n1", "to": "n2", "kind": "vote-reply", "do": "lose",
@@ -135,13 +141,13 @@ fault! {
     /// the shortest queue apply. When the fault ends, queued messages are sent immediately.
     pub struct Throttle {
         /// Bits per second of each directed link.
-        rate: Bandwidth,
+        pub rate: Bandwidth,
         /// The queue size per link. Messages that do not fit are dropped. Defaults to 64KiB.
-        queue: Option<Size>,
+        pub queue: Option<Size>,
         /// The senders. Defaults to all hosts and clients.
-        from: Option<Targets>,
+        pub from: Option<Targets>,
         /// The receivers. Defaults to all hosts and clients.
-        to: Option<Targets>,
+        pub to: Option<Targets>,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A congested or misconfigured link: a port that negotiated a lower speed, a noisy \
@@ -155,38 +161,36 @@ fault! {
 
 impl FaultKind for Throttle {}
 
-/// The action of a `message` fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The action to apply to the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum MessageAction {
-    /// `"lose"`: it never arrives.
+    /// The message never arrives.
     Lose,
-    /// `"duplicate"`: it arrives twice.
+    /// The message arrives twice.
     Duplicate,
-    /// `{"delay": "400ms"}`: it arrives after this extra delay.
+    /// The message arrives after this extra delay.
     Delay(Nanos),
 }
 
-impl JsonType for MessageAction {
-    const NAME: &'static str = "MessageAction";
+impl Notations for MessageAction {
+    const EXPECTED: &str = "\"lose\", \"duplicate\" or {\"delay\": \"400ms\"}";
 
-    fn read(value: &Value) -> Read<Self> {
-        match value.as_str() {
-            Some("lose") => Ok(MessageAction::Lose),
-            Some("duplicate") => Ok(MessageAction::Duplicate),
-            Some("delay") => Err(wrong("`delay` needs a duration: {\"delay\": \"400ms\"}")),
-            Some(other) => Err(unknown_name(other, &["lose", "duplicate", "delay"])),
-            None => match only_entry(value, "an action")? {
-                ("delay", time) => read_under("delay", time).map(MessageAction::Delay),
-                (other, _) => Err(unknown_name(other, &["delay"])),
-            },
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        match text {
+            "lose" => Ok(MessageAction::Lose),
+            "duplicate" => Ok(MessageAction::Duplicate),
+            "delay" => Err(E::custom("`delay` needs a duration: {\"delay\": \"400ms\"}")),
+            other => Err(E::unknown_variant(other, &["lose", "duplicate", "delay"])),
         }
     }
 
-    fn write(&self) -> Value {
-        match self {
-            MessageAction::Lose => json!("lose"),
-            MessageAction::Duplicate => json!("duplicate"),
-            MessageAction::Delay(time) => write_under("delay", time.write()),
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        match only_key(&mut object, "an action")?.as_str() {
+            "delay" => object.next_value().map(MessageAction::Delay),
+            other => Err(de::Error::unknown_variant(other, &["delay"])),
         }
     }
 }
+
+deserialize_by_notations!(MessageAction);

@@ -1,10 +1,13 @@
 //! Network partitions.
 
-use super::chances::check_kinds;
+use schemars::JsonSchema;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+use serde::{Deserialize, Serialize};
 
+use super::chances::check_kinds;
 use super::kind::{Area, FaultKind, fault};
-use crate::json::record;
+use crate::notation::is_default;
+use crate::ranges::Ranges;
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
 use crate::validate::{Cursor, check_overlap, check_pairwise, check_range};
@@ -17,30 +20,33 @@ fault! {
     pub struct Partition {
         /// Hosts in different groups cannot reach each other. Hosts in no group are not affected. A
         /// host that matches several groups belongs to the first.
-        groups: Option<Vec<Targets>>,
+        pub groups: Option<Vec<Targets>>,
         /// Each of these hosts is cut off from every other host.
-        isolate: Option<Targets>,
+        pub isolate: Option<Targets>,
         /// Drops messages in one direction. The reverse direction still works.
-        one_way: Option<Direction>,
+        pub one_way: Option<Direction>,
         /// The host that bridges a partition. The other hosts form two random halves, which can
         /// reach this host but not each other. `"random"` picks any host. Like Jepsen's `bridge`.
-        bridge: Option<Targets>,
+        pub bridge: Option<Targets>,
         /// Each host can reach a different majority, which includes itself. The hosts form a ring
         /// in random order, and each reaches only its nearest neighbours. Needs at least four
         /// hosts. Like Jepsen's `majorities-ring`.
-        majorities_ring: bool = false => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub majorities_ring: bool,
         /// Cuts off a random minority of random size.
-        minority: bool = false => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub minority: bool,
         /// Splits the hosts into two random halves. With an odd number, the second half is larger.
-        halves: bool = false => omitted,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub halves: bool,
         /// Cuts clients off from some hosts, in both directions. Links between hosts are not
         /// affected.
-        clients: Option<ClientCut>,
+        pub clients: Option<ClientCut>,
         /// The affected message kinds. Defaults to all. Client messages have the kinds
         /// `client-request` and `client-reply`.
-        kinds: Option<Vec<String>>,
+        pub kinds: Option<Vec<String>>,
         /// Turns the partition on and off repeatedly.
-        flap: Option<Flap>,
+        pub flap: Option<Flap>,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A failed switch, link or firewall rule: hosts are up, but some cannot reach each \
@@ -79,40 +85,42 @@ impl FaultKind for Partition {
     }
 }
 
-record! {
-    /// The links from some hosts to others, in one direction.
-    #[derive(Eq)]
-    pub struct Direction {
-        /// The senders.
-        from: Targets,
-        /// The receivers.
-        to: Targets,
-    }
+/// The links from some hosts to others, in one direction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Direction {
+    /// The senders.
+    pub from: Targets,
+    /// The receivers.
+    pub to: Targets,
 }
 
-record! {
-    /// Which clients are cut off from which hosts.
-    #[derive(Eq)]
-    pub struct ClientCut {
-        /// The clients. Defaults to all.
-        select: Targets = Targets(vec![Selector::Clients]),
-        /// The hosts.
-        from: Targets,
-    }
+/// Which clients are cut off from which hosts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ClientCut {
+    /// The clients. Defaults to all.
+    #[serde(default = "default_select")]
+    pub select: Targets,
+    /// The hosts.
+    pub from: Targets,
 }
 
-record! {
-    /// The timing of a flapping partition. Each phase has a new random duration. The first phase is
-    /// `on`.
-    #[derive(Copy, Eq)]
-    pub struct Flap {
-        /// The duration of each partitioned phase, as `[min, max]`.
-        #[range("1ns..87600h", usual = "1ms..1h")]
-        on: (Nanos, Nanos),
-        /// The duration of each connected phase, as `[min, max]`.
-        #[range("1ns..87600h", usual = "1ms..1h")]
-        off: (Nanos, Nanos),
-    }
+fn default_select() -> Targets {
+    Targets(vec![Selector::Clients])
+}
+
+/// The timing of a flapping partition. Each phase has a new random duration. The first phase is
+/// `on`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Flap {
+    /// The duration of each partitioned phase, as `[min, max]`.
+    #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..1h" }))]
+    pub on: (Nanos, Nanos),
+    /// The duration of each connected phase, as `[min, max]`.
+    #[schemars(extend("range" = Ranges { valid: "1ns..87600h", usual: "1ms..1h" }))]
+    pub off: (Nanos, Nanos),
 }
 
 /// The validated form of a [`Partition`].

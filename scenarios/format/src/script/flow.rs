@@ -1,13 +1,20 @@
 //! Control flow in scripts: waits, loops, conditions and background steps.
 
+use std::borrow::Cow;
 use std::fmt;
 
-use serde_json::{Value, json};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::{self, SeqAccess};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_with::skip_serializing_none;
 
 use super::Step;
-use crate::json::{JsonType, Read, record, wrong, wrong_type};
+use crate::notation::{
+    JsonNumber, Notations, deserialize_by_notations, is_default, is_one, one, read_pair,
+};
+use crate::ranges::Ranges;
 use crate::selector::{Selector, Targets};
-use crate::units::{Nanos, Probability};
+use crate::units::{Nanos, Probability, ProbabilitySchema};
 
 /// A wait: `"2s"`, or `["0ms", "499ms"]` for a random duration in that range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,53 +34,58 @@ pub struct Times {
     pub high: u64,
 }
 
-record! {
-    /// Repeats steps.
-    pub struct Repeat {
-        /// The number of rounds. Inside `beside`, omit it to loop until the script ends or reaches
-        /// `finish`. The loop then completes its current round.
-        #[range("0..1000000000000", usual = "0..100000")]
-        times: Option<Times>,
-        /// The steps to repeat.
-        steps: Vec<Step>,
-    }
+/// Repeats steps.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Repeat {
+    /// The number of rounds. Inside `beside`, omit it to loop until the script ends or reaches
+    /// `finish`. The loop then completes its current round.
+    #[schemars(extend("range" = Ranges { valid: "0..1000000000000", usual: "0..100000" }))]
+    pub times: Option<Times>,
+    /// The steps to repeat.
+    pub steps: Vec<Step>,
 }
 
-record! {
-    /// Runs steps with a given probability.
-    pub struct ChanceSteps {
-        /// The probability.
-        p: Probability,
-        /// The steps to run with probability `p`.
-        steps: Vec<Step>,
-        /// The steps to run otherwise.
-        otherwise as "else": Vec<Step> = Vec::new() => omitted,
-    }
+/// Runs steps with a given probability.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChanceSteps {
+    /// The probability.
+    #[schemars(with = "ProbabilitySchema")]
+    pub p: Probability,
+    /// The steps to run with probability `p`.
+    pub steps: Vec<Step>,
+    /// The steps to run otherwise.
+    #[serde(rename = "else", default, skip_serializing_if = "is_default")]
+    pub otherwise: Vec<Step>,
 }
 
-record! {
-    /// Runs steps conditionally. Set exactly one of `alive`, `connected`, `reachable`, `leader`,
-    /// `accepted`, `round` and `same`.
-    pub struct If {
-        /// Compares the number of hosts that are up: `"<3"`.
-        alive: Option<Comparison>,
-        /// Compares the number of hosts that are up and not isolated: `"<3"`.
-        connected: Option<Comparison>,
-        /// True if all of these hosts are up and not isolated.
-        reachable: Option<Targets>,
-        /// Whether there is a leader.
-        leader: Option<bool>,
-        /// Whether any host accepted the last submission.
-        accepted: Option<bool>,
-        /// True in these rounds of the innermost `repeat`, counted from 1.
-        round: Option<Vec<u64>>,
-        /// True if both selectors match the same host.
-        same: Option<(Selector, Selector)>,
-        /// The steps to run if the condition is true.
-        steps: Vec<Step>,
-        /// The steps to run otherwise.
-        otherwise as "else": Vec<Step> = Vec::new() => omitted,
-    }
+/// Runs steps conditionally. Set exactly one of `alive`, `connected`, `reachable`, `leader`,
+/// `accepted`, `round` and `same`.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct If {
+    /// Compares the number of hosts that are up: `"<3"`.
+    pub alive: Option<Comparison>,
+    /// Compares the number of hosts that are up and not isolated: `"<3"`.
+    pub connected: Option<Comparison>,
+    /// True if all of these hosts are up and not isolated.
+    pub reachable: Option<Targets>,
+    /// Whether there is a leader.
+    pub leader: Option<bool>,
+    /// Whether any host accepted the last submission.
+    pub accepted: Option<bool>,
+    /// True in these rounds of the innermost `repeat`, counted from 1.
+    pub round: Option<Vec<u64>>,
+    /// True if both selectors match the same host.
+    pub same: Option<(Selector, Selector)>,
+    /// The steps to run if the condition is true.
+    pub steps: Vec<Step>,
+    /// The steps to run otherwise.
+    #[serde(rename = "else", default, skip_serializing_if = "is_default")]
+    pub otherwise: Vec<Step>,
 }
 
 /// The validated condition of an [`If`].
@@ -95,36 +107,37 @@ pub enum StepCondition {
     Same(Selector, Selector),
 }
 
-record! {
-    /// Runs steps that assume a stable leader. If a step fails after any host has entered a later
-    /// term, all steps are retried.
-    pub struct InOneTerm {
-        /// The maximum number of attempts.
-        #[range("1..1000000", usual = "1..100")]
-        tries: u64,
-        /// The delay before a retry.
-        pause: Nanos = Nanos::ZERO,
-        /// The steps.
-        steps: Vec<Step>,
-    }
+/// Runs steps that assume a stable leader. If a step fails after any host has entered a later
+/// term, all steps are retried.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InOneTerm {
+    /// The maximum number of attempts.
+    #[schemars(extend("range" = Ranges { valid: "1..1000000", usual: "1..100" }))]
+    pub tries: u64,
+    /// The delay before a retry.
+    #[serde(default)]
+    pub pause: Nanos,
+    /// The steps.
+    pub steps: Vec<Step>,
 }
 
-record! {
-    /// Runs steps in the background. The script continues immediately.
-    pub struct Beside {
-        /// The number of concurrent copies. Each has its own variables and random values.
-        #[range("1..100000", usual = "1..20000")]
-        programs: u32 = 1 => omitted,
-        /// The steps.
-        steps: Vec<Step>,
-    }
+/// Runs steps in the background. The script continues immediately.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Beside {
+    /// The number of concurrent copies. Each has its own variables and random values.
+    #[schemars(extend("range" = Ranges { valid: "1..100000", usual: "1..20000" }))]
+    #[serde(default = "one::<u32>", skip_serializing_if = "is_one")]
+    pub programs: u32,
+    /// The steps.
+    pub steps: Vec<Step>,
 }
 
-record! {
-    /// Waits for all `beside` blocks to finish.
-    #[derive(Copy, Eq)]
-    pub struct Finish {}
-}
+/// Waits for all `beside` blocks to finish.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Finish {}
 
 /// A comparison with a number: `"<3"`, `">=2"`, `"=5"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,54 +219,117 @@ impl Times {
     pub const ONCE: Times = Times { low: 1, high: 1 };
 }
 
-impl JsonType for Comparison {
-    const NAME: &'static str = "Comparison";
-
-    fn read(value: &Value) -> Read<Self> {
-        Comparison::parse(&String::read(value)?).map_err(wrong)
-    }
-
-    fn write(&self) -> Value {
-        json!(self.to_string())
+impl Default for Times {
+    fn default() -> Times {
+        Times::ONCE
     }
 }
 
-/// Reads one value, or a range of two.
-fn read_range<T: JsonType + Copy>(value: &Value, expected: &str) -> Read<(T, T)> {
-    match value {
-        Value::Array(_) => <(T, T)>::read(value),
-        Value::String(_) | Value::Number(_) => T::read(value).map(|one| (one, one)),
-        _ => Err(wrong_type(value, expected)),
+impl Notations for Comparison {
+    const EXPECTED: &str = "a comparison such as \"<3\"";
+
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Comparison::parse(text).map_err(E::custom)
+    }
+}
+
+deserialize_by_notations!(Comparison);
+
+impl Serialize for Comparison {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl JsonSchema for Comparison {
+    fn schema_name() -> Cow<'static, str> {
+        "Comparison".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A comparison with a number: \"<3\", \">=2\", \"=5\".",
+            "type": "string",
+            "pattern": r"^(<=|>=|!=|<|>|=)\s*[0-9]+$",
+        })
     }
 }
 
 /// Writes a single value if both ends are equal.
-fn write_range<T: JsonType + PartialEq>(low: &T, high: &T) -> Value {
-    if low == high { low.write() } else { json!([low.write(), high.write()]) }
+fn write_range<T: Serialize + PartialEq, S: Serializer>(
+    low: T,
+    high: T,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    if low == high { low.serialize(serializer) } else { [low, high].serialize(serializer) }
 }
 
-impl JsonType for Wait {
-    const NAME: &'static str = "Wait";
+impl Notations for Wait {
+    const EXPECTED: &str = "a duration such as \"2s\", or a range [\"0ms\", \"499ms\"]";
 
-    fn read(value: &Value) -> Read<Self> {
-        let expected = "a duration such as \"2s\", or a range [\"0ms\", \"499ms\"]";
-        read_range(value, expected).map(|(low, high)| Wait { low, high })
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        number.read().map(|time| Wait { low: time, high: time })
     }
 
-    fn write(&self) -> Value {
-        write_range(&self.low, &self.high)
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Nanos::parse(text).map(|time| Wait { low: time, high: time }).map_err(E::custom)
+    }
+
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        read_pair(list).map(|[low, high]| Wait { low, high })
     }
 }
 
-impl JsonType for Times {
-    const NAME: &'static str = "Times";
+deserialize_by_notations!(Wait);
 
-    fn read(value: &Value) -> Read<Self> {
-        let read = read_range(value, "a whole number, or a range of two");
-        read.map(|(low, high)| Times { low, high })
+impl Serialize for Wait {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        write_range(self.low, self.high, serializer)
+    }
+}
+
+impl JsonSchema for Wait {
+    fn schema_name() -> Cow<'static, str> {
+        "Wait".into()
     }
 
-    fn write(&self) -> Value {
-        write_range(&self.low, &self.high)
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "Waits for a duration, or for a random time in [min, max].",
+            "anyOf": [generator.subschema_for::<Nanos>(), generator.subschema_for::<[Nanos; 2]>()],
+        })
+    }
+}
+
+impl Notations for Times {
+    const EXPECTED: &str = "a whole number, or a range of two";
+
+    fn from_number<E: de::Error>(number: JsonNumber) -> Result<Self, E> {
+        number.whole(Self::EXPECTED).map(|count| Times { low: count, high: count })
+    }
+
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        read_pair(list).map(|[low, high]| Times { low, high })
+    }
+}
+
+deserialize_by_notations!(Times);
+
+impl Serialize for Times {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        write_range(self.low, self.high, serializer)
+    }
+}
+
+impl JsonSchema for Times {
+    fn schema_name() -> Cow<'static, str> {
+        "Times".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A count, or [min, max] for a random count.",
+            "anyOf": [generator.subschema_for::<u64>(), generator.subschema_for::<[u64; 2]>()],
+        })
     }
 }

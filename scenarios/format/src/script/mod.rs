@@ -8,30 +8,34 @@ mod flow;
 mod operations;
 mod random;
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Serialize;
+use serde::de::MapAccess;
 
 pub use self::assertions::*;
 pub use self::flow::*;
 pub use self::operations::*;
 pub use self::random::{RandomValue, with_random};
 use super::faults::Fault;
-use super::json::{
-    JsonType, Named, Read, Schemas, SelectorVisitor, only_entry, read_under, schema_under,
-    serde_by_json, write_under,
-};
-use super::path::Path;
 use super::selector::Selector;
+use crate::named::Named;
+use crate::notation::{Notations, deserialize_by_notations, only_key};
 
 /// Declares the built-in verbs, and adds variants for faults and service verbs.
 macro_rules! steps {
-    ($($(#[doc = $doc:literal])+ $variant:ident($type:ty) = $name:literal,)+) => {
+    ($($(#[$attribute:meta])+ $variant:ident($type:ty) = $name:literal,)+) => {
         /// A step of a script.
-        #[derive(Clone, Debug, PartialEq)]
+        #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
         pub enum Step {
-            $($(#[doc = $doc])+ $variant($type),)+
-            /// Fires a fault immediately. Boxed because it is much larger than the other steps.
+            $($(#[$attribute])+ #[serde(rename = $name)] $variant($type),)+
+            /// Fires a fault immediately.
+            #[serde(untagged)]
             Fault(Box<Fault>),
-            /// A verb defined by the protocol's service, with its raw options.
+            /// A verb of the protocol's service.
+            #[serde(untagged)]
+            #[schemars(schema_with = "service_verb_schema")]
             Service(Named),
         }
 
@@ -50,51 +54,33 @@ macro_rules! steps {
             }
         }
 
-        impl JsonType for Step {
-            const NAME: &'static str = "Step";
+        impl Notations for Step {
+            const EXPECTED: &str = "a step, an object with one key";
 
-            fn read(value: &Value) -> Read<Self> {
-                let (key, inner) = only_entry(value, "a step")?;
-                match key {
-                    $($name => read_under(key, inner).map(Step::$variant),)+
-                    _ if Fault::NAMES.contains(&key) => Box::read(value).map(Step::Fault),
-                    _ => Named::read(value).map(Step::Service),
-                }
-            }
-
-            fn write(&self) -> Value {
-                match self {
-                    $(Step::$variant(step) => write_under($name, step.write()),)+
-                    Step::Fault(fault) => fault.write(),
-                    Step::Service(verb) => verb.write(),
-                }
-            }
-
-            fn schema(schemas: &mut Schemas) -> Value {
-                schemas.define(Self::NAME, &|schemas| {
-                    let mut forms = vec![
-                        $(schema_under($name, <$type>::schema(schemas), None, &[$($doc),+]),)+
-                        Fault::schema(schemas),
-                    ];
-                    let known = [Step::NAMES, Fault::NAMES].concat();
-                    forms.push(json!({
-                        "type": "object", "minProperties": 1, "maxProperties": 2,
-                        "description": "A verb of the protocol's service.",
-                        "propertyNames": { "not": { "enum": known } }
-                    }));
-                    json!({ "description": "A step of a script.", "anyOf": forms })
-                })
-            }
-
-            fn visit_selectors(&mut self, path: &Path, visit: &mut SelectorVisitor<'_>) {
-                match self {
-                    $(Step::$variant(step) => step.visit_selectors(&path.key($name), visit),)+
-                    Step::Fault(fault) => fault.visit_selectors(path, visit),
-                    Step::Service(_) => {}
+            fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+                let name = only_key(&mut object, "a step")?;
+                match name.as_str() {
+                    $($name => object.next_value().map(Step::$variant),)+
+                    kind if Fault::NAMES.contains(&kind) => {
+                        Ok(Step::Fault(Box::new(Fault::read_kind(kind, object)?)))
+                    }
+                    _ => Ok(Step::Service(Named { name, options: object.next_value()? })),
                 }
             }
         }
     };
+}
+
+deserialize_by_notations!(Step);
+
+fn service_verb_schema(_: &mut SchemaGenerator) -> Schema {
+    let built_in = [Step::NAMES, Fault::NAMES].concat();
+    json_schema!({
+        "type": "object",
+        "minProperties": 1,
+        "maxProperties": 2,
+        "propertyNames": { "not": { "enum": built_in } },
+    })
 }
 
 steps! {
@@ -115,7 +101,7 @@ steps! {
     /// Repeats steps.
     Repeat(Repeat) = "repeat",
     /// Runs steps with a given probability.
-    Probability(ChanceSteps) = "chance",
+    Chance(ChanceSteps) = "chance",
     /// Runs steps conditionally.
     If(If) = "if",
     /// Retries failed steps if the term changed.
@@ -137,6 +123,7 @@ steps! {
     /// Checks the memory use of hosts.
     ExpectMemory(ExpectMemory) = "expect_memory",
     /// Binds variables to the hosts that selectors match now.
+    #[schemars(with = "BTreeMap<String, Selector>")]
     Bind(Bind) = "bind",
 }
 
@@ -149,7 +136,7 @@ impl Step {
             | Step::InOneTerm(InOneTerm { steps, .. })
             | Step::Beside(Beside { steps, .. })
             | Step::Measure(MeasureSteps { steps, .. }) => vec![("steps", steps)],
-            Step::Probability(ChanceSteps { steps, otherwise, .. })
+            Step::Chance(ChanceSteps { steps, otherwise, .. })
             | Step::If(If { steps, otherwise, .. }) => vec![("steps", steps), ("else", otherwise)],
             _ => Vec::new(),
         }
@@ -163,5 +150,3 @@ impl Step {
 
 /// Binds variables to the hosts that selectors match now: `{"L1": "leader"}`.
 pub type Bind = seedbed_sim::VecMap<String, Selector>;
-
-serde_by_json!(Step);

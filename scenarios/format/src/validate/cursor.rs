@@ -8,12 +8,12 @@ use crate::catalog::{Catalog, OptionsCheck};
 use crate::decode::Problem;
 use crate::document::Document;
 use crate::error::{Error, ErrorKind, Errors};
-use crate::json::JsonType;
 use crate::names::suggest;
 use crate::path::Path;
 use crate::selector::Selector;
 use crate::spec::Scenario;
 
+use super::selectors::SelectorLists;
 use super::vocabulary::{NameKind, Vocabulary};
 
 /// A position in the scenario being validated. Its methods record errors at that position.
@@ -22,6 +22,7 @@ pub(crate) struct Cursor<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(super) catalog: &'a Catalog,
     pub(super) vocabulary: &'a Vocabulary<'a>,
+    pub(super) selectors: &'a SelectorLists,
     pub(super) document: &'a Document,
     pub(super) found: &'a Diagnostics,
 }
@@ -29,7 +30,7 @@ pub(crate) struct Cursor<'a> {
 /// The errors recorded so far.
 #[derive(Default)]
 pub(super) struct Diagnostics {
-    pub(super) problems: RefCell<Vec<Problem>>,
+    problems: RefCell<Vec<Problem>>,
     /// Errors that protocols and services found in raw options.
     errors: RefCell<Vec<Error>>,
 }
@@ -65,19 +66,14 @@ impl<'a> Cursor<'a> {
         items.iter().enumerate().map(|(index, item)| (item, self.index(index)))
     }
 
-    /// Every list of selectors in `part`, with its cursor.
-    pub(super) fn selectors<T: JsonType + Clone>(
-        &self,
-        part: &T,
-    ) -> Vec<(Vec<Selector>, Cursor<'a>)> {
-        let mut found = Vec::new();
-        part.clone().visit_selectors(&self.path, &mut |path, selectors| {
-            found.push((selectors.to_vec(), self.at(path.clone())));
-        });
-        found
+    /// Every list of selectors in this value, with its cursor.
+    pub(super) fn selectors(&self) -> impl Iterator<Item = (&'a [Selector], Cursor<'a>)> {
+        let from_here = self.selectors.range(&self.path..);
+        let inside = from_here.take_while(|(path, _)| self.path.holds(path));
+        inside.map(|(path, targets)| (&targets.0[..], self.at(path.clone())))
     }
 
-    fn note(&self, problem: Problem) {
+    pub(super) fn note(&self, problem: Problem) {
         self.found.problems.borrow_mut().push(problem);
     }
 

@@ -34,7 +34,7 @@ pub(super) fn check(at: &Cursor<'_>) {
 
 /// Validates one fault. The cursor points at the outer object, such as `{"crash": ..}`.
 pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
-    for (selectors, at) in at.selectors(fault) {
+    for (selectors, at) in at.selectors() {
         at.error_if(selectors.is_empty(), "the list of hosts is empty");
     }
     let at = &at.key(fault.key());

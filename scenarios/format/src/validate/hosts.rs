@@ -147,7 +147,7 @@ fn check_zones(at: &Cursor<'_>) {
             at.error(format!("zone `{zone}` has no hosts"));
         }
         // Skip nested zones, because `selectors.rs` already reports them as errors.
-        let members = at.each(&targets.0).filter(|(it, _)| !matches!(it, Selector::Zone(_)));
+        let members = at.each(&targets.0).filter(|(member, _)| !scenario.is_zone(member));
         for (selector, at) in members {
             if matches!(selector, Selector::Client(_) | Selector::Clients) {
                 let is_shared = |it| it == selector || [it, selector].contains(&&Selector::Clients);
@@ -198,14 +198,13 @@ pub(super) fn static_hosts(selector: &Selector, at: &Cursor<'_>) -> Option<Vec<u
         Selector::Host(number) => Some(numbers.binary_search(number).into_iter().collect()),
         Selector::Hosts(first, last) => Some(positions(numbers, *first, *last).collect()),
         Selector::All => Some((0..numbers.len().min(scenario.nodes.count() as usize)).collect()),
-        Selector::Role(role) => Some(of_role(role)),
         Selector::Named { name, offset: 0 } if scenario.nodes.roles().any(|role| role == name) => {
             Some(of_role(name))
         }
-        Selector::Zone(zone) => {
+        Selector::Named { name: zone, offset: 0 } => {
             let members = scenario.zones.get(zone)?.0.iter();
             // Skipping nested zones bounds the recursion.
-            let plain = members.filter(|member| !matches!(member, Selector::Zone(_)));
+            let plain = members.filter(|member| !scenario.is_zone(member));
             Some(plain.filter_map(|member| static_hosts(member, at)).flatten().collect())
         }
         Selector::Client(_)
@@ -216,8 +215,7 @@ pub(super) fn static_hosts(selector: &Selector, at: &Cursor<'_>) -> Option<Vec<u
         | Selector::Rest
         | Selector::Clients
         | Selector::Bound { .. }
-        | Selector::Named { .. }
-        | Selector::Protocol { .. } => None,
+        | Selector::Named { .. } => None,
     }
 }
 

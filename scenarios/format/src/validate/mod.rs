@@ -27,20 +27,17 @@ pub(crate) use network::{check_correlation, check_effect_on_streams, check_laten
 pub(crate) use vocabulary::NameKind;
 use vocabulary::Vocabulary;
 
-/// Validates a scenario against the catalog, and resolves its named selectors.
+/// Validates a scenario against the catalog.
 ///
 /// # Errors
 /// Returns all errors, with their locations.
-pub fn validate(
-    document: &Document,
-    scenario: &mut Scenario,
-    catalog: &Catalog,
-) -> Result<(), Errors> {
+pub fn validate(document: &Document, scenario: &Scenario, catalog: &Catalog) -> Result<(), Errors> {
     let vocabulary = Vocabulary::new(scenario, catalog);
     let found = Diagnostics::default();
-    selectors::resolve(scenario, &vocabulary, &mut found.problems.borrow_mut());
+    let selectors = &selectors::find_all(document);
     let (path, vocabulary) = (Path::root(), &vocabulary);
-    let root = Cursor { path, scenario, catalog, vocabulary, document, found: &found };
+    let root = Cursor { path, scenario, catalog, vocabulary, selectors, document, found: &found };
+    selectors::check(&root);
     top::check(&root);
     hosts::check(&root);
     network::check(&root.key("network"));

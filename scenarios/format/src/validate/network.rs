@@ -6,7 +6,7 @@ use crate::latency::{Latency, Part, Shape};
 use crate::names::suggest;
 use crate::network::LinkFields;
 use crate::path::Path;
-use crate::selector::{Selector, Targets};
+use crate::selector::Targets;
 use crate::units::{Nanos, Probability};
 
 use super::Cursor;
@@ -26,7 +26,7 @@ pub(super) fn check(at: &Cursor<'_>) {
     for (settings, at) in at.key("links").each(&network.links) {
         check_link(&settings.link(), &general, &at);
         let zones =
-            |end: &Targets| end.0.iter().filter(|it| matches!(it, Selector::Zone(_))).count();
+            |end: &Targets| end.0.iter().filter(|selector| scenario.is_zone(selector)).count();
         let pairs = zones(&settings.from).saturating_mul(zones(&settings.to));
         if pairs > ZONE_PAIRS_MAX {
             let message =

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::catalog::Entry;
 use crate::faults::{Fault, check_kinds};
-use crate::json::Named;
+use crate::named::Named;
 use crate::names::suggest;
 use crate::script::{
     Ask, ExpectReply, If, MeasureSteps, RandomValue, Repeat, Step, StepCondition, Submit, Times,
@@ -115,7 +115,7 @@ fn check_step(step: &Step, scope: &mut Scope, outer: &Cursor<'_>) {
                 at.key("files").error_with_help("`files` is empty", "omit it to match all files");
             }
         }
-        Step::Probability(_)
+        Step::Chance(_)
         | Step::Beside(_)
         | Step::InOneTerm(_)
         | Step::Finish(_)
@@ -338,11 +338,10 @@ fn bind(name: &str, names: &mut VecSet<String>, at: &Cursor<'_>) {
 fn check_selectors(step: &Step, scope: &Scope, outer: &Cursor<'_>) {
     let steps = step.lists().into_iter().map(|(key, _)| outer.path.key(step.key()).key(key));
     let steps: Vec<_> = steps.collect();
-    let mut own = outer.selectors(step);
-    own.retain(|(_, at)| !steps.iter().any(|steps| steps.holds(&at.path)));
+    let own = outer.selectors().filter(|(_, at)| !steps.iter().any(|steps| steps.holds(&at.path)));
     for (selectors, at) in own {
         at.error_if(selectors.is_empty(), "the list of hosts is empty");
-        for (selector, at) in at.each(&selectors) {
+        for (selector, at) in at.each(selectors) {
             let Selector::Bound { name, .. } = selector else { continue };
             if scope.hosts.contains(name) || scope.submissions.contains(name) {
                 continue;

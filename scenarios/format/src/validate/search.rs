@@ -33,9 +33,9 @@ pub(super) fn check(root: &Cursor<'_>) {
     }
     let mut requests = 0;
     for (stage, at) in at.each(&scenario.search) {
-        for (selectors, at) in at.selectors(stage) {
+        for (selectors, at) in at.selectors() {
             at.error_if(selectors.is_empty(), "the list of hosts is empty");
-            for (selector, at) in at.each(&selectors) {
+            for (selector, at) in at.each(selectors) {
                 if static_hosts(selector, &at).is_none() {
                     let message = format!("`{selector}` is not a fixed set of hosts");
                     at.error_with_help(message, "name hosts, roles or zones, or write `all`");

@@ -1,13 +1,22 @@
-//! Validates and resolves all selectors.
+//! Finds and validates all selectors.
+
+use std::collections::BTreeMap;
+
+use seedbed_interface::decode;
+use seedbed_interface::schema::{Descent, walk};
 
 use crate::decode::Problem;
-use crate::json::JsonType;
+use crate::document::Document;
 use crate::names::{nearest, suggest};
 use crate::path::{Path, Segment};
-use crate::selector::Selector;
-use crate::spec::Scenario;
+use crate::schema::SCENARIO;
+use crate::selector::{Selector, Targets};
 
+use super::cursor::Cursor;
 use super::vocabulary::Vocabulary;
+
+/// The lists of selectors in a scenario, by path. A single selector is a list of one.
+pub(super) type SelectorLists = BTreeMap<Path, Targets>;
 
 /// The context of a selector, which determines the allowed forms.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,7 +40,7 @@ enum SelectorContext {
 impl SelectorContext {
     fn of(path: &Path) -> SelectorContext {
         let is_key =
-            |segment: &Segment, key: &str| matches!(segment, Segment::Key(it) if it == key);
+            |segment: &Segment, key: &str| matches!(segment, Segment::Key(name) if name == key);
         let is_group = path.0.windows(2).any(|pair| {
             is_key(&pair[0], "partition")
                 && (is_key(&pair[1], "groups") || is_key(&pair[1], "one_way"))
@@ -52,28 +61,41 @@ impl SelectorContext {
     }
 }
 
-/// Resolves every selector in the scenario, and records the errors.
-pub(super) fn resolve(
-    scenario: &mut Scenario,
-    vocabulary: &Vocabulary<'_>,
-    problems: &mut Vec<Problem>,
-) {
-    scenario.visit_selectors(&Path::root(), &mut |path, selectors| {
-        for (index, selector) in selectors.iter_mut().enumerate() {
-            let resolved = resolve_one(selector, vocabulary);
-            let misplaced =
-                || misplaced(SelectorContext::of(path), selector).map(|message| (message, None));
-            if let Some((message, help)) = resolved.err().or_else(misplaced) {
-                problems.push(Problem::value(&path.index(index), message).help(help));
+/// Finds the selectors of a scenario. The schema says which fields hold them, so a new field is
+/// validated without further code.
+pub(super) fn find_all(document: &Document) -> SelectorLists {
+    let mut lists = SelectorLists::new();
+    walk(document.value(), SCENARIO.as_value(), &mut |part| {
+        if !matches!(part.type_name(), Some("Targets" | "Selector")) {
+            return Descent::Enter;
+        }
+        // An optional field may be `null`.
+        if let Ok(targets) = decode(part.value) {
+            lists.insert(part.path.clone(), targets);
+        }
+        Descent::Skip
+    });
+    lists
+}
+
+/// Checks that every selector names something that exists, and is allowed in its place.
+pub(super) fn check(root: &Cursor<'_>) {
+    for (selectors, list) in root.selectors() {
+        let context = SelectorContext::of(&list.path);
+        for (selector, at) in list.each(selectors) {
+            if let Err((message, help)) = check_exists(selector, at.vocabulary) {
+                at.note(Problem::value(&at.path, message).help(help));
+            } else if let Some(message) = misplaced(context, selector, at.vocabulary) {
+                at.error(message);
             }
         }
-    });
+    }
 }
 
 /// An error message and its help.
 type SelectorError = (String, Option<String>);
 
-fn resolve_one(selector: &mut Selector, vocabulary: &Vocabulary<'_>) -> Result<(), SelectorError> {
+fn check_exists(selector: &Selector, vocabulary: &Vocabulary<'_>) -> Result<(), SelectorError> {
     let hosts = &vocabulary.hosts;
     // An empty host list is reported elsewhere.
     let is_missing = |number: u32| !hosts.is_empty() && !vocabulary.has_host(number);
@@ -95,10 +117,7 @@ fn resolve_one(selector: &mut Selector, vocabulary: &Vocabulary<'_>) -> Result<(
             }
             Some(_) | None => Ok(()),
         },
-        Selector::Named { name, offset } => {
-            *selector = resolve_name(name, *offset, vocabulary)?;
-            Ok(())
-        }
+        Selector::Named { name, offset } => check_name(name, *offset, vocabulary),
         _ => Ok(()),
     }
 }
@@ -116,62 +135,52 @@ pub(super) fn describe_hosts(numbers: &[u32]) -> String {
     }
 }
 
-/// Resolves a word to a host role, a zone, or a protocol selector.
-fn resolve_name(
-    name: &str,
-    offset: u32,
-    vocabulary: &Vocabulary<'_>,
-) -> Result<Selector, SelectorError> {
-    let is_role = vocabulary.host_roles.iter().any(|role| role == name);
-    let is_zone = vocabulary.zones.binary_search_by(|zone| zone.as_str().cmp(name)).is_ok();
-    if (is_role || is_zone) && offset > 0 {
+/// Checks that a word is a host role, a zone, or a selector of the protocol.
+fn check_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<(), SelectorError> {
+    let is_set = vocabulary.has_host_role(name) || vocabulary.has_zone(name);
+    if is_set && offset > 0 {
         let message = format!(
             "invalid selector `{name}+{offset}`: `{name}` is a set of hosts and takes no offset"
         );
         return Err((message, None));
     }
-    let known = vocabulary.selectors.contains(&name) || !vocabulary.is_complete;
-    match (is_role, is_zone) {
-        (true, _) => Ok(Selector::Role(name.to_owned())),
-        (false, true) => Ok(Selector::Zone(name.to_owned())),
-        (false, false) if known => Ok(Selector::Protocol { name: name.to_owned(), offset }),
-        (false, false) => {
-            let sets = vocabulary.host_roles.iter().chain(&vocabulary.zones).map(String::as_str);
-            let own = vocabulary.selectors.iter().copied();
-            let valid: Vec<&str> =
-                own.chain(sets).chain(Selector::words().map(|word| -> &str { word })).collect();
-            let is_typo = nearest(name, valid.iter().copied()).is_some();
-            let help = match suggest(name, valid) {
-                Some(help) if !is_typo => {
-                    format!("{help}, or a host such as `n1`")
-                }
-                Some(help) => help,
-                None => "write a host such as `n1`".to_owned(),
-            };
-            Err((format!("unknown selector `{name}`"), Some(help)))
-        }
+    if is_set || vocabulary.selectors.contains(&name) || !vocabulary.is_complete {
+        return Ok(());
     }
+    let sets = vocabulary.host_roles.iter().chain(&vocabulary.zones).map(String::as_str);
+    let own = vocabulary.selectors.iter().copied();
+    let valid: Vec<&str> =
+        own.chain(sets).chain(Selector::words().map(|word| -> &str { word })).collect();
+    let is_typo = nearest(name, valid.iter().copied()).is_some();
+    let help = match suggest(name, valid) {
+        Some(help) if !is_typo => format!("{help}, or a host such as `n1`"),
+        Some(help) => help,
+        None => "write a host such as `n1`".to_owned(),
+    };
+    Err((format!("unknown selector `{name}`"), Some(help)))
 }
 
 /// The error for a selector that is not allowed in its context.
-fn misplaced(place: SelectorContext, selector: &Selector) -> Option<String> {
-    let is_member = matches!(selector, Selector::Host(_) | Selector::Hosts(..) | Selector::Role(_))
-        || matches!(selector, Selector::Client(_) | Selector::Clients);
+fn misplaced(
+    place: SelectorContext,
+    selector: &Selector,
+    vocabulary: &Vocabulary<'_>,
+) -> Option<String> {
+    let is_member = match selector {
+        Selector::Host(_) | Selector::Hosts(..) | Selector::Client(_) | Selector::Clients => true,
+        Selector::Named { name, .. } => vocabulary.has_host_role(name),
+        _ => false,
+    };
     let is_fixed = match selector {
-        Selector::Host(_)
-        | Selector::Hosts(..)
-        | Selector::Role(_)
-        | Selector::All
-        | Selector::Zone(_) => true,
+        Selector::Host(_) | Selector::Hosts(..) | Selector::All => true,
+        Selector::Named { name, .. } => vocabulary.has_host_role(name) || vocabulary.has_zone(name),
         Selector::Client(_) | Selector::Clients => place == SelectorContext::Links,
         Selector::Random
         | Selector::Several(_)
         | Selector::Majority
         | Selector::Minority
         | Selector::Rest
-        | Selector::Bound { .. }
-        | Selector::Named { .. }
-        | Selector::Protocol { .. } => false,
+        | Selector::Bound { .. } => false,
     };
     match place {
         SelectorContext::Hosts | SelectorContext::Links if !is_fixed => {

@@ -104,6 +104,14 @@ impl<'a> Vocabulary<'a> {
         self.hosts.binary_search(&number).is_ok()
     }
 
+    pub(super) fn has_host_role(&self, name: &str) -> bool {
+        self.host_roles.iter().any(|role| role == name)
+    }
+
+    pub(super) fn has_zone(&self, name: &str) -> bool {
+        self.zones.binary_search_by(|zone| zone.as_str().cmp(name)).is_ok()
+    }
+
     /// The error message and help if the protocols do not define this name.
     pub(super) fn missing(&self, sort: NameKind, name: &str) -> Option<(String, String)> {
         let (what, valid) = match sort {

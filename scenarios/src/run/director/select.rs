@@ -61,17 +61,13 @@ impl Resolver<'_> {
                 Some(hosts) => self.stepped(hosts, *offset),
                 None => Vec::new(),
             },
-            Selector::Protocol { name, offset } | Selector::Named { name, offset } => {
-                self.stepped(&self.world.select(name), *offset)
-            }
+            Selector::Named { name, offset } => self.stepped(&self.world.select(name), *offset),
             // Handled above.
             Selector::Host(_)
             | Selector::Hosts(..)
             | Selector::Client(_)
             | Selector::All
-            | Selector::Clients
-            | Selector::Role(_)
-            | Selector::Zone(_) => Vec::new(),
+            | Selector::Clients => Vec::new(),
         }
     }
 
@@ -80,7 +76,11 @@ impl Resolver<'_> {
         let mut pool = Vec::new();
         for selector in &targets.0 {
             let meant = match selector {
-                Selector::Protocol { name, offset: 0 } => self.world.select(name),
+                Selector::Named { name, offset: 0 }
+                    if self.director.topology.fixed(selector).is_none() =>
+                {
+                    self.world.select(name)
+                }
                 other => self.selector(other),
             };
             pool.extend(meant);

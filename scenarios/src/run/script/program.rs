@@ -157,7 +157,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 Ok(())
             }
             Step::Repeat(step) => self.repeat(step, path).await,
-            Step::Probability(step) => {
+            Step::Chance(step) => {
                 let happens = self.rng.chance(step.p);
                 self.either(happens, (&step.steps, &step.otherwise), path).await
             }
