@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::format::{ErrorKind, Errors, MemoryFiles, load_from};
 use seedbed_sim::VecMap;
 
+use crate::assert_golden;
 use crate::catalog::catalog;
 use crate::effectless;
-use crate::golden::assert_golden;
 use crate::scripts;
 
 /// A valid scenario. Each case replaces one part of it.

@@ -79,8 +79,7 @@ impl Page<'_> {
     fn write(mut self) -> String {
         self.line("# Faults");
         self.line(
-            "<!-- Generated from the format's types and docs: `UPDATE_GOLDEN=1 cargo test -p \
-             seedbed-scenarios --test format` rewrites it. -->",
+            "<!-- Generated from the format's types and docs: `cargo xtask bless` rewrites it. -->",
         );
         self.line(
             "This page lists the faults that a scenario can inject, and the base settings of \

@@ -5,7 +5,6 @@ mod effectless;
 mod errors;
 mod faults_page;
 mod fits;
-mod golden;
 mod loading;
 mod manuals;
 mod placement;
@@ -16,3 +15,12 @@ mod schema;
 mod scripts;
 mod steps_page;
 mod units;
+
+/// Compares a text with a committed file, whose path is relative to this package.
+fn assert_golden(file: &str, text: &str) {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
+    snapbox::assert_data_eq!(
+        text,
+        snapbox::Data::read_from(&path, Some(snapbox::data::DataFormat::Text)).raw()
+    );
+}

@@ -4,8 +4,8 @@ use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Area, Fault, Step};
 use seedbed_scenarios::reference::faults;
 
+use crate::assert_golden;
 use crate::faults_page::faults_page;
-use crate::golden::assert_golden;
 use crate::steps_page::{STEP_EXAMPLES, steps_page};
 
 #[test]

@@ -6,13 +6,13 @@ use seedbed_scenarios::format::{Entry, schema};
 use seedbed_scenarios::reference::words::{SchemaDescriber, definition_words, option_lines};
 use serde_json::Value;
 
+use crate::assert_golden;
 use crate::catalog::standard;
 use crate::faults_page::{Page, faults_page, heading_of, link_to, sentence};
-use crate::golden::assert_golden;
 
 const INTRODUCTION: &str = "# Scenario files
 
-<!-- Generated: `UPDATE_GOLDEN=1 cargo test -p seedbed-scenarios --test format`. -->
+<!-- Generated: `cargo xtask bless`. -->
 
 A scenario is a JSON file that describes one experiment. `seedbed check FILE` validates it, and
 `--set PATH=VALUE` overrides a field from the command line. For completion in your editor, point

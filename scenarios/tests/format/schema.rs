@@ -3,9 +3,9 @@
 use seedbed_scenarios::format::{load, schema_text, study_schema_text};
 use serde_json::Value;
 
+use crate::assert_golden;
 use crate::catalog::standard;
 use crate::fits::fits;
-use crate::golden::assert_golden;
 use crate::loading::sample_path;
 
 #[test]

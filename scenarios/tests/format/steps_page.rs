@@ -75,8 +75,7 @@ pub fn steps_page() -> String {
     let words = SchemaDescriber { root: &schema, link: None };
     let mut page = String::from(
         "# Scripts\n\n\
-         <!-- Generated from the format's types and docs: `UPDATE_GOLDEN=1 cargo test -p \
-         seedbed-scenarios --test format` rewrites it. -->\n\n\
+         <!-- Generated from the format's types and docs: `cargo xtask bless` rewrites it. -->\n\n\
          A `script` is a list of steps that run in order, like the tests of a course lab. Each \
          step is an object with one key, its verb. A failed expectation violates the property \
          named after the verb, such as `expect-leader`. [Any fault except \
