@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use seedbed_interface::{DecodeError, DecodeErrorKind, OptionsError};
 
+use super::comments::without_comments;
 use super::decode::{Problem, decode, explain, find_problems};
 use super::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
 use super::extends::{Files, read_with_bases};
@@ -78,16 +79,22 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     if let Err(error) = std::str::from_utf8(bytes) {
         return Err(syntax_error(error.valid_up_to(), "invalid UTF-8", None));
     }
-    let value: Value = serde_json::from_str(text).map_err(|error| {
+    let plain = without_comments(text);
+    let value: Value = serde_json::from_str(&plain).map_err(|error| {
         let offset = offset_of(text, error.line(), error.column());
         let message = error.to_string();
         let position = format!(" at line {} column {}", error.line(), error.column());
         let message = message.strip_suffix(&position).unwrap_or(&message);
-        let is_empty = text.trim().is_empty();
-        let help = if is_empty { Some("the file is empty") } else { syntax_help(message) };
+        let help = if text.trim().is_empty() {
+            Some("the file is empty")
+        } else if plain.get(offset..).is_some_and(|rest| rest.starts_with("/*")) {
+            Some("the comment is not closed: add `*/`")
+        } else {
+            syntax_help(message)
+        };
         syntax_error(offset, &format!("invalid JSON: {message}"), help)
     })?;
-    let spans = Spans::scan(text)
+    let spans = Spans::scan(&plain)
         .ok_or_else(|| syntax_error(0, "cannot determine source positions in this file", None))?;
     let source = Source { path: path.to_owned(), text: Arc::clone(&source), spans };
     let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
@@ -99,7 +106,7 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
             .help(Some(format!("the first is at line {line}, column {column}: keep one")))
     });
     Errors::check(duplicates.collect())?;
-    match strip_comments(value) {
+    match strip_comment_keys(value) {
         Value::Object(fields) => Ok(ParsedFile { source, fields }),
         _ => {
             let place = source.place(&Path::root(), false);
@@ -113,9 +120,7 @@ fn syntax_help(message: &str) -> Option<&'static str> {
     match message {
         "trailing comma" => Some("remove the comma after the last entry"),
         "expected `,` or `}`" | "expected `,` or `]`" => Some("a comma may be missing before this"),
-        "key must be a string" => {
-            Some("put keys in double quotes; for a comment, use a `\"$comment\"` key")
-        }
+        "key must be a string" => Some("put keys in double quotes; a comment starts with `//`"),
         _ if message.starts_with("EOF while parsing ") => {
             Some("the file ends too early: a quote or bracket is not closed")
         }
@@ -124,14 +129,14 @@ fn syntax_help(message: &str) -> Option<&'static str> {
 }
 
 /// Drops every `$comment`.
-fn strip_comments(value: Value) -> Value {
+fn strip_comment_keys(value: Value) -> Value {
     match value {
         Value::Object(fields) => fields
             .into_iter()
             .filter(|(key, _)| key != "$comment")
-            .map(|(key, value)| (key, strip_comments(value)))
+            .map(|(key, value)| (key, strip_comment_keys(value)))
             .collect(),
-        Value::Array(items) => items.into_iter().map(strip_comments).collect(),
+        Value::Array(items) => items.into_iter().map(strip_comment_keys).collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value,
     }
 }

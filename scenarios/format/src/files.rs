@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
+use super::comments::without_comments;
 use super::names::nearest;
 use super::schema::{self, SCENARIO, STUDY};
 
@@ -94,7 +95,9 @@ impl FileKind {
             return Some(FileKind::History);
         }
         let first_line = |_| serde_json::from_str(text.lines().next().unwrap_or_default());
-        let value: Value = serde_json::from_str(&text).or_else(first_line).ok()?;
+        let commented = |_| serde_json::from_str(&without_comments(&text));
+        let value: Value =
+            serde_json::from_str(&text).or_else(first_line).or_else(commented).ok()?;
         let kind = value.get(0).unwrap_or(&value).as_object().map_or(FileKind::Other, FileKind::of);
         // Only a history can be a list.
         Some(if value.is_array() && kind != FileKind::History { FileKind::Other } else { kind })
@@ -128,7 +131,8 @@ impl FileKind {
 /// Whether a text is clearly a scenario or study, even an invalid one. Errors quote only such
 /// texts, because other files may contain secrets.
 pub(super) fn may_be_quoted(text: &str) -> bool {
-    let Ok(Value::Object(fields)) = serde_json::from_str(text) else {
+    let text = without_comments(text);
+    let Ok(Value::Object(fields)) = serde_json::from_str(&text) else {
         let compact: String = text.split_whitespace().collect();
         let marks = [r#""format_version":1"#, "scenario.schema.json"];
         return compact.starts_with('{') && marks.iter().any(|mark| compact.contains(mark));

@@ -4,7 +4,7 @@
 //! stages.
 //!
 //! 1. `document`, `extends`, `set`: parse the text into one JSON object. This rejects duplicate
-//!    keys, merges base files, removes `$comment` and applies `--set`. [`Document`] records the
+//!    keys, merges base files, removes comments and applies `--set`. [`Document`] records the
 //!    origin of each value.
 //! 2. `decode`: convert the JSON to a [`Scenario`]. This finds unknown keys, missing keys and wrong
 //!    types.
@@ -20,6 +20,7 @@
 //! service decodes them, and [`Document::errors_at`] locates their errors.
 
 pub mod catalog;
+mod comments;
 pub mod decode;
 pub mod document;
 pub mod end;
@@ -36,7 +37,7 @@ pub mod names;
 pub mod network;
 mod notation;
 pub mod placement;
-pub mod position;
+mod position;
 pub mod schema;
 pub mod script;
 pub mod search;
@@ -52,6 +53,7 @@ pub mod wan;
 pub use catalog::{
     Callback, Catalog, Entry, OptionsCheck, ProtocolEntry, ServiceEntry, options_of,
 };
+pub use comments::without_comments;
 pub use decode::Problem;
 pub use document::Document;
 pub use end::*;

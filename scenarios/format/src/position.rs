@@ -1,17 +1,16 @@
-//! A second pass over a JSON text that records the position of each value.
-//!
-//! It does not validate, because `serde_json` has already accepted the text. On invalid text the
-//! result is unspecified, but it never panics.
+//! The positions of the keys and values in a JSON text.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use seedbed_sim::VecMap;
+use jsonc_parser::common::Ranged;
+use jsonc_parser::{CollectOptions, ParseOptions, ast, parse_to_ast};
 
 use super::path::{Path, Segment};
 
 /// The spans of a value and its children.
 #[derive(Clone, Debug)]
-pub struct Spans {
+pub(crate) struct Spans {
     /// The bytes of the value.
     value: Range<usize>,
     inside: Children,
@@ -33,7 +32,7 @@ struct Member {
 
 /// A key that occurs twice in one object.
 #[derive(Clone, Debug)]
-pub struct DuplicateKey {
+pub(crate) struct DuplicateKey {
     /// The path of the key.
     pub path: Path,
     /// The span of the first occurrence.
@@ -43,16 +42,35 @@ pub struct DuplicateKey {
 }
 
 impl Spans {
-    /// Finds the spans in a JSON text.
-    #[must_use]
-    pub fn scan(text: &str) -> Option<Spans> {
-        Scanner { text, at: 0 }.value()
+    /// Finds the spans in a text that `serde_json` has accepted.
+    pub(crate) fn scan(text: &str) -> Option<Spans> {
+        let parsed = parse_to_ast(text, &CollectOptions::default(), &ParseOptions::default());
+        Some(Spans::of(parsed.ok()?.value?))
+    }
+
+    /// Copies the spans out of a syntax tree, which borrows from the text.
+    fn of(node: ast::Value<'_>) -> Spans {
+        let value = node.start()..node.end();
+        let inside = match node {
+            ast::Value::Object(object) => {
+                let members = object.properties.into_iter().map(|property| Member {
+                    key: property.name.start()..property.name.end(),
+                    name: property.name.into_string(),
+                    spans: Spans::of(property.value),
+                });
+                Children::Object(members.collect())
+            }
+            ast::Value::Array(list) => {
+                Children::List(list.elements.into_iter().map(Spans::of).collect())
+            }
+            _ => Children::Nothing,
+        };
+        Spans { value, inside }
     }
 
     /// The span at a path, or at its nearest existing ancestor. Returns the span of the key if
     /// `in_key` is set, or if the value is an object or list.
-    #[must_use]
-    pub fn find(&self, path: &Path, in_key: bool) -> Range<usize> {
+    pub(crate) fn find(&self, path: &Path, in_key: bool) -> Range<usize> {
         let (mut key, mut spans) = (None, self);
         for segment in &path.0 {
             (key, spans) = match (segment, &spans.inside) {
@@ -78,8 +96,7 @@ impl Spans {
     }
 
     /// Finds all duplicate keys. `path` is the path of this value.
-    #[must_use]
-    pub fn duplicate_keys(&self, path: &Path) -> Vec<DuplicateKey> {
+    pub(crate) fn duplicate_keys(&self, path: &Path) -> Vec<DuplicateKey> {
         let mut found = Vec::new();
         match &self.inside {
             Children::Nothing => {}
@@ -89,7 +106,7 @@ impl Spans {
                 }
             }
             Children::Object(members) => {
-                let mut seen = VecMap::new();
+                let mut seen = BTreeMap::new();
                 for member in members {
                     let path = path.key(&member.name);
                     // `$comment` is the only key that may repeat.
@@ -106,118 +123,20 @@ impl Spans {
     }
 }
 
-struct Scanner<'a> {
-    text: &'a str,
-    at: usize,
-}
-
-impl Scanner<'_> {
-    fn peek(&self) -> Option<u8> {
-        self.text.as_bytes().get(self.at).copied()
-    }
-
-    fn skip_blanks(&mut self) {
-        while self.peek().is_some_and(|byte| byte.is_ascii_whitespace()) {
-            self.at += 1;
-        }
-    }
-
-    fn value(&mut self) -> Option<Spans> {
-        self.skip_blanks();
-        let start = self.at;
-        let inside = match self.peek()? {
-            b'{' => Children::Object(self.object()?),
-            b'[' => Children::List(self.list()?),
-            b'"' => self.string().map(|_| Children::Nothing)?,
-            _ => {
-                let ends = |byte: u8| byte.is_ascii_whitespace() || b",]}:".contains(&byte);
-                while self.peek().is_some_and(|byte| !ends(byte)) {
-                    self.at += 1;
-                }
-                Children::Nothing
-            }
-        };
-        Some(Spans { value: start..self.at, inside })
-    }
-
-    fn object(&mut self) -> Option<Vec<Member>> {
-        let mut members = Vec::new();
-        self.at += 1;
-        loop {
-            self.skip_blanks();
-            match self.peek()? {
-                b'}' => break,
-                b',' => self.at += 1,
-                b'"' => {
-                    let key = self.string()?;
-                    self.skip_blanks();
-                    if self.peek()? != b':' {
-                        return None;
-                    }
-                    self.at += 1;
-                    let spans = self.value()?;
-                    members.push(Member { name: self.decode(&key), key, spans });
-                }
-                _ => return None,
-            }
-        }
-        self.at += 1;
-        Some(members)
-    }
-
-    fn list(&mut self) -> Option<Vec<Spans>> {
-        let mut items = Vec::new();
-        self.at += 1;
-        loop {
-            self.skip_blanks();
-            match self.peek()? {
-                b']' => break,
-                b',' => self.at += 1,
-                b'}' | b':' => return None,
-                _ => items.push(self.value()?),
-            }
-        }
-        self.at += 1;
-        Some(items)
-    }
-
-    /// Skips a string and returns its span, including the quotes.
-    fn string(&mut self) -> Option<Range<usize>> {
-        let start = self.at;
-        self.at += 1;
-        loop {
-            match self.peek()? {
-                b'"' => break,
-                b'\\' => self.at += 2,
-                _ => self.at += 1,
-            }
-        }
-        self.at += 1;
-        Some(start..self.at)
-    }
-
-    fn decode(&self, string: &Range<usize>) -> String {
-        let raw = self.text.get(string.clone()).unwrap_or_default();
-        serde_json::from_str(raw).unwrap_or_else(|_| raw.to_owned())
-    }
-}
-
 /// Rounds an offset down to a character boundary.
 fn start_of_character(text: &str, offset: usize) -> usize {
     (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
 
 /// Line and column of a byte, both from 1; columns count characters.
-#[must_use]
-pub fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
+pub(crate) fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
     let before = &text[..start_of_character(text, offset)];
     let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
     (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)
 }
 
 /// Converts a `serde_json` position (1-based line and byte column) to a byte offset.
-#[must_use]
-pub fn offset_of(text: &str, line: usize, column: usize) -> usize {
+pub(crate) fn offset_of(text: &str, line: usize, column: usize) -> usize {
     let lines_before = text.split_inclusive('\n').take(line.saturating_sub(1));
     let line_start: usize = lines_before.map(str::len).sum();
     start_of_character(text, line_start + column.saturating_sub(1))

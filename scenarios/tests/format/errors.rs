@@ -34,7 +34,19 @@ const GOOD: &str = r#"{
 const CASES: &[(&str, &str, &str)] = &[
     ("not JSON: an extra comma", "\"nodes\": 5,", "\"nodes\": 5,,"),
     ("not JSON: a comma missing", "\"nodes\": 5,", "\"nodes\": 5"),
-    ("not JSON: a comment", "\"nodes\": 5,", "\"nodes\": 5, // hosts"),
+    ("not JSON: a shell comment", "\"nodes\": 5,", "\"nodes\": 5, # hosts"),
+    ("an unclosed comment", "\"nodes\": 5,", "\"nodes\": 5, /* hosts"),
+    ("a mistake after a comment", "\"nodes\": 5,", "/* größe */ \"nodez\": 5, // hosts"),
+    (
+        "several mistakes of shape",
+        "\"script\": [ { \"wait\": \"1s\" } ],",
+        r#""script": [ 1, { "wait": 2 }, { "ask": { "opp": 1, "within": 3 } }, { "agree": {} } ],"#,
+    ),
+    (
+        "mistakes inside a misspelled fault",
+        "\"crash\": { \"at\": \"6s\", \"select\": \"n1\",",
+        "\"crsh\": { \"at\": 6, \"selct\": true,",
+    ),
     ("duplicate key", "\"nodes\": 5,", "\"nodes\": 5, \"nodes\": 3,"),
     ("duplicate nested key", "\"at\": \"6s\"", "\"at\": \"6s\", \"at\": \"7s\""),
     ("unknown key at the top", "\"nodes\"", "\"nodez\""),

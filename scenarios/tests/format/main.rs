@@ -1,6 +1,7 @@
 //! Tests of the scenario format: valid samples, error messages and generated reference pages.
 
 mod catalog;
+mod comments;
 mod effectless;
 mod errors;
 mod faults_page;

@@ -18,6 +18,11 @@ A scenario is a JSON file that describes one experiment. `seedbed check FILE` va
 `--set PATH=VALUE` overrides a field from the command line. For completion in your editor, point
 `$schema` at the output of `seedbed schema`.
 
+Scenario and study files can have comments: `// to the end of the line` and `/* in between */`.
+Comments do not change a run, or the hash of a scenario. Apart from comments, a file must be strict
+JSON: for example, it cannot have a trailing comma. If your editor rejects comments, set the file's
+language to *JSON with Comments*.
+
 This page lists the [top-level fields](#top-level-fields), the options of each
 [protocol](#protocol-options), and the [workloads and checks](#services) of each service.
 [Faults](reference/faults.md) and [scripts](reference/scripts.md) have their own pages. For
