@@ -1,9 +1,10 @@
 //! Errors in scenario files, rendered with a source excerpt or as plain data.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use annotate_snippets::{AnnotationKind, Element, Group, Level, Origin, Renderer, Snippet};
 use serde::Serialize;
 
 use super::path::Path;
@@ -12,8 +13,11 @@ use super::position::line_and_column;
 /// Messages and help wrap at this width. Source lines do not wrap.
 const COLUMNS: usize = 98;
 
-/// The maximum number of characters shown from one source line.
-const EXCERPT_MAX: usize = 200;
+/// A wider excerpt shows only the part around the error.
+const EXCERPT_COLUMNS: usize = 140;
+
+/// The approximate width of the text before a help: `   = help: `.
+const HELP_INDENT: usize = 12;
 
 /// One error in a scenario.
 #[derive(Clone, Debug)]
@@ -140,22 +144,17 @@ impl Error {
     /// Renders the error with a source excerpt, for a terminal.
     #[must_use]
     pub fn draw(&self, colour: bool) -> String {
-        let paint = |code: &str, text: &str| match colour {
-            true => format!("\x1b[{code}m{text}\x1b[0m"),
-            false => text.to_owned(),
-        };
-        let mut text = format!("{}\n\n", paint("31", self.kind.heading()));
-        let (cross, bar) = (paint("31", "×"), paint("31", "│"));
-        let message = wrap(&printable(&self.to_string()), COLUMNS - 4).join(&format!("\n  {bar} "));
-        let _ = writeln!(text, "  {cross} {message}");
+        let heading = format!("error[{}]: ", self.kind.code());
+        let message = wrap(&printable(&self.to_string()), COLUMNS - heading.len());
+        let mut group = Group::with_title(Level::ERROR.primary_title(message).id(self.kind.code()));
         if let Some(place) = &self.place {
-            place.draw(&mut text, &paint);
+            group = group.element(place.excerpt());
         }
         if let Some(help) = &self.help {
-            let help = wrap(help, COLUMNS - 8).join("\n        ");
-            let _ = writeln!(text, "  {}{help}", paint("36", "help: "));
+            group = group.element(Level::HELP.message(wrap(help, COLUMNS - HELP_INDENT)));
         }
-        text
+        let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
+        renderer.term_width(EXCERPT_COLUMNS).render(&[group]) + "\n"
     }
 
     fn order(&self) -> (Option<&str>, usize) {
@@ -165,13 +164,13 @@ impl Error {
 }
 
 impl ErrorKind {
-    fn heading(self) -> &'static str {
+    fn code(self) -> &'static str {
         match self {
-            ErrorKind::Io => "scenario::file",
-            ErrorKind::Syntax => "scenario::syntax",
-            ErrorKind::Shape => "scenario::shape",
-            ErrorKind::Meaning => "scenario::meaning",
-            ErrorKind::CommandLine => "invalid setting on the command line",
+            ErrorKind::Io => "file",
+            ErrorKind::Syntax => "syntax",
+            ErrorKind::Shape => "shape",
+            ErrorKind::Meaning => "meaning",
+            ErrorKind::CommandLine => "command line",
         }
     }
 }
@@ -181,55 +180,39 @@ impl SourceSpan {
         line_and_column(&self.source.text, self.span.start)
     }
 
-    /// Renders the source line with the span underlined, and one line of context on each side.
-    fn draw(&self, text: &mut String, paint: &dyn Fn(&str, &str) -> String) {
+    /// The source line with the span underlined, and one line of context on each side. For a file
+    /// that may not be quoted, only the position.
+    fn excerpt(&self) -> Element<'static> {
         let (line, column) = self.position();
-        let (name, file) = (printable(&self.source.name), &self.source.text);
+        let name = printable(&self.source.name);
         if !self.source.may_be_quoted {
-            let _ = writeln!(text, "    at {name}:{line}:{column}");
-            return;
+            return Origin::path(name).line(line).char_column(column).into();
         }
-        let skipped = if column > EXCERPT_MAX { column - EXCERPT_MAX / 2 } else { 0 };
-        // An error can be located after the last newline.
-        let lines =
-            file.lines().chain([""]).enumerate().take(line + 1).skip(line.saturating_sub(2));
-        let shown: Vec<(usize, &str)> =
-            lines.filter(|(index, content)| *index < line || !content.is_empty()).collect();
-        let width = shown.last().map_or(line, |(index, _)| index + 1).to_string().len();
-        let _ = writeln!(text, " {:width$} ╭─[{name}:{line}:{column}]", "");
-        for (index, content) in shown {
-            let number = paint("2", &format!("{:>width$}", index + 1));
-            let content: String = content.chars().skip(skipped).take(EXCERPT_MAX).collect();
-            let _ = writeln!(text, " {number} │ {}", printable(&content));
-            if index + 1 == line {
-                let length = file.get(self.span.clone()).map_or(1, |part| part.chars().count());
-                let mark =
-                    paint("35", &"─".repeat(length.clamp(1, EXCERPT_MAX + skipped + 1 - column)));
-                let _ =
-                    writeln!(text, " {:width$} · {}{mark}", "", " ".repeat(column - 1 - skipped));
-            }
-        }
-        let _ = writeln!(text, " {:width$} ╰────", "");
+        let first_line = line.saturating_sub(1).max(1);
+        let lines = self.source.text.split('\n').take(line + 1).skip(first_line - 1);
+        let lines: Vec<String> = lines.map(|text| printable(text.trim_end_matches('\r'))).collect();
+        let shown = lines.join("\n");
+
+        // `printable` keeps the number of characters, but not the number of bytes.
+        let line_start = if line == first_line { 0 } else { lines[0].len() + 1 };
+        let marked_line = &lines[line - first_line];
+        let offset_of = |characters: usize| {
+            let found = marked_line.char_indices().nth(characters);
+            line_start + found.map_or(marked_line.len(), |(offset, _)| offset)
+        };
+        let length = self.source.text.get(self.span.clone()).map_or(1, |part| part.chars().count());
+        let mark =
+            AnnotationKind::Primary.span(offset_of(column - 1)..offset_of(column - 1 + length));
+        Snippet::source(shown).path(name).line_start(first_line).fold(false).annotation(mark).into()
     }
 }
 
-/// Splits a text into lines of at most `columns` characters, unless a word is longer.
-fn wrap(text: &str, columns: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    for paragraph in text.lines() {
-        let mut line = String::new();
-        for word in paragraph.split(' ') {
-            if !line.is_empty() && line.chars().count() + 1 + word.chars().count() > columns {
-                lines.push(std::mem::take(&mut line));
-            }
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
-        }
-        lines.push(line);
-    }
-    lines
+/// Breaks a text at spaces into lines of at most `columns` characters, unless a word is longer.
+fn wrap(text: &str, columns: usize) -> String {
+    let options = textwrap::Options::new(columns)
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(text, options)
 }
 
 /// Replaces each control character with one `?`, which preserves column numbers.
@@ -346,5 +329,34 @@ mod tests {
             .at(SourceSpan { source, span: 0..1 });
         assert_eq!(error.message(), "no ?[2J");
         assert!(!error.draw(false).contains('\u{1b}'));
+    }
+
+    fn draw_at(text: &str, marked: &str) -> String {
+        let start = text.find(marked).expect("the marked text");
+        let name = "a.json".to_owned();
+        let source = Arc::new(SourceText { may_be_quoted: true, name, text: text.to_owned() });
+        let place = SourceSpan { source, span: start..start + marked.len() };
+        Error::new(ErrorKind::Shape, Path::root(), "wrong").at(place).draw(false)
+    }
+
+    #[test]
+    fn the_mark_stays_under_its_text_after_control_characters() {
+        let drawn = draw_at("first\r\n\u{9b}\t\"key\": 1\r\nthird\r\nfourth", "\"key\"");
+        assert!(drawn.contains("a.json:2:3"), "{drawn}");
+        assert!(drawn.contains("1 | first\n2 | ? \"key\": 1\n  |   ^^^^^\n3 | third\n"), "{drawn}");
+        assert!(!drawn.contains("fourth"), "{drawn}");
+    }
+
+    #[test]
+    fn long_lines_are_cut_around_the_error() {
+        for filler in ["x", "ö", "漢"] {
+            let long = filler.repeat(100_000);
+            let text = format!("{long}\n{long} here {long}\n{long}");
+            for marked in ["here", &format!("here {long}")] {
+                let drawn = draw_at(&text, marked);
+                assert!(drawn.contains("a.json:2:100002") && drawn.contains("here"), "{drawn}");
+                assert!(drawn.len() < 3_000, "{} bytes", drawn.len());
+            }
+        }
     }
 }
