@@ -81,7 +81,7 @@ pub(super) fn find_problems(
         let original = copy.original_path(&path);
         if let DecodeErrorKind::MissingKey(first) = error.kind {
             for key in missing_keys(&copy.value, schema, &path, first) {
-                if !copy.has_removed_from(&original.key(&key)) {
+                if !copy.has_removed_from(&copy.original_path(&path.key(&key))) {
                     problems.push(Problem::value(&original, format!("`{key}` is missing")));
                 }
             }

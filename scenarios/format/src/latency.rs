@@ -19,16 +19,16 @@ use super::units::{Nanos, Probability, ProbabilitySchema};
 pub enum Latency {
     /// Uniform over an inclusive range: `{"uniform": ["1ms", "10ms"]}`.
     Uniform(Nanos, Nanos),
-    /// Exponential: `{"exponential": {"mean": "5ms", "min": "1ms"}}`.
+    /// For example, `{"exponential": {"mean": "5ms", "min": "1ms"}}`.
     Exponential(Exponential),
     /// Evenly spaced quantiles in ascending order, interpolated linearly:
     /// `{"empirical": ["1ms", "2ms", "9ms"]}`.
     Empirical(#[schemars(length(min = 2))] Vec<Nanos>),
-    /// Normal: `{"normal": {"mean": "10ms", "deviation": "2ms", "min": "5ms"}}`.
+    /// For example, `{"normal": {"mean": "10ms", "deviation": "2ms", "min": "5ms"}}`.
     Normal(Normal),
-    /// Lognormal: `{"lognormal": {"mean": "10ms", "deviation": "5ms"}}`.
+    /// For example, `{"lognormal": {"mean": "10ms", "deviation": "5ms"}}`.
     LogNormal(LogNormal),
-    /// Pareto: `{"pareto": {"scale": "1ms", "shape": 2.5}}`.
+    /// For example, `{"pareto": {"scale": "1ms", "shape": 2.5}}`.
     Pareto(Pareto),
     /// One of several latencies, chosen by weight:
     /// `{"mixture": [{"weight": 999, "latency": "1ms"}, {"weight": 1, "latency": "100ms"}]}`.
@@ -54,6 +54,8 @@ fn allow_constant_object(schema: &mut Schema) {
             "required": ["constant"],
             "additionalProperties": false,
         }));
+        // serde wants the untagged variant last, but readers want the constants first.
+        forms.rotate_right(2);
     }
 }
 

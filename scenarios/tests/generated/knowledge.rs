@@ -219,8 +219,10 @@ impl<'s> Writer<'s> {
             "Drift" if place.key == "drift_bound" => json!("200ppm"),
             "Size" if place.key == "memory" => json!("1GiB"),
             "SignedNanos" => json!(format!("-{}ms", self.draw.between(1, 20))),
-            "Chance" if self.draw.once_in(2) => json!(format!("{}%", self.draw.between(1, 30))),
-            "Chance" => json!(self.draw.between(1, 30) as f64 / 100.0),
+            "Probability" if self.draw.once_in(2) => {
+                json!(format!("{}%", self.draw.between(1, 30)))
+            }
+            "Probability" => json!(self.draw.between(1, 30) as f64 / 100.0),
             "Comparison" => json!(format!("{}{}", self.draw.one(&["<", ">="]), 3)),
             "Amount" | "Quantity" if place.key == "at_least" => json!(1),
             "Amount" => json!("10MB"),

@@ -196,7 +196,7 @@ fn wrong_values(site: &Site<'_>) -> Vec<Value> {
     let mut found = match site.definition {
         "Nanos" => vec![json!("5"), json!("-5ms"), json!("5 parsecs"), json!("")],
         "SignedNanos" => vec![json!("5"), json!("5 parsecs"), json!("--5ms")],
-        "Chance" => vec![json!("150%"), json!(1.5), json!(-0.1), json!("-1%"), json!("half")],
+        "Probability" => vec![json!("150%"), json!(1.5), json!(-0.1), json!("-1%"), json!("half")],
         "Drift" => vec![json!("20"), json!("20%"), json!("ppm")],
         "Speed" => vec![json!(0), json!(-1), json!(1_001), json!("fast"), json!("0%")],
         "Size" => vec![json!("64"), json!("64 apples"), json!("-1kB"), json!("kB")],
