@@ -215,13 +215,17 @@ fn own_description(visitor: &dyn Expected) -> Option<String> {
 
 /// The error for a value that cannot be a variant of an enum.
 fn not_a_variant(found: &Value, item: Option<String>, names: &[&str]) -> DecodeErrorKind {
+    let one_of_names = format!("one of `{}`", names.join("`, `"));
     match (found, item) {
-        (Value::Object(object), item) => {
-            let item = item.as_deref().unwrap_or("this object");
-            de::Error::invalid_length(object.len(), &item)
+        (Value::Object(object), Some(item)) => {
+            DecodeErrorKind::NotOneKey { item, keys: object.keys().cloned().collect() }
         }
+        (Value::Object(object), None) => DecodeErrorKind::Mismatch {
+            expected: one_of_names,
+            found: format!("an object with {} keys", object.len()),
+        },
         (_, Some(item)) => wrong_type(found, &format!("{item}, an object with one key")),
-        (_, None) => wrong_type(found, &format!("one of `{}`", names.join("`, `"))),
+        (_, None) => wrong_type(found, &one_of_names),
     }
 }
 
@@ -405,7 +409,7 @@ mod tests {
             ),
             (
                 json!({ "events": 5, "shapes": { "a": {} } }),
-                "shapes.a: this object must have exactly one key, but has 0",
+                "shapes.a: expected one of `point`, `circle`, found an object with 0 keys",
             ),
             (
                 json!({ "events": 5, "shapes": { "a": { "circle": "x" } } }),

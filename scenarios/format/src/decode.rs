@@ -54,7 +54,12 @@ pub(super) fn decode<T: DeserializeOwned>(
         None => find_problems(value, schema, &|value| seedbed_interface::decode::<T>(value).err()),
     };
     for (path, message) in ranges::invalid(value, schema).into_iter().take(PROBLEMS_MAX) {
-        if !problems.iter().any(|problem| path.holds(&problem.path)) {
+        // The items of a pair of the wrong length may be in each other's place.
+        let is_item = matches!(path.0.last(), Some(Segment::Index(_)));
+        let is_covered = |problem: &Problem| {
+            path.holds(&problem.path) || (is_item && problem.path == path.parent())
+        };
+        if !problems.iter().any(is_covered) {
             problems.push(Problem::value(&path, message));
         }
     }
