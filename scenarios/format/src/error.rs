@@ -16,6 +16,9 @@ const COLUMNS: usize = 98;
 /// A wider excerpt shows only the part around the error.
 const EXCERPT_COLUMNS: usize = 140;
 
+/// The most characters that are underlined. The renderer does not cut a line inside the mark.
+const MARK_MAX: usize = 60;
+
 /// The approximate width of the text before a help: `   = help: `.
 const HELP_INDENT: usize = 12;
 
@@ -201,6 +204,7 @@ impl SourceSpan {
             line_start + found.map_or(marked_line.len(), |(offset, _)| offset)
         };
         let length = self.source.text.get(self.span.clone()).map_or(1, |part| part.chars().count());
+        let length = length.min(MARK_MAX);
         let mark =
             AnnotationKind::Primary.span(offset_of(column - 1)..offset_of(column - 1 + length));
         Snippet::source(shown).path(name).line_start(first_line).fold(false).annotation(mark).into()
