@@ -21,7 +21,7 @@ use crate::canonical;
 use crate::failure::Build;
 use crate::format::{Study, open_regular};
 use crate::run::{RunRecord, SeriesOptions};
-use crate::unit::{Criteria, Point};
+use crate::unit::{Criteria, Point, Unit};
 
 /// The version of the layout of the header and of rows.
 const RESULTS_VERSION: u32 = 1;
@@ -93,25 +93,17 @@ pub struct SweepSettings<'a> {
 /// The header of a plan's results.
 #[must_use]
 pub fn header_of(plan: &SweepPlan, build: &Build, made: &SweepSettings<'_>) -> Header {
-    let mut scenarios: BTreeMap<&str, Value> = BTreeMap::new();
+    let points = grid_points(made.set, made.vary).unwrap_or_default();
+    let mut scenarios: BTreeMap<&str, Vec<&Unit>> = BTreeMap::new();
     for unit in &plan.units {
-        let mut protocols: Vec<&str> = unit.scenario.protocol.names().collect();
-        protocols.sort_unstable();
-        scenarios.entry(&unit.scenario.name).or_insert_with(|| {
-            let hash = canonical::hash_value(&unit.scenario.given.identify(&unit.json));
-            json!({
-                "name": unit.scenario.name,
-                "hash": canonical::hex(hash),
-                "protocols": protocols,
-                "standard": plain(&*unit.standard),
-            })
-        });
+        scenarios.entry(&unit.scenario.name).or_default().push(unit);
     }
+    let scenarios = scenarios.values().map(|units| scenario_entry(units, &points));
     let vary: Vec<Value> = made.vary.iter().map(|vary| json!([vary.path, vary.values])).collect();
     let mut header = json!({
         "format_version": RESULTS_VERSION,
         "build": plain(build),
-        "scenarios": scenarios.into_values().collect::<Vec<Value>>(),
+        "scenarios": scenarios.collect::<Vec<Value>>(),
         "seeds": plan.seeds.to_json(),
         "grid": { "set": plain(made.set), "vary": vary },
     });
@@ -127,6 +119,28 @@ pub fn header_of(plan: &SweepPlan, build: &Build, made: &SweepSettings<'_>) -> H
         header["study"] = plain(study);
     }
     Header(canonical::sorted(&header))
+}
+
+/// The header's entry for the units of one scenario. `points` is the grid of the sweep.
+fn scenario_entry(units: &[&Unit], points: &[Point]) -> Value {
+    let mut points_by_protocol: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for unit in units {
+        let index = points.iter().position(|point| *point == unit.point);
+        points_by_protocol.entry(&unit.protocol).or_default().extend(index);
+    }
+    let first = units[0];
+    let hash = canonical::hash_value(&first.scenario.given.identify(&first.json));
+    let mut entry = json!({
+        "name": first.scenario.name,
+        "hash": canonical::hex(hash),
+        "protocols": points_by_protocol.keys().collect::<Vec<_>>(),
+        "standard": plain(&*first.standard),
+    });
+    // If the grid varies the protocol, each protocol runs only at some of the points.
+    if units.len() < points_by_protocol.len() * points.len() {
+        entry["points"] = json!(points_by_protocol);
+    }
+    entry
 }
 
 fn plain<T: Serialize + ?Sized>(data: &T) -> Value {
@@ -176,7 +190,14 @@ impl Header {
                     Some(names) => Some(Arc::new(serde_json::from_value(names.clone()).ok()?)),
                     None => None,
                 };
-                slots.extend(points.iter().map(|point| UnitInfo {
+                let own_points: Vec<&Point> = match scenario["points"][&protocol].as_array() {
+                    None => points.iter().collect(),
+                    Some(indices) => {
+                        let point = |index: &Value| points.get(index.as_u64()? as usize);
+                        indices.iter().map(point).collect::<Option<_>>()?
+                    }
+                };
+                slots.extend(own_points.into_iter().map(|point| UnitInfo {
                     scenario: name.to_owned(),
                     protocol: protocol.clone(),
                     point: point.clone(),

@@ -93,3 +93,19 @@ fn the_shard_is_detected_from_ci_variables() {
     lab.expect(0, "sweep fine.json --seeds 10 --shard 2/3 --out again");
     assert_eq!(contents(&lab, "two"), contents(&lab, "again"));
 }
+
+/// The header once listed only the first protocol, so the runs of the others were rejected.
+#[test]
+fn a_grid_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
+    let lab = TestDir::new();
+    lab.scenario("fine.json", "tiny", json!({}));
+    let sweep = "sweep fine.json --seeds 4 --vary protocol=tiny,door --vary nodes=2,3";
+    lab.expect(0, &format!("{sweep} --out whole"));
+    lab.expect(0, &format!("{sweep} --out whole --resume"));
+    lab.expect(0, "report whole --html again.html");
+    for shard in [1, 2] {
+        lab.expect(0, &format!("{sweep} --shard {shard}/2 --out part-{shard}"));
+    }
+    lab.expect_words(0, "merge part-1 part-2 --out merged", "16 seeds: 16 pass");
+    assert_eq!(lab.read("merged/results.jsonl"), lab.read("whole/results.jsonl"));
+}
