@@ -79,5 +79,5 @@ fn shell() -> Result<Shell> {
 /// The built-in protocols and scenarios.
 fn registry() -> Registry {
     let library = Library::new(seedbed_library::files());
-    Registry::from_iter(seedbed_protocols::standard()).with_library(library)
+    Registry::from_iter(seedbed::protocols::standard()).with_library(library)
 }

@@ -81,7 +81,7 @@ fn every_family_is_registered() {
             graph["protocols/all"].contains(family),
             "add {family} to protocols/all/Cargo.toml"
         );
-        let is_listed = seedbed_protocols::FAMILIES.contains(&name.as_str());
+        let is_listed = seedbed::protocols::FAMILIES.contains(&name.as_str());
         assert!(is_listed, "add {name} to protocols/all/src/lib.rs");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_common::BugInfo;
+use seedbed::prelude::BugInfo;
 use seedbed_scenarios::Registry;
 
 /// The protocol or protocol family of one page.
@@ -139,7 +139,7 @@ pub const SUBJECTS: [Subject; 12] = [
         unplantable: "[]",
     },
     Subject {
-        name: "groups",
+        name: "sharding",
         locations: &[
             location("sharded-kv", "sharded-kv"),
             location("spanner", "spanner"),
