@@ -30,5 +30,4 @@ mod timeline;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot, plot_panels};
-pub(crate) use html::escape_xml;
 pub use timeline::timeline_page;

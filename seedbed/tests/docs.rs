@@ -176,7 +176,7 @@ fn tutorial() {
 }
 
 #[test]
-fn understand_a_failure() {
+fn failures() {
     check_page("docs/failures.md", without_time_limit);
 }
 

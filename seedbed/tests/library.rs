@@ -58,7 +58,7 @@ fn a_built_in_scenario_runs_like_its_file() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
     let output = command.arg("run").arg(file).args(["--until", "1s", "--format", "json"]).output();
     let record: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();
-    for name in ["raft/calm", "raft/calm.json", "builtin:/raft/calm"] {
+    for name in ["raft/calm", "raft/calm.json", "builtin:/raft/calm", "builtin:raft/calm"] {
         assert_eq!(digest(&folder, name), record["digest"], "{name}");
     }
 }

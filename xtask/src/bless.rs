@@ -19,8 +19,8 @@ impl BlessArgs {
     pub fn run(&self) -> Result<()> {
         println!("== the template of `seedbed new`");
         template::rewrite()?;
-        println!("== the digests of the library");
-        digests::rewrite()?;
+        println!("== the digests of new scenarios");
+        digests::record_new()?;
         println!("== the pages about planted bugs");
         planted::rewrite_all(self.measure)?;
         if self.measure {

@@ -18,7 +18,7 @@ use crate::parallel::on_all_cores;
 
 const FILE: &str = "scenarios/library.digests";
 const HEADER: &str =
-    "# The digest of seed 0 of each scenario and protocol. `cargo xtask bless` writes this file.\n";
+    "# The digest of seed 0 of each scenario and protocol. `cargo xtask digests` checks them.\n";
 
 /// Digests by `scenario protocol`.
 type Digests = BTreeMap<String, String>;
@@ -36,36 +36,44 @@ pub struct DigestsArgs {
 impl DigestsArgs {
     pub fn run(&self) -> Result<()> {
         if self.record {
-            return rewrite();
+            return write(&measure("")?);
         }
         let mut recorded = read()?;
         recorded.retain(|run, _| run.split(' ').next().unwrap_or_default().contains(&self.part));
         let measured = measure(&self.part)?;
         ensure!(!measured.is_empty(), "no scenario's name contains `{}`", self.part);
-        let changes = differences(&recorded, &measured);
-        ensure!(
-            changes.is_empty(),
-            "{}\n{} of {} digests differ. If that is intended, run `cargo xtask digests --record`, \
-             and give the reason in CHANGELOG.md.",
-            changes.join("\n"),
-            changes.len(),
-            measured.len()
-        );
+        ensure_equal(&recorded, &measured)?;
         println!("{} digests are as recorded", measured.len());
         Ok(())
     }
 }
 
-/// Records all digests, and prints those that have changed.
-pub fn rewrite() -> Result<()> {
-    let measured = measure("")?;
-    let changes = differences(&read()?, &measured);
-    if !changes.is_empty() {
-        println!(
-            "{}\nGive the reason for each changed digest in CHANGELOG.md.",
-            changes.join("\n")
-        );
-    }
+/// Records the digests of new scenarios, and drops those of deleted ones.
+///
+/// Fails if a recorded digest has changed, so that a routine `bless` cannot hide that.
+pub fn record_new() -> Result<()> {
+    let (mut recorded, measured) = (read()?, measure("")?);
+    recorded.retain(|run, _| measured.contains_key(run));
+    let mut known = measured.clone();
+    known.retain(|run, _| recorded.contains_key(run));
+    ensure_equal(&recorded, &known)?;
+    write(&measured)
+}
+
+fn ensure_equal(recorded: &Digests, measured: &Digests) -> Result<()> {
+    let changes = differences(recorded, measured);
+    ensure!(
+        changes.is_empty(),
+        "{}\n{} of {} digests differ. If that is intended, run `cargo xtask digests --record`, \
+         and give the reason in CHANGELOG.md.",
+        changes.join("\n"),
+        changes.len(),
+        measured.len()
+    );
+    Ok(())
+}
+
+fn write(measured: &Digests) -> Result<()> {
     let lines: String = measured.iter().map(|(run, digest)| format!("{run} {digest}\n")).collect();
     Ok(fs::write(path(), format!("{HEADER}{lines}"))?)
 }

@@ -74,6 +74,8 @@ pub fn check_api() -> Result<()> {
     // Rustdoc prints a link that it cannot resolve as it was written.
     let unresolved = Regex::new(r"\[<code>[^<]+</code>\]")?;
     let mut broken = Vec::new();
+    let index = links_of(&crate::root().join("target/doc/seedbed/index.html"))?;
+    ensure!(!index.is_empty(), "found no link in index.html: the layout of the pages has changed");
     for page in &pages {
         let dead = links_of(page)?.into_iter().filter(|link| !link.is_alive());
         broken.extend(dead.map(|link| link.describe(page)));

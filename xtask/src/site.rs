@@ -18,6 +18,7 @@ pub fn build() -> Result<()> {
     ensure!(has_index, "the site has no search index");
 
     let mut broken = Vec::new();
+    let mut count = 0;
     for source in files_below(&root.join("docs"), "md")? {
         if source.ends_with("SUMMARY.md") {
             continue;
@@ -29,11 +30,13 @@ pub fn build() -> Result<()> {
             if let Ok(inside) = link.target.strip_prefix(&site) {
                 copy_into(&shell, &site, &root.join(inside))?;
             }
+            count += 1;
             if !link.is_alive() {
                 broken.push(link.describe(&source));
             }
         }
     }
+    ensure!(count > 0, "found no link: the layout of the pages has changed");
     ensure!(broken.is_empty(), "{}", broken.join("\n"));
     println!("{}", site.join("docs/index.html").display());
     Ok(())

@@ -28,28 +28,29 @@ fn is_family(folder: &str) -> bool {
     name.is_some_and(|name| !["all", "common", "interface"].contains(&name))
 }
 
-/// Whether the package in the folder `from` may depend on the one in `to`.
-fn is_allowed(from: &str, to: &str) -> bool {
+/// Whether the package in the folder `from` may depend on the one in `to`. Returns `None` if
+/// there is no rule for `from`.
+fn is_allowed(from: &str, to: &str) -> Option<bool> {
     let allowed: &[&str] = match from {
         "checkers/outcome" | "scenarios/library" | "sim/derive" => &[],
         "checkers" => &["checkers/outcome"],
         "sim" => &["checkers/outcome", "sim/derive"],
         "protocols/interface" => &["sim"],
         "protocols/common" => &["checkers", "protocols/interface", "sim"],
-        "protocols/all" => return is_family(to) || to == "protocols/interface",
+        "protocols/all" => return Some(is_family(to) || to == "protocols/interface"),
         "scenarios/format" => &["protocols/interface", "sim"],
         "scenarios" => &["protocols/interface", "scenarios/format", "sim"],
         "reports" => &["checkers", "scenarios"],
         "seedbed/cli" => &["checkers", "protocols/interface", "reports", "scenarios", "sim"],
-        "seedbed" => return !is_family(to),
+        "seedbed" => return Some(!is_family(to)),
         "seedbed/tests/cli" => &["seedbed"],
-        "xtask" => return !is_family(to),
+        "xtask" => return Some(!is_family(to)),
         _ if from.starts_with("examples/") => &["seedbed"],
-        _ if is_family(from) && is_family(to) => return true,
+        _ if is_family(from) && is_family(to) => return Some(true),
         _ if is_family(from) => &["checkers", "protocols/common", "sim"],
-        _ => panic!("add the package in `{from}` to this test, and to ARCHITECTURE.md"),
+        _ => return None,
     };
-    allowed.contains(&to)
+    Some(allowed.contains(&to))
 }
 
 /// The folders of all packages that are built before the one in `from`.
@@ -64,10 +65,10 @@ fn built_for(graph: &Graph, from: &str) -> BTreeSet<String> {
 #[test]
 fn dependencies_point_down() {
     for (from, needed) in graph() {
-        // This also reports an unknown package that has no dependencies.
-        is_allowed(&from, "sim");
+        let has_rule = is_allowed(&from, "sim").is_some();
+        assert!(has_rule, "add the package in `{from}` to this test, and to ARCHITECTURE.md");
         for to in needed {
-            assert!(is_allowed(&from, &to), "{from} must not depend on {to}");
+            assert_eq!(is_allowed(&from, &to), Some(true), "{from} must not depend on {to}");
         }
     }
 }

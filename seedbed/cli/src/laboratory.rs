@@ -72,8 +72,8 @@ impl Laboratory {
         if argument.exists() {
             return Ok(argument.to_owned());
         }
-        let inside = argument.strip_prefix(ROOT).unwrap_or(argument).to_string_lossy();
-        if let Some(found) = self.files.library.find(&inside) {
+        let inside = name.strip_prefix(ROOT).map_or(&*name, |rest| rest.trim_start_matches('/'));
+        if let Some(found) = self.files.library.find(inside) {
             return Ok(if with_extension.is_file() { with_extension } else { found });
         }
         let folder = Path::new(".").join(argument.parent().unwrap_or(argument));
@@ -82,7 +82,7 @@ impl Laboratory {
             // The loader reports the missing file, and suggests a similar one.
             return Ok(argument.to_owned());
         }
-        Err(self.unknown(&name))
+        Err(self.unknown(inside))
     }
 
     /// The error for a name that the library does not have.

@@ -39,7 +39,13 @@ impl CopyArgs {
         console: &Console,
     ) -> Result<Exit, CommandError> {
         let library = &laboratory.files.library;
-        let original = library.find(&self.name).ok_or_else(|| laboratory.unknown(&self.name))?;
+        let Some(original) = library.find(&self.name) else {
+            if Path::new(&self.name).exists() {
+                let message = format!("`{}` is on disk: `copy` takes a built-in name", self.name);
+                return Err(CommandError::new(Exit::CommandLine, message));
+            }
+            return Err(laboratory.unknown(&self.name));
+        };
         if library.is_folder(&original) {
             let name = &self.name;
             let message =

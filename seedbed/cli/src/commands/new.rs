@@ -153,7 +153,8 @@ impl NewArgs {
             profiles += &format!("seedbed-{family}.opt-level = 2\n");
         }
         let mut manifest = MANIFEST.replace(STARTER, name).replace("# SEEDBED\n", &dependencies);
-        if self.has_standard() {
+        // A family may embed others, which would otherwise run without optimisation.
+        if !self.with.is_empty() {
             manifest = manifest.replace("opt-level = 0", "opt-level = 1");
         }
         Ok(manifest + &profiles)
@@ -179,6 +180,10 @@ impl NewArgs {
         match &self.git {
             Some(url) => Ok(format!("git = {}", json!(url))),
             None if path.join("Cargo.toml").exists() => Ok(format!("path = {}", json!(path))),
+            // Cargo adds this file to each package that it publishes.
+            None if Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml.orig").exists() => {
+                Ok(format!("version = {}", json!(env!("CARGO_PKG_VERSION"))))
+            }
             None => Err(format!("`{}` does not exist: pass `--git URL`", path.display())),
         }
     }
