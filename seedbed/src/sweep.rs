@@ -9,7 +9,8 @@ use seedbed_common::Protocol;
 use crate::Registry;
 
 /// Prepares a sweep of the protocol `P` in a test. The scenario is a path from the root of the
-/// package, a built-in name, or a JSON value. A value may omit `format_version`, `name` and `protocol`.
+/// package, a built-in name, or a JSON value. A value may omit `format_version`, `name` and
+/// `protocol`.
 ///
 /// ```
 /// use seedbed::prelude::*;

@@ -94,8 +94,8 @@ fn code(cell: &str) -> &str {
     cell.split('`').nth(1).unwrap_or_default()
 }
 
-/// `cargo xtask planted-bugs` takes many minutes to generate these pages. This test checks only that
-/// they list exactly the planted bugs and the bugs that cannot be planted.
+/// `cargo xtask planted-bugs` takes many minutes to generate these pages. This test checks only
+/// that they list exactly the planted bugs and the bugs that cannot be planted.
 #[test]
 fn the_bug_pages_list_exactly_the_registered_bugs() {
     let raft = include_str!("../../../xtask/unplantable/raft.json");

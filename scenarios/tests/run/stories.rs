@@ -65,7 +65,7 @@ fn a_stale_read_shows_the_newer_leader_and_excludes_later_events() {
 #[test]
 fn a_retry_shows_the_lost_reply_and_both_executions() {
     let story = explained("kv/bugs/no-sessions", 0).story;
-    assert!(story.title.ends_with("c1#16 is TryElsewhere instead of Done"), "{}", story.title);
+    assert!(story.title.ends_with("c1#16 is Refused instead of Done"), "{}", story.title);
     assert_steps(&story, &["applied at index 33", "to c1 (lost)", "applied at index 36"]);
 }
 

@@ -214,7 +214,8 @@ fn checked(check: &Value) -> Assertion {
 fn page(lab: &Lab) -> String {
     let mut page = format!(
         "# {}\n\n\
-         <!-- Generated from the scenarios' comments: `cargo xtask bless` rewrites it. -->\n\n{}\n\n```console\n",
+         <!-- Generated from the scenarios' comments: `cargo xtask bless` rewrites it. -->\
+         \n\n{}\n\n```console\n",
         lab.title, lab.about
     );
     lab.commands.iter().for_each(|command| page.push_str(&format!("$ {command}\n")));

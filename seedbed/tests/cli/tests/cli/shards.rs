@@ -96,10 +96,17 @@ fn the_shard_is_detected_from_ci_variables() {
 
 /// The header once listed only the first protocol, so the runs of the others were rejected.
 #[test]
-fn a_grid_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
+fn a_study_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
-    let sweep = "sweep fine.json --seeds 4 --vary protocol=tiny,door --vary nodes=2,3";
+    let study = json!({
+        "format_version": 1, "name": "both", "about": "Two protocols.", "scenario": "fine.json",
+        "variants": [{ "label": "a", "protocol": "tiny" }, { "label": "b", "protocol": "door" }],
+        "vary": [{ "path": "nodes", "values": [2, 3] }],
+        "measures": [{ "name": "messages_sent", "against": "nodes" }],
+    });
+    lab.write("study.json", &study.to_string());
+    let sweep = "sweep study.json --seeds 4";
     lab.expect(0, &format!("{sweep} --out whole"));
     lab.expect(0, &format!("{sweep} --out whole --resume"));
     lab.expect(0, "report whole --html again.html");
