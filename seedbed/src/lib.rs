@@ -45,11 +45,13 @@ pub mod sim {
 /// The types in the methods of [`Protocol`](prelude::Protocol) and
 /// [`TestableService`](prelude::TestableService) that most protocols do not need.
 pub mod advanced {
+    #[doc(no_inline)]
+    pub use seedbed_common::AnyProtocol;
     pub use seedbed_common::options::Options;
     pub use seedbed_common::{
-        AnyProtocol, CLIENTS_FINISHED, CleanupOps, Content, FileRange, Flow, HistoryMeasure,
-        HistoryMeasureFn, HistoryRecord, HostInfo, InitialFile, InputFile, RunTotals, calls,
-        checker_history, client_config, parse_options, translate_history,
+        CLIENTS_FINISHED, CleanupOps, Content, FileRange, Flow, HistoryMeasure, HistoryMeasureFn,
+        HistoryRecord, HostInfo, InitialFile, InputFile, RunTotals, calls, checker_history,
+        client_config, parse_options, translate_history,
     };
 }
 

@@ -77,9 +77,15 @@ pub fn check_api() -> Result<()> {
     let index = links_of(&crate::root().join("target/doc/seedbed/index.html"))?;
     ensure!(!index.is_empty(), "found no link in index.html: the layout of the pages has changed");
     for page in &pages {
-        let dead = links_of(page)?.into_iter().filter(|link| !link.is_alive());
+        let mut links = links_of(page)?;
+        // Rustdoc names a script with the implementors of a trait even if it writes none.
+        links.retain(|link| link.target.extension().is_none_or(|extension| extension != "js"));
+        let dead = links.into_iter().filter(|link| !link.is_alive());
         broken.extend(dead.map(|link| link.describe(page)));
-        for found in unresolved.find_iter(&fs::read_to_string(page)?) {
+        // The last sections show the documentation of other crates' traits, which we cannot fix.
+        let html = fs::read_to_string(page)?;
+        let own_part = html.split("id=\"trait-implementations\"").next().unwrap_or_default();
+        for found in unresolved.find_iter(own_part) {
             broken.push(format!("{}: unresolved link {}", page.display(), found.as_str()));
         }
     }
