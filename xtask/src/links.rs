@@ -26,7 +26,10 @@ impl Link {
             return self.target.exists();
         }
         let id = format!("id=\"{}\"", self.anchor);
-        fs::read_to_string(&self.target).is_ok_and(|page| page.contains(&id))
+        // Rustdoc redirects from the private path of an item to its public one, with the anchor.
+        let redirect = "http-equiv=\"refresh\"";
+        let page = fs::read_to_string(&self.target);
+        page.is_ok_and(|page| page.contains(&id) || page.contains(redirect))
     }
 
     /// The line that reports this link as broken.
