@@ -103,7 +103,7 @@ fn a_study_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
         "format_version": 1, "name": "both", "about": "Two protocols.", "scenario": "fine.json",
         "variants": [{ "label": "a", "protocol": "tiny" }, { "label": "b", "protocol": "door" }],
         "vary": [{ "path": "nodes", "values": [2, 3] }],
-        "measures": [{ "name": "messages_sent", "against": "nodes" }],
+        "measures": [{ "name": "messages_sent", "title": "Messages", "against": "nodes" }],
     });
     lab.write("study.json", &study.to_string());
     let sweep = "sweep study.json --seeds 4";
