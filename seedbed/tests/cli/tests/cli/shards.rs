@@ -101,9 +101,15 @@ fn a_study_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
     lab.scenario("fine.json", "tiny", json!({}));
     let study = json!({
         "format_version": 1, "name": "both", "about": "Two protocols.", "scenario": "fine.json",
-        "variants": [{ "label": "a", "protocol": "tiny" }, { "label": "b", "protocol": "door" }],
-        "vary": [{ "path": "nodes", "values": [2, 3] }],
-        "measures": [{ "name": "messages_sent", "title": "Messages", "against": "nodes" }],
+        "variants": [
+            { "label": "a", "protocol": "tiny" },
+            {
+                "label": "b", "protocol": "door", "params": { "plans": [["knock"]] },
+                "set": { "nodes": { "door": 1, "guest": 1 } },
+            },
+        ],
+        "vary": [{ "path": "end.settle", "values": ["1s", "2s"] }],
+        "measures": [{ "name": "messages_sent", "title": "Messages", "against": "end.settle" }],
     });
     lab.write("study.json", &study.to_string());
     let sweep = "sweep study.json --seeds 4";
