@@ -16,41 +16,57 @@ pub struct PlotFiles {
     pub title: String,
     /// The paths of the files.
     pub files: Vec<PathBuf>,
-    /// Whether there was nothing to draw.
-    pub is_empty: bool,
+    /// The sentence that replaces the picture, if that would be empty or a flat line.
+    pub sentence: Option<String>,
 }
 
-/// Writes a figure into an existing folder.
+/// Writes a figure into an existing folder. A flat line gets only its CSV file, and a figure
+/// without values gets no file.
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
 pub fn plot(folder: &Path, figure: &Figure) -> io::Result<PlotFiles> {
-    let drawn = figure.without_flat_line();
-    let files = vec![
-        write(folder, &figure.name, "svg", draw::to_svg(&drawn).as_bytes())?,
-        write(folder, &figure.name, "png", &draw::to_png(&drawn))?,
-        write(folder, &figure.name, "csv", to_csv(figure).as_bytes())?,
-    ];
     let (name, title) = (figure.name.clone(), figure.title.clone());
-    Ok(PlotFiles { name, title, files, is_empty: drawn.is_empty() })
+    let drawn = figure.without_flat_line();
+    let mut files = Vec::new();
+    if drawn.is_empty() {
+        remove_earlier(folder, &name);
+    } else {
+        files.push(write(folder, &name, "svg", draw::to_svg(&drawn).as_bytes())?);
+        files.push(write(folder, &name, "png", &draw::to_png(&drawn))?);
+    }
+    if !figure.is_empty() {
+        files.push(write(folder, &name, "csv", to_csv(figure).as_bytes())?);
+    }
+    let sentence = drawn.is_empty().then_some(drawn.if_empty);
+    Ok(PlotFiles { name, title, files, sentence })
 }
 
-/// Writes figures as the panels of one picture. [`plot`] writes their values.
+/// Writes the figures that have values as the panels of one picture. [`plot`] writes their values.
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
 pub fn plot_panels(folder: &Path, name: &str, panels: &[Figure]) -> io::Result<PlotFiles> {
     let title = "All plots of the study in one picture".to_owned();
+    let panels: Vec<Figure> = panels.iter().filter(|panel| !panel.is_empty()).cloned().collect();
+    if panels.is_empty() {
+        remove_earlier(folder, name);
+        let sentence = Some("No plot has any values.".to_owned());
+        return Ok(PlotFiles { name: name.to_owned(), title, files: Vec::new(), sentence });
+    }
     let files = vec![
-        write(folder, name, "svg", draw::panels_to_svg(name, panels).as_bytes())?,
-        write(folder, name, "png", &draw::panels_to_png(panels))?,
+        write(folder, name, "svg", draw::panels_to_svg(name, &panels).as_bytes())?,
+        write(folder, name, "png", &draw::panels_to_png(&panels))?,
     ];
-    Ok(PlotFiles {
-        name: name.to_owned(),
-        title,
-        files,
-        is_empty: panels.iter().all(Figure::is_empty),
-    })
+    Ok(PlotFiles { name: name.to_owned(), title, files, sentence: None })
+}
+
+/// Removes the files that an earlier report wrote for this plot, because they show other results.
+fn remove_earlier(folder: &Path, name: &str) {
+    for ending in ["svg", "png", "csv"] {
+        // Usually the file does not exist.
+        let _ = fs::remove_file(folder.join(format!("{name}.{ending}")));
+    }
 }
 
 fn write(folder: &Path, name: &str, ending: &str, bytes: &[u8]) -> io::Result<PathBuf> {

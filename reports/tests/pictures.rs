@@ -450,9 +450,10 @@ fn a_flat_line_becomes_a_sentence() {
         ("messages-by-kind", "messages sent in a run: 70 for vote."),
     ] {
         let figure = named(&figures, name);
-        let files = plot(made.folder.path(), figure).unwrap().files;
-        assert!(fs::read_to_string(&files[0]).unwrap().contains(sentence), "{name}");
-        assert!(fs::read_to_string(files.last().unwrap()).unwrap().contains("\ncurve,"), "{name}");
+        let written = plot(made.folder.path(), figure).unwrap();
+        assert_eq!(written.sentence.as_deref(), Some(sentence));
+        let [table] = &written.files[..] else { panic!("{name} has a picture") };
+        assert!(fs::read_to_string(table).unwrap().contains("\ncurve,"), "{name}");
         assert!(page.contains(sentence) && !page.contains(&format!("<title>{}<", figure.title)));
     }
     assert!(page.contains("<title>Messages by kind over virtual time<"));
@@ -467,4 +468,15 @@ fn the_page_of_older_results_has_verdicts_and_coverage() {
     for words in ["2 of 2 scenarios: as expected", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"] {
         assert!(page.contains(words), "{words}");
     }
+}
+
+#[test]
+fn a_row_of_violations_names_only_the_settings_that_differ() {
+    let row = |timeout: [&str; 2]| {
+        let point = json!({ "params.election_timeout": timeout, "network.loss": "1%" });
+        violating(run("wan", point, 100), "clients-finished")
+    };
+    let made = TempResults::new(json!([]), &[row(["150ms", "300ms"]), row(["1s", "2s"])]);
+    let svg = to_svg(named(&made.figures(), "seeds-to-violation"));
+    assert!(svg.contains("\nelection_timeout 150ms\u{2013}300ms: clients-finished\n"), "{svg}");
 }

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::format::names::suggest;
 use crate::format::{
-    Catalog, Document, Error, Errors, Files, LoadedScenario, Path, PlotSpec, PublishedCurve,
-    Quantity, Scenario, Study, VariedField, load_from, settings_at,
+    Catalog, Document, Error, Errors, Files, Path, PlotSpec, PublishedCurve, Quantity, Scenario,
+    Study, VariedField, load_from, settings_at,
 };
 use crate::sweep::{Vary, grid_points};
 
@@ -49,10 +49,14 @@ pub fn load_study(
     checker.check_head();
     let set: Vec<(String, Value)> = study.set.clone().into_iter().collect();
     let vary = checker.check_grid(&set);
+    let mut variations = Vec::new();
     if checker.errors.is_empty() {
-        checker.check_values(files, &scenario, catalog);
+        variations = checker.check_values(files, &scenario, catalog);
     }
-    checker.check_measures(&base, catalog);
+    if variations.is_empty() {
+        variations.push(base.scenario);
+    }
+    checker.check_measures(&variations, catalog);
     checker.check_published();
     Errors::check(checker.errors)?;
     Ok(LoadedStudy { study, scenario, set, vary })
@@ -145,8 +149,13 @@ impl Checker<'_> {
     }
 
     /// Checks that each varied value gives a valid scenario. The other varied fields keep their
-    /// first values during the check.
-    fn check_values(&mut self, files: &dyn Files, scenario: &FilePath, catalog: &Catalog) {
+    /// first values during the check. Returns the valid scenarios.
+    fn check_values(
+        &mut self,
+        files: &dyn Files,
+        scenario: &FilePath,
+        catalog: &Catalog,
+    ) -> Vec<Scenario> {
         let (study, varied) = (self.study, self.varied.clone());
         let mut firsts = study.set.clone();
         firsts.extend(varied.iter().map(|varied| (varied.path.clone(), varied.values[0].clone())));
@@ -165,23 +174,36 @@ impl Checker<'_> {
             points.push((Path::root().key("set"), firsts));
         }
         let mut reported = seedbed_sim::VecSet::new();
+        let mut valid = Vec::new();
         for (place, point) in points {
             let settings = settings_at(&point, &study.variants);
-            if let Err(errors) = load_from(files, scenario, &settings, catalog) {
-                // A mistake in a first value is part of most points. Report it once.
-                let message = errors.list()[0].message().to_owned();
-                if reported.insert(message.clone()) {
-                    self.add(&place, message, None);
+            match load_from(files, scenario, &settings, catalog) {
+                Ok(loaded) => valid.push(loaded.scenario),
+                Err(errors) => {
+                    // A mistake in a first value is part of most points. Report it once.
+                    let message = errors.list()[0].message().to_owned();
+                    if reported.insert(message.clone()) {
+                        self.add(&place, message, None);
+                    }
                 }
             }
         }
+        valid
     }
 
-    fn check_measures(&mut self, base: &LoadedScenario, catalog: &Catalog) {
-        let names = drawable(&base.scenario, catalog);
+    /// Checks that each plotted measure exists in at least one of `variations`. These are the
+    /// scenario with the study's settings, which may add measures or change the protocol.
+    fn check_measures(&mut self, variations: &[Scenario], catalog: &Catalog) {
+        let mut names = Vec::new();
+        for name in variations.iter().flat_map(|scenario| drawable(scenario, catalog)) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
         for (index, drawn) in self.study.measures.iter().enumerate() {
             let place = Path::root().key("measures").index(index);
-            if is_untaken(&drawn.name, &base.scenario, catalog) {
+            let is_offered = |scenario: &Scenario| is_untaken(&drawn.name, scenario, catalog);
+            if !names.contains(&drawn.name) && variations.iter().any(is_offered) {
                 let message = format!("the scenario does not measure `{}`", drawn.name);
                 let help = format!("add {{ \"name\": \"{}\" }} to its `measures`", drawn.name);
                 self.add(&place.key("name"), message, Some(help));

@@ -136,8 +136,24 @@ fn new_writes_a_package_and_overwrites_nothing() {
     );
     let (code, error) = new(&["other", "--with", "multipaxos"]);
     assert!(code == 2 && error.contains("did you mean `multi-paxos`?"), "{error}");
-    for (name, help) in [("mine", "exists"), ("My_Paxos", "`my-paxos`"), ("serde", "reserved")] {
+    let (code, error) = new(&["other", "--git", ""]);
+    assert!(code == 2 && error.contains("expected a URL"), "{error}");
+    let reserved = ["serde", "fn", "crate"].map(|name| (name, "reserved"));
+    for (name, help) in [("mine", "exists"), ("My_Paxos", "`my-paxos`")].into_iter().chain(reserved)
+    {
         let (code, error) = new(&[name]);
         assert!(code == 2 && error.contains(help), "{error}");
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn new_leaves_nothing_behind_if_the_disk_is_full() {
+    let scratch = tempfile::tempdir().unwrap();
+    // With this limit and without the signal, every write to a file fails.
+    let script = r#"trap '' XFSZ; ulimit -f 0; exec "$0" new mine"#;
+    let mut command = Command::new("sh");
+    command.args(["-c", script, env!("CARGO_BIN_EXE_seedbed")]).current_dir(&scratch);
+    assert_eq!(command.output().unwrap().status.code(), Some(1));
+    assert!(!scratch.path().join("mine").exists());
 }

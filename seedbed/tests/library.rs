@@ -148,3 +148,28 @@ fn the_suggested_commands_work() {
         seedbed(&folder, command, if command.starts_with("run raft/bugs") { 100 } else { 0 });
     }
 }
+
+#[test]
+fn a_message_kind_of_an_embedded_protocol_is_suggested() {
+    let faults = r#"faults=[{"loss":{"at":"1s","chance":0.1,"kinds":["append-reply"]}}]"#;
+    let text = seedbed(&folder(), &format!("run kv/quickstart --set {faults}"), 2);
+    assert!(text.contains("did you mean `raft/append-reply`?"), "{text}");
+}
+
+#[test]
+fn a_client_host_in_a_zone_gets_a_warning_only_if_a_server_is_left_out() {
+    let folder = folder();
+    let check = |zone: &str| {
+        let scenario = format!(
+            r#"{{ "format_version": 1, "name": "a", "protocol": "kafka",
+                "nodes": {{ "broker": 3, "controller": 3, "client": 1 }},
+                "zones": {{ "east": "{zone}" }}, "end": {{ "heal_at": "1s", "settle": "1h" }} }}"#
+        );
+        fs::write(folder.path().join("a.json"), scenario).unwrap();
+        seedbed(&folder, "check a.json", 0)
+    };
+    let text = check("n1..n6");
+    assert!(text.contains("this zone names `n4`, whose role is `client`"), "{text}");
+    assert!(text.contains("no zone contains `n7` (controller)"), "{text}");
+    assert!(!check("n1..n7").contains("zones"));
+}

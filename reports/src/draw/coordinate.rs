@@ -19,7 +19,7 @@ const LABEL_GAP: f64 = 12.0;
 /// Room for half a marker, in pixels.
 const MARKER_ROOM: f64 = 7.0;
 /// Wider names of categories and lanes are shortened.
-const NAME_WIDTH_MAX: f64 = 310.0;
+const NAME_WIDTH_MAX: f64 = 400.0;
 
 /// The direction of an axis, and its length in pixels.
 #[derive(Clone, Copy, Debug)]

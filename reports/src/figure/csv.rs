@@ -17,7 +17,7 @@ const IN_MEMORY: &str = "writing into memory cannot fail";
 #[must_use]
 pub fn to_csv(figure: &Figure) -> String {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    let mut push = |fields: [&str; 7]| writer.write_record(fields).expect(IN_MEMORY);
+    let mut push = |fields: [&str; 7]| writer.write_record(fields.map(inert)).expect(IN_MEMORY);
     push(["kind", "name", &figure.x.label, "until", &figure.y.label, "low", "high"]);
     for curve in &figure.curves {
         for point in &curve.points {
@@ -40,6 +40,14 @@ pub fn to_csv(figure: &Figure) -> String {
     }
     let bytes = writer.into_inner().expect(IN_MEMORY);
     String::from_utf8(bytes).expect("all fields are text")
+}
+
+/// Makes a field safe to print and to open in a spreadsheet, because labels come from study files.
+/// Control characters become question marks, and a formula gets a leading apostrophe.
+fn inert(field: &str) -> String {
+    let text = field.replace(char::is_control, "?");
+    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']);
+    if is_formula && text.parse::<f64>().is_err() { format!("'{text}") } else { text }
 }
 
 fn value(axis: &Axis, value: f64) -> String {

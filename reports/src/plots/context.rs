@@ -198,7 +198,12 @@ pub(super) fn study_label(study: Option<&Study>, path: &str, value: &Value) -> O
 }
 
 /// The legend text of a parameter value: the study's label, or a default such as `nodes 3`.
-fn value_name(study: Option<&Study>, names: &Names, path: &str, value: &Value) -> String {
+pub(super) fn value_name(
+    study: Option<&Study>,
+    names: &Names,
+    path: &str,
+    value: &Value,
+) -> String {
     let default = || format!("{} {}", names.of(path), value_text(value));
     study_label(study, path, value).unwrap_or_else(default)
 }

@@ -24,10 +24,11 @@ use crate::results::{Group, Quantity, Results};
 use context::PlotContext;
 pub(crate) use context::count_of;
 pub(crate) use distribution::CONVERGENCE;
+pub use table::StudyTable;
 pub(crate) use violations::seeds_to_violation;
 
-const WITHOUT_SERIES: &str = "sweep with --series to see messages, operations, latency and hosts \
-                              over time";
+const WITHOUT_SERIES: &str = "sweep again with --series and --overwrite to see messages, \
+                              operations, latency and hosts over time";
 
 /// With more scenarios than this, per-scenario plots require `--scenario`.
 const SCENARIOS_MAX: usize = 8;
@@ -61,9 +62,9 @@ pub fn pictures(results: &Results, wanted: &[String]) -> Vec<(String, Vec<Figure
     context::contexts(results, wanted).iter().filter_map(picture).collect()
 }
 
-/// The table of each study that asks for one, in Markdown.
+/// The table of each study that asks for one.
 #[must_use]
-pub fn tables(results: &Results, wanted: &[String]) -> Vec<String> {
+pub fn tables(results: &Results, wanted: &[String]) -> Vec<StudyTable> {
     let contexts = context::contexts(results, wanted);
     contexts
         .iter()

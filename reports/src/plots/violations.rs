@@ -1,12 +1,14 @@
 //! Plots the number of seeds needed to find a violation.
 
+use seedbed_scenarios::format::Study;
+use seedbed_scenarios::sweep::Spread;
+
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
 use crate::results::{Group, Results};
 
 use super::SCENARIOS_MAX;
-use super::context::{contexts, count_of};
+use super::context::{contexts, count_of, value_name};
 use super::names::Names;
-use super::unit::value_text;
 
 /// More rows than this do not fit on a page.
 const ROWS_MAX: usize = 40;
@@ -36,7 +38,7 @@ pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
                 continue;
             }
             let row = names.len() as f64;
-            names.push(row_name(results, &paths, group, property));
+            names.push(row_name(results, &paths, &groups, group) + ": " + property);
             first.push(Point::new(found.first_position.saturating_add(1) as f64, row));
             mean.push(Point::new(
                 group.spread.runs as f64 / found.events.count().max(1) as f64,
@@ -84,15 +86,29 @@ pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
     })
 }
 
-fn row_name(results: &Results, paths: &Names, group: &Group, property: &str) -> String {
+/// Names a group by what distinguishes it from the other `groups`. Long names would be shortened.
+fn row_name(results: &Results, paths: &Names, groups: &[&Group], group: &Group) -> String {
+    let Spread { scenario, protocol, point, .. } = &group.spread;
+    let source = &results.sources[group.source];
+    let differs = |part: &dyn Fn(&Spread) -> bool| groups.iter().any(|other| part(&other.spread));
+    let mut settings = Vec::new();
+    if differs(&|other| other.scenario == *scenario && other.protocol != *protocol)
+        && !point.contains_key(Study::VARIANT)
+    {
+        settings.push(protocol.clone());
+    }
+    for (path, value) in point {
+        if differs(&|other| other.point.get(path) != Some(value)) {
+            settings.push(value_name(source.study.as_ref(), paths, path, value));
+        }
+    }
     let mut parts = Vec::new();
     if results.sources.len() > 1 {
-        parts.push(results.sources[group.source].label.clone());
+        parts.push(source.label.clone());
     }
-    let last = group.spread.scenario.rsplit('/').next().unwrap_or(&group.spread.scenario);
-    parts.push(last.to_owned());
-    for (path, value) in &group.spread.point {
-        parts.push(format!("{} {}", paths.of(path), value_text(value)));
+    if settings.is_empty() || differs(&|other| other.scenario != *scenario) {
+        parts.push(scenario.rsplit('/').next().unwrap_or(scenario).to_owned());
     }
-    format!("{}: {property}", parts.join(", "))
+    parts.extend(settings);
+    parts.join(", ")
 }

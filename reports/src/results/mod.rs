@@ -5,4 +5,4 @@ mod planned;
 mod read;
 
 pub use group::{Group, Quantity};
-pub use read::{ReadError, Results, Source, read};
+pub use read::{ReadError, Results, Source, SweepProblem, read};

@@ -46,6 +46,52 @@ pub struct Source {
     pub criteria: Vec<(String, Criteria)>,
     /// The number of scenario files that the sweep could not read.
     pub invalid_files: u64,
+    /// The reasons for a non-zero exit code, other than the verdicts of scenarios. The file records
+    /// only some of them, so the command that ran the sweep replaces this list.
+    pub problems: Vec<SweepProblem>,
+}
+
+/// A reason why a sweep does not pass, even if every scenario behaves as expected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SweepProblem {
+    /// A phrase in lower case, such as `some runs are missing`.
+    pub text: String,
+    /// Whether something is wrong, rather than only unproven.
+    pub is_error: bool,
+}
+
+impl Source {
+    fn new(label: String, file: PathBuf, is_summary: bool) -> Source {
+        Source {
+            label,
+            file,
+            vary: Vec::new(),
+            study: None,
+            is_summary,
+            planned: None,
+            is_cut: false,
+            criteria: Vec::new(),
+            invalid_files: 0,
+            problems: Vec::new(),
+        }
+    }
+}
+
+impl Results {
+    /// The results of a study that has just run. They need not be saved in a file.
+    #[must_use]
+    pub fn of_study(study: &Study, spreads: &[Spread]) -> Results {
+        let mut source = Source::new(study.name.clone(), PathBuf::new(), true);
+        source.vary = study.varied().into_iter().map(|field| (field.path, field.values)).collect();
+        source.study = Some(study.clone());
+        let mut groups = Vec::new();
+        for spread in spreads {
+            let mut spread = spread.clone();
+            spread.finish();
+            groups.push(Group { source: 0, spread });
+        }
+        Results { sources: vec![source], groups }
+    }
 }
 
 /// An error while reading results.
@@ -172,17 +218,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Results, ReadError> {
             let [one, other] = names;
             return Err(ReadError::Twice(one, other));
         }
-        let mut source = Source {
-            label,
-            file: file.clone(),
-            vary: Vec::new(),
-            study: None,
-            is_summary,
-            planned: None,
-            is_cut: false,
-            criteria: Vec::new(),
-            invalid_files: 0,
-        };
+        let mut source = Source::new(label, file.clone(), is_summary);
         if is_summary {
             read_summary(&file, index, &mut source, &mut results.groups)?;
         } else {
@@ -292,6 +328,10 @@ fn read_lines(
             }
             source.planned = planned::runs(&header);
             source.invalid_files = header.invalid_files;
+            if header.invalid_files > 0 {
+                let text = "some scenario files are invalid".to_owned();
+                source.problems.push(SweepProblem { text, is_error: true });
+            }
             let scenarios = header.scenarios.into_iter().flatten();
             source.criteria =
                 scenarios.map(|scenario| (scenario.name, scenario.standard)).collect();

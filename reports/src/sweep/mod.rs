@@ -1,4 +1,5 @@
 //! The page of a sweep: verdicts, failures, faults, milestones and plots. It has no script.
+//! The page of a study starts with its question, its table and its plots.
 
 mod coverage;
 mod verdicts;
@@ -11,7 +12,7 @@ use seedbed_scenarios::sweep::Overview;
 use crate::draw::to_inline_svg;
 use crate::figure::{Figure, grouped};
 use crate::html::document;
-use crate::plots::{self, count_of};
+use crate::plots::{self, StudyTable, count_of};
 use crate::results::Results;
 
 /// The size limit for the plots of all scenarios together, in bytes.
@@ -40,24 +41,54 @@ pub fn page(
     wanted: &[String],
     links: FindLinks<'_>,
 ) -> String {
+    let study = results.sources.iter().find_map(|source| source.study.as_ref());
+    let sources = || results.sources.iter().zip(overviews);
     let body = html! {
         main {
-            @for (source, overview) in results.sources.iter().zip(overviews) {
+            @if let Some(study) = study {
+                p.muted { "seedbed study" }
+                h1 { (study.name) }
+                p.question { (study.about) }
+                @for (source, overview) in sources() {
+                    @if let Some(overview) = *overview { (verdicts::headline(source, overview)) }
+                }
+                @for table in plots::tables(results, wanted) { (study_table(&table)) }
+                (plot_section(results, wanted))
+            }
+            @for (source, overview) in sources() {
                 p.muted.source { "seedbed sweep · " (source.label) }
                 @if let Some(overview) = *overview {
+                    @if study.is_none() { (verdicts::headline(source, overview)) }
                     (verdicts::sections(source, overview, links))
                     (coverage::tables(overview))
-                    (coverage::unreached_section(overview))
+                    // A study answers one question, and does not try to reach all code.
+                    @if study.is_none() || !source.problems.is_empty() {
+                        (coverage::unreached_section(overview))
+                    }
                 } @else {
                     h1 { "Plots of a summary" }
                     p { "Report results.jsonl to see verdicts, failures and faults as well." }
                 }
             }
-            (plot_section(results, wanted))
+            @if study.is_none() { (plot_section(results, wanted)) }
         }
     };
     let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
     document(&format!("Sweep: {}", labels.join(", ")), include_str!("page.css"), &body)
+}
+
+fn study_table(table: &StudyTable) -> Markup {
+    html! {
+        div.study {
+            table {
+                tr { @for heading in &table.headings { th { (heading) } } }
+                @for row in &table.rows {
+                    tr { @for cell in row { td { (cell) } } }
+                }
+            }
+        }
+        p.muted { (table.caption) }
+    }
 }
 
 fn plot_section(results: &Results, wanted: &[String]) -> Markup {

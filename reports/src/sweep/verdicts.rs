@@ -69,7 +69,6 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
     };
     let [unexpected, expected] = [false, true].map(|expected| overview.failure_groups(expected));
     html! {
-        (headline(source, overview))
         (counts(overview, expected.iter().map(|(_, group)| group.runs).sum()))
         @if !unexpected.is_empty() {
             h2 { "Unexpected failures" }
@@ -88,8 +87,9 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
     }
 }
 
-/// Renders the worst result, and warnings about missing runs or skipped files.
-fn headline(source: &Source, overview: Overview<'_>) -> Markup {
+/// Renders the worst result, and warnings about missing runs or skipped files. The result is green
+/// only if the sweep exited with 0.
+pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
     let subject = match overview.judgements {
@@ -97,8 +97,17 @@ fn headline(source: &Source, overview: Overview<'_>) -> Markup {
         all => format!("{} of {} scenarios", worst.units(overview).len(), all.len()),
     };
     let runs: u64 = overview.tallies.iter().map(|tally| tally.runs).sum();
+    let mut lines = Vec::new();
+    for problem in &source.problems {
+        let (class, sign) = if problem.is_error { ("bad", '✗') } else { ("open", '⚠') };
+        lines.push(html! { b class=(class) { (sign) " Not passed: " (problem.text) } });
+    }
+    let position = if worst == Standing::Violated { 0 } else { lines.len() };
+    lines.insert(position, worst.state(&subject));
     html! {
-        h1 { (worst.state(&subject)) }
+        // The heading of a study's page is the study's name.
+        @if source.study.is_some() { p { (lines[0]) } } @else { h1 { (lines[0]) } }
+        @for line in &lines[1..] { p { (line) } }
         @if let Some(planned) = source.planned.filter(|planned| *planned > runs) {
             p.card {
                 b { "Incomplete: " (grouped(runs)) " of " (count_of(planned, "run")) "." }

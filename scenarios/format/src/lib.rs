@@ -49,6 +49,7 @@ pub mod study;
 pub use seedbed_interface::{path, ranges, units};
 pub mod validate;
 pub mod wan;
+mod zones;
 
 pub use catalog::{
     Callback, Catalog, Entry, OptionsCheck, ProtocolEntry, ServiceEntry, options_of,
@@ -83,6 +84,7 @@ pub use study::{
 pub use units::*;
 pub use validate::validate;
 pub use wan::Wan;
+pub use zones::{HostGroup, host_groups, zone_warnings};
 
 /// The page that defines seedbed's own terms. Help texts that use those terms link to it.
 pub const GLOSSARY: &str = "docs/glossary.md";

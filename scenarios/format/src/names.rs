@@ -1,5 +1,8 @@
 //! Suggestions for misspelt names.
 
+/// A suggestion lists at most this many names that differ only in their prefix.
+const NAMESAKES_MAX: usize = 3;
+
 /// The valid name closest to `wrong`, if any is close enough.
 #[must_use]
 pub fn nearest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
@@ -23,6 +26,13 @@ pub fn nearest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Opt
 #[must_use]
 pub fn suggest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let valid: Vec<&str> = valid.into_iter().collect();
+    // An embedded protocol's names have a prefix, as in `raft/append-reply`. A missing or extra
+    // prefix is more likely than a typo.
+    let mut namesakes = valid.clone();
+    namesakes.retain(|name| has_suffix(name, wrong) || has_suffix(wrong, name));
+    if (1..=NAMESAKES_MAX).contains(&namesakes.len()) {
+        return Some(format!("did you mean `{}`?", namesakes.join("` or `")));
+    }
     if let Some(name) = nearest(wrong, valid.iter().copied()) {
         return Some(format!("did you mean `{name}`?"));
     }
@@ -31,6 +41,11 @@ pub fn suggest<'a>(wrong: &str, valid: impl IntoIterator<Item = &'a str>) -> Opt
         [one] => Some(format!("expected `{one}`")),
         many => Some(format!("expected one of {}", list_names(many))),
     }
+}
+
+/// Whether `name` is `suffix` with a prefix that ends in a slash.
+fn has_suffix(name: &str, suffix: &str) -> bool {
+    name.strip_suffix(suffix).is_some_and(|prefix| prefix.ends_with('/'))
 }
 
 /// Names in backticks, separated by commas; a long list is cut.

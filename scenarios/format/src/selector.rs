@@ -93,6 +93,13 @@ const WORDS: &[(&str, Selector)] = &[
 ];
 
 impl Selector {
+    /// Whether this is a host name or a range of names. Unlike other selectors, these also match
+    /// spare hosts and hosts that have left.
+    #[must_use]
+    pub fn names_hosts(&self) -> bool {
+        matches!(self, Selector::Host(_) | Selector::Hosts(..))
+    }
+
     /// The words with a fixed meaning, for hints and completion.
     pub fn words() -> impl Iterator<Item = &'static str> {
         WORDS.iter().map(|(word, _)| *word)

@@ -185,9 +185,13 @@ impl Scenario {
     /// Whether `measures` or `checks` request this optional measure.
     #[must_use]
     pub fn wants_measure(&self, name: &str) -> bool {
-        let is_bounded = |check: &Check| matches!(check, Check::Checker(it) if it.name == name);
-        self.measures.iter().any(|measure| measure.name == name)
-            || self.checks.iter().any(is_bounded)
+        self.measures.iter().any(|measure| measure.name == name) || self.has_check(name)
+    }
+
+    /// Whether `checks` names this history checker, bound or invariant.
+    #[must_use]
+    pub fn has_check(&self, name: &str) -> bool {
+        self.checks.iter().any(|check| matches!(check, Check::Checker(named) if named.name == name))
     }
 
     /// Whether `checks` disables this invariant.

@@ -44,9 +44,9 @@ pub struct Study {
     /// A file name. `sweep --out` and `report` draw all plots of `measures` as one picture of
     /// this name.
     pub picture: Option<String>,
-    /// Whether `sweep --out` and `report --plots` print a table, with a row for each point and
-    /// a column for each of `measures`.
-    #[serde(default, skip_serializing_if = "is_default")]
+    /// Whether `sweep` and `report` show a table, with a row for each point and a column for each
+    /// of `measures`.
+    #[serde(default = "default_table")]
     pub table: bool,
     /// A title. `report` then draws all of `measures`, which must be times, as the rows of one
     /// plot.
@@ -54,6 +54,10 @@ pub struct Study {
     /// Published reference values for these measures.
     #[serde(default, skip_serializing_if = "is_default")]
     pub published: Vec<Published>,
+}
+
+fn default_table() -> bool {
+    true
 }
 
 /// One of the protocols or configurations that a study compares.

@@ -151,7 +151,7 @@ fn simulate(
 }
 
 /// Whether a property is checked. Beyond the contract, it is checked only if the protocol still
-/// guarantees it or the scenario expects its violation.
+/// guarantees it, or if the scenario names it in `checks` or `expect`.
 fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
     let is_expected = match &scenario.expect {
         Expect::Violation(expected) => expected.property == property,
@@ -164,7 +164,7 @@ fn judges(scenario: &Scenario, params: &dyn AnyParams, property: &str) -> bool {
             .into_iter()
             .all(|fault_class| params.holds_beyond_tolerance(fault_class, property)),
     };
-    is_expected || is_promised
+    is_expected || is_promised || scenario.has_check(property)
 }
 
 impl FinishedRun<'_> {

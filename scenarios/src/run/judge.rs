@@ -134,8 +134,13 @@ pub(crate) fn judge(
         true => Vec::new(),
         false => world.service.judge(world.records(), &names),
     };
-    let judged = named.iter().zip(verdicts).map(|(named, verdict)| {
-        (named.name.clone(), verdict.unwrap_or_else(|| judge_bound(named, measures)))
+    let judged = named.iter().zip(verdicts).filter_map(|(named, verdict)| {
+        // A bound always has options. The kernel has already checked the invariants.
+        let is_invariant = verdict.is_none() && named.options.is_null() && named.name != PROMISED;
+        if is_invariant {
+            return None;
+        }
+        Some((named.name.clone(), verdict.unwrap_or_else(|| judge_bound(named, measures))))
     });
     judged.collect()
 }

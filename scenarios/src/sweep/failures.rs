@@ -115,12 +115,27 @@ pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::R
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.display()));
     fs::create_dir_all(folder).map_err(named)?;
-    let path = failure_path(folder, file_stem, failure.seed);
+    let path = unclaimed_path(folder, file_stem, failure);
     let new = path.with_extension("json.new");
     fs::write(&new, failure.to_text()).map_err(named)?;
     remove_page(&path);
     fs::rename(&new, &path).map_err(named)?;
     Ok(path)
+}
+
+/// A path for `failure` that does not hold the failure of another scenario. The scenarios `a/b` and
+/// `a-b` have the same file stem, so the later one gets the stem `a-b@2`.
+fn unclaimed_path(folder: &Path, file_stem: &str, failure: &Failure) -> PathBuf {
+    let is_claimed = |path: &Path| {
+        Failure::read(path).is_ok_and(|other| other.scenario["name"] != failure.scenario["name"])
+    };
+    let mut path = failure_path(folder, file_stem, failure.seed);
+    let mut number = 1;
+    while is_claimed(&path) {
+        number += 1;
+        path = failure_path(folder, &format!("{file_stem}@{number}"), failure.seed);
+    }
+    path
 }
 
 /// Removes a failure's page before the failure file is replaced. Most failures have no page.

@@ -56,8 +56,8 @@ pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use shard::Shard;
 pub use spread::{Spread, ViolationSpread};
 pub use store::{
-    Header, Row, StoreError, SweepSettings, header_of, holds_results, peek_header, read_header,
-    read_rows,
+    Header, Row, StoreError, SweepSettings, discard_results, header_of, holds_results, peek_header,
+    read_header, read_rows,
 };
 pub use strategy::{NOVELTY_RUNS_MAX, NoveltySearch, Strategy};
 pub use tally::{FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally};

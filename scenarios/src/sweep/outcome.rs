@@ -92,6 +92,7 @@ pub fn run_sweep(
     }
     let header = &header.with_reachable(&slots);
     let mut collected = SweepState::new(&slots);
+    collected.tally.is_exact = header.study().is_some();
     collected.digests = keep_digests.then(Vec::new);
     // The lock is held until the last file is written.
     let _claim = options.out.as_deref().map(lock_folder).transpose()?;
@@ -146,7 +147,7 @@ fn resume(
     if holds_results(out) && !options.resume {
         let folder = out.display();
         return Err(StoreError::Refused(format!(
-            "`{folder}` has results: choose another folder, or add --resume to complete them"
+            "`{folder}` has results: add --resume to complete them, or --overwrite to replace them"
         )));
     }
     for path in results_of(out) {

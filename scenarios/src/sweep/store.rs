@@ -4,7 +4,7 @@
 //! new file, which is then renamed. So `results.jsonl` is never half-written. Only the offsets of
 //! the rows are kept in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use super::plan::{Job, SweepPlan, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
 use super::strategy::Strategy;
 use crate::canonical;
-use crate::failure::Build;
+use crate::failure::{Build, Failure};
 use crate::format::{Study, open_regular};
 use crate::run::{RunRecord, SeriesOptions};
 use crate::unit::{Criteria, Point, Unit};
@@ -312,6 +312,38 @@ pub fn read_rows(
 /// Fails if the results are unreadable or invalid.
 pub fn read_header(folder: &Path) -> Result<Option<Header>, StoreError> {
     results_of(folder).last().map(|path| read_rows(&path, |_| Ok(()))).transpose()
+}
+
+/// Removes the results in a folder, with their failure files and pages. Other files stay.
+///
+/// # Errors
+/// Fails if another sweep is using the folder, or on an I/O error.
+pub fn discard_results(folder: &Path) -> Result<(), StoreError> {
+    let _claim = lock_folder(folder)?;
+    let mut failing = BTreeSet::new();
+    for path in results_of(folder) {
+        // Damaged results must be replaceable too, so ignore errors.
+        let _ = read_rows(&path, |Row { record, signature, .. }| {
+            if signature.is_some() {
+                failing.insert((record.scenario, record.seed));
+            }
+            Ok(())
+        });
+    }
+    let mut stale: Vec<PathBuf> = Vec::new();
+    for entry in fs::read_dir(folder.join("failures")).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let Ok(failure) = Failure::read(&path) else { continue };
+        let scenario = failure.scenario["name"].as_str().unwrap_or_default().to_owned();
+        if failing.contains(&(scenario, failure.seed)) {
+            stale.extend([path.with_extension("html"), path]);
+        }
+    }
+    stale.extend(["summary.json", RESULTS, PART].map(|name| folder.join(name)));
+    for path in stale.iter().filter(|path| path.exists()) {
+        fs::remove_file(path).map_err(StoreError::io(path))?;
+    }
+    Ok(())
 }
 
 /// Locks a folder against other sweeps. Dropping the returned file releases the lock. Returns

@@ -127,6 +127,8 @@ pub struct Tally {
     pub faults: VecMap<String, FaultTally>,
     /// Failures by signature.
     pub signatures: VecMap<String, SignatureSummary>,
+    /// Whether samples keep exact values instead of histograms. The table of a study needs them.
+    pub is_exact: bool,
 }
 
 /// The counters of one fault kind.
@@ -157,7 +159,6 @@ impl UnitTally {
             .totals
             .operations
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
-        self.spread.add(position, record, Precision::Rounded);
         add_received(&mut self.received, &record.received);
         match record.verdict {
             Verdict::Pass => self.pass += 1,
@@ -210,6 +211,8 @@ impl Tally {
         let record = &row.record;
         let unit = &mut self.units[job.unit];
         unit.add(standard, job.position, record);
+        let precision = if self.is_exact { Precision::Exact } else { Precision::Rounded };
+        unit.spread.add(job.position, record, precision);
         self.events = self.events.saturating_add(record.events);
         for (kind, count) in &record.faults {
             for faults in [&mut self.faults, &mut unit.faults] {

@@ -106,7 +106,8 @@ pub const PLACEMENTS: &[Section] = &[
                stay within that contract: `check` examines the explicit faults, and `random` \
                limits how many are active at once. An explicit `bit_rot` is reduced to the \
                damage that the protocol tolerates at that moment. With `beyond`, seedbed checks \
-               only the properties that the protocol still guarantees.",
+               only the properties that the protocol still guarantees, and those that `checks` \
+               or `expect` names.",
         definitions: &["Contract"],
         example: r#""contract": "beyond", "faults": [ { "crash": { "at": "2s", "select": "all",
             "for": "500ms" } } ]"#,

@@ -315,3 +315,16 @@ fn buggify_is_off_by_default_and_recorded_when_it_fires() {
     // Expect about a quarter of the 120 buggify sites to be on (40 seeds with 3 sites each).
     assert!((16..=44).contains(&on), "{on}");
 }
+
+#[test]
+fn a_range_matches_spare_hosts_like_a_list() {
+    let faults = |select: Value| {
+        let output = traced(json!({ "spare": 2, "faults": [
+            { "partition": { "at": "200ms", "isolate": select, "for": "100ms" } },
+            { "join": { "at": "500ms", "select": select } },
+        ] }));
+        assert_eq!(times_of(&output, "boot", "n5"), [500]);
+        fault_lines(&output)
+    };
+    assert_eq!(faults(json!("n4..n5")), faults(json!(["n4", "n5"])));
+}

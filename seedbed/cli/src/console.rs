@@ -3,12 +3,15 @@
 use std::env;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use clap::ValueEnum;
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::run::Verdict;
 use serde_json::Value;
+
+use crate::Exit;
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -40,6 +43,8 @@ pub struct Console {
     /// Whether a sweep reports its progress.
     pub progress: bool,
     broken: AtomicBool,
+    /// The facts for the last line of the output.
+    conclusions: Mutex<Vec<String>>,
     /// A delimiter around text that must not be escaped. It is random, so input files cannot forge
     /// it.
     marker: String,
@@ -66,6 +71,7 @@ impl Console {
             bars,
             progress: true,
             broken: AtomicBool::new(false),
+            conclusions: Mutex::default(),
             marker: format!("\0{:016x}", entropy()),
         }
     }
@@ -121,9 +127,32 @@ impl Console {
             .collect()
     }
 
-    /// Whether a part of the result could not be written.
-    pub fn is_broken(&self) -> bool {
-        self.broken.load(Ordering::Relaxed)
+    /// An error code if a part of the result could not be written.
+    pub fn exit(&self) -> Exit {
+        if self.broken.load(Ordering::Relaxed) { Exit::Internal } else { Exit::Success }
+    }
+
+    /// Adds a fact to the line that [`Console::print_verdict`] writes.
+    pub fn conclude(&self, fact: String) {
+        self.conclusions.lock().unwrap_or_else(PoisonError::into_inner).push(fact);
+    }
+
+    /// Writes the last line of a command that has reached a conclusion. The verdict follows from
+    /// the exit code, so the two always agree.
+    pub fn print_verdict(&self, exit: Exit) {
+        let facts = self.conclusions.lock().unwrap_or_else(PoisonError::into_inner).join("; ");
+        if facts.is_empty() || self.format == Format::Json {
+            return;
+        }
+        let verdict = match exit {
+            Exit::Success => self.green("PASS"),
+            Exit::Violated => self.red("FAIL"),
+            Exit::Nondeterministic => self.red("NON-DETERMINISTIC"),
+            Exit::Internal | Exit::CommandLine | Exit::BadFile => self.red("ERROR"),
+            Exit::Unproven | Exit::NothingRan | Exit::Skip => self.yellow("NOT PROVEN"),
+            Exit::Interrupted => self.yellow("INTERRUPTED"),
+        };
+        self.print(&format!("verdict: {verdict} ({facts})\n"));
     }
 
     /// A verdict in capitals and in its colour.

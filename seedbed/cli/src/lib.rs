@@ -17,6 +17,7 @@ mod progress;
 mod regressions;
 mod signals;
 mod sweep_page;
+mod sweep_verdict;
 pub mod testing;
 mod text;
 
@@ -69,11 +70,13 @@ fn run_command(registry: Registry, ProgramInfo { commit, families }: ProgramInfo
     let laboratory = Laboratory::new(registry, commit, line.allow_read);
     let result = line.command.execute(&laboratory, &console, families);
     let exit = result.unwrap_or_else(|error| error.report(&console));
-    if console.is_broken() { exit.or(Exit::Internal) } else { exit }
+    let exit = exit.or(console.exit());
+    console.print_verdict(exit);
+    exit.or(console.exit())
 }
 
 fn read_command_line(commit: &str) -> Result<CommandLine, clap::Error> {
     let version: &str = format!("{} ({commit})", env!("CARGO_PKG_VERSION")).leak();
-    let command = CommandLine::command().version(version);
+    let command = CommandLine::command().name("seedbed").version(version);
     CommandLine::from_arg_matches(&command.try_get_matches()?)
 }

@@ -30,8 +30,8 @@ impl<'a> Reporter<'a> {
     /// A reporter for a sweep that begins now.
     pub fn new(console: &'a Console, total: Option<u64>) -> Reporter<'a> {
         let template = match total {
-            Some(_) => "{bar:30} {pos}/{len} seeds {percent}% {msg} {per_sec} eta {eta}",
-            None => "{spinner} {pos} seeds {msg} {per_sec} {elapsed}",
+            Some(_) => "{wide_bar} {pos}/{len} seeds {percent}% {msg} eta {eta}",
+            None => "{spinner} {pos} seeds {msg} {elapsed}",
         };
         let lines = Mutex::new(LastReport(Instant::now(), None));
         Reporter { console, bar: new_bar(console, total, template), lines }
@@ -56,7 +56,7 @@ impl SweepObserver for Reporter<'_> {
     fn finished(&self, progress: Progress) {
         if self.console.bars {
             self.bar.set_position(progress.done);
-            self.bar.set_message(failing(&progress));
+            self.bar.set_message(format!("{} {:.0}/s", failing(&progress), self.bar.per_sec()));
         } else if self.console.progress
             && let Some(text) =
                 self.lines.lock().unwrap_or_else(PoisonError::into_inner).next(&progress)

@@ -13,6 +13,7 @@ use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
 
 use crate::files::{replace_file, write_file};
+use crate::sweep_verdict::SweepProblems;
 use crate::text::{allow_inputs, shell_path};
 use crate::{CommandError, Console};
 
@@ -20,14 +21,20 @@ use crate::{CommandError, Console};
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Writes `index.html` beside the saved results in `out`, and prints its path. If the results are
-/// complete, also shows a study's table and picture. An error is reported, but does not change the
-/// verdict.
-pub fn write_index(console: &Console, out: &Path, overview: Overview<'_>, is_complete: bool) {
+/// complete, also draws a study's picture. An error is reported, but does not change the verdict.
+pub fn write_index(
+    console: &Console,
+    out: &Path,
+    overview: Overview<'_>,
+    problems: &SweepProblems,
+    is_complete: bool,
+) {
     let file = out.join("index.html");
     let written =
-        results::read(&[out.to_owned()]).map_err(CommandError::from).and_then(|results| {
+        results::read(&[out.to_owned()]).map_err(CommandError::from).and_then(|mut results| {
+            results.sources[0].problems = problems.for_page();
             if is_complete {
-                show_study(console, out, &results);
+                draw_study(console, out, &results);
             }
             write(console, &file, &results, &[Some(overview)], &[])
         });
@@ -43,12 +50,24 @@ pub fn write_index(console: &Console, out: &Path, overview: Overview<'_>, is_com
     }
 }
 
-fn show_study(console: &Console, out: &Path, results: &Results) {
-    for table in plots::tables(results, &[]).iter() {
-        console.print_aside(&format!("\n{table}"));
+/// The question and the table of a study. Empty for the results of other sweeps.
+pub fn describe_study(results: &Results, wanted: &[String]) -> String {
+    let Some(study) = results.sources.iter().find_map(|source| source.study.as_ref()) else {
+        return String::new();
+    };
+    let mut text = format!("{}: {}\n\n", study.name, study.about);
+    for table in plots::tables(results, wanted) {
+        text += &format!("{}\n{}\n\n", table.to_markdown(), table.caption);
     }
+    text
+}
+
+fn draw_study(console: &Console, out: &Path, results: &Results) {
     for (name, panels) in plots::pictures(results, &[]) {
         match plot_panels(out, &name, &panels) {
+            Ok(written) if written.files.is_empty() => {
+                console.print_stderr("warning: no picture, because no plot has any values\n");
+            }
             Ok(_) => {
                 let file = shell_path(&out.join(format!("{name}.svg")));
                 console.print_aside(&format!("picture of the study: {file}\n"));

@@ -156,9 +156,10 @@ impl FaultKind for Join {
         }
         // Selectors such as `all` match only hosts that have already joined.
         for (selector, at) in at.each(&self.select.0) {
-            if !matches!(selector, Selector::Host(_) | Selector::Bound { .. }) {
+            if !selector.names_hosts() && !matches!(selector, Selector::Bound { .. }) {
                 let message = format!("`{selector}` matches only hosts that have already joined");
-                at.error_with_help(message, "name the host: `n6`");
+                let example = scenario.spare_hosts().next().unwrap_or(1);
+                at.error_with_help(message, format!("name the hosts, as in `n{example}`"));
             }
         }
     }

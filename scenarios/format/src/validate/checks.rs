@@ -60,9 +60,14 @@ fn check_one(check: &Check, at: &Cursor<'_>) {
             let at = if check.options.is_null() { at } else { &inside };
             if let Some(known) = known {
                 at.options(known.options.as_ref(), &check.options);
+            } else if at.vocabulary.invariants.contains(&check.name.as_str()) {
+                at.error_if(!check.options.is_null(), "an invariant takes no options");
+                let is_disabled = at.scenario.is_without(&check.name);
+                at.error_if(is_disabled, "`without` disables this invariant; remove one of them");
             } else if at.vocabulary.is_complete {
                 let names = at.vocabulary.checks.iter().map(|known| known.name.as_str());
-                let valid = names.chain(OWN_CHECKS.iter().copied());
+                let invariants = at.vocabulary.invariants.iter().copied();
+                let valid = names.chain(OWN_CHECKS.iter().copied()).chain(invariants);
                 at.unknown_key(format!("unknown check `{}`", check.name), &check.name, valid);
             }
         }

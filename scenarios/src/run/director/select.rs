@@ -44,8 +44,8 @@ impl Resolver<'_> {
     /// Resolves one selector. A protocol's selector yields only its preferred host.
     pub(crate) fn selector(&mut self, selector: &Selector) -> Vec<NodeId> {
         if let Some(mut fixed) = self.director.topology.fixed(selector) {
-            // A host name always matches. Sets only include hosts that are currently members.
-            if !matches!(selector, Selector::Host(_)) {
+            // Host names always match. Sets only include hosts that are currently members.
+            if !selector.names_hosts() {
                 fixed.retain(|host| host.is_client() || self.world.takes_part(*host));
             }
             return fixed;

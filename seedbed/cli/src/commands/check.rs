@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_scenarios::format::unusual_values;
+use seedbed_scenarios::format::{unusual_values, zone_warnings};
 use seedbed_scenarios::study::load_study;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::check_hosts::HostTable;
 use crate::error::{draw, list};
 use crate::files::{Files, find_files};
 use crate::laboratory::require_unique_name;
@@ -29,12 +30,18 @@ impl CheckArgs {
     ) -> Result<Exit, CommandError> {
         let files = find_files(laboratory, &self.paths)?;
         files.report_skipped(console);
-        let Files { scenarios, studies, .. } = files;
+        let Files { scenarios, studies, named, .. } = files;
+        // List the hosts only of files that are named, because a folder may have hundreds.
+        let mut hosts = Vec::new();
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
         for file in &scenarios {
             match laboratory.load(file, &[]) {
                 Ok(loaded) => {
                     warnings.extend(unusual_values(&loaded, &laboratory.bench.catalog));
+                    warnings.extend(zone_warnings(&loaded));
+                    if named.contains(file) {
+                        hosts.push(HostTable::of(&loaded.scenario));
+                    }
                     wrong.extend(require_unique_name(&loaded, file, &mut names).err());
                 }
                 Err(errors) => wrong.push(errors),
@@ -50,6 +57,7 @@ impl CheckArgs {
         let (bad, all) = (wrong.len(), scenarios.len() + studies.len());
         let fine = all - bad;
         let text = || {
+            console.print(&hosts.iter().map(HostTable::to_text).collect::<String>());
             for warning in warnings.iter() {
                 console.print_stderr(&format!("warning: {warning}\n"));
             }
@@ -62,8 +70,12 @@ impl CheckArgs {
             }
         };
         let errors = list(&wrong);
-        let to_json =
-            || json!({ "files": all, "fine": fine, "errors": errors, "warnings": warnings });
+        let to_json = || {
+            let hosts: Vec<Value> = hosts.iter().map(HostTable::to_json).collect();
+            json!({
+                "files": all, "fine": fine, "errors": errors, "warnings": warnings, "hosts": hosts,
+            })
+        };
         console.print_result(to_json, text);
         Ok(if bad > 0 { Exit::BadFile } else { Exit::Success })
     }

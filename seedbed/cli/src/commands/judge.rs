@@ -83,6 +83,11 @@ impl JudgeArgs {
         let describe = |one: &JudgedHistory| one.describe(console, &question, html);
         console
             .print_result(|| to_json(&judged, &question), || judged.iter().map(describe).collect());
+        if !judged.is_empty() {
+            let passed = judged.iter().filter(|one| exit_of(one.verdict()) == Exit::Success);
+            let noun = if judged.len() == 1 { "history" } else { "histories" };
+            console.conclude(format!("{} of {} {noun} passed", passed.count(), judged.len()));
+        }
         Ok(judged.iter().fold(exit, |exit, one| exit.or(exit_of(one.verdict()))))
     }
 

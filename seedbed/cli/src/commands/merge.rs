@@ -1,11 +1,14 @@
 //! `merge`: joins the results of a sweep's shards.
 
 use std::path::PathBuf;
+use std::slice;
 
 use clap::Args;
-use seedbed_scenarios::sweep::{Overview, UnitInfo, merge};
+use seedbed_reports::results;
+use seedbed_scenarios::sweep::{Overview, UnitInfo, merge, peek_header};
 
-use crate::sweep_page::write_index;
+use crate::sweep_page::{describe_study, write_index};
+use crate::sweep_verdict::SweepProblems;
 use crate::{CommandError, Console, Exit, Format};
 
 use super::sweep_text;
@@ -28,12 +31,14 @@ pub struct MergeArgs {
 impl MergeArgs {
     pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
         let merged = merge(&self.shards, &self.out)?;
+        if merged.missing.is_none() {
+            self.print_study(console);
+        }
         console.print(&match console.format {
             Format::Json => merged.summary.to_text(),
             Format::Human => sweep_text::describe_merged(console, &merged),
         });
-        let overview = Overview { tallies: &merged.tallies, judgements: &merged.judgements };
-        write_index(console, &self.out, overview, merged.missing.is_none());
+        let mut problems = SweepProblems::default();
         let describe = |slot: &UnitInfo| format!("{} ({})", slot.scenario, slot.protocol);
         if let Some((count, slot, seed)) = &merged.missing {
             let scenario = describe(slot);
@@ -41,6 +46,7 @@ impl MergeArgs {
                 "missing runs: {count} (first: seed {seed} of {scenario}); finish that shard \
                  with --resume\n"
             ));
+            problems.add(Exit::Unproven, "some runs are missing");
         }
         if let Some((slot, seed)) = merged.without_file.first() {
             let (count, scenario) = (merged.without_file.len(), describe(slot));
@@ -53,13 +59,25 @@ impl MergeArgs {
             let count = merged.invalid_files;
             let message =
                 format!("the shards skipped invalid files ({count}); run `check` to list them");
-            return Err(CommandError::new(Exit::BadFile, message));
+            let exit = CommandError::new(Exit::BadFile, message).report(console);
+            problems.add(exit, SweepProblems::INVALID_FILES);
         }
-        let mut exit = if merged.missing.is_some() { Exit::Unproven } else { Exit::Success };
         if self.require_reached {
-            let findings = merged.summary.require_reached();
-            exit = exit.or(sweep_text::report_unreached(console, &findings));
+            let exit = sweep_text::report_unreached(console, &merged.summary.require_reached());
+            problems.add(exit, SweepProblems::UNREACHED);
         }
-        Ok(exit.or(sweep_text::exit_of(&merged.judgements, &merged.summary)))
+        let overview = Overview { tallies: &merged.tallies, judgements: &merged.judgements };
+        write_index(console, &self.out, overview, &problems, merged.missing.is_none());
+        Ok(problems.conclude(console, &merged.judgements, &merged.summary))
+    }
+
+    /// Prints the question and the table, if the shards belong to a study.
+    fn print_study(&self, console: &Console) {
+        let header = peek_header(&self.out.join("results.jsonl"));
+        if header.is_some_and(|header| header.study().is_some())
+            && let Ok(results) = results::read(slice::from_ref(&self.out))
+        {
+            console.print_aside(&describe_study(&results, &[]));
+        }
     }
 }

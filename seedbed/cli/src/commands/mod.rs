@@ -1,6 +1,7 @@
 //! The commands, one file each.
 
 mod check;
+mod check_hosts;
 mod compare;
 mod copy;
 mod determinism;
@@ -69,7 +70,7 @@ pub enum Command {
     List(list::ListArgs),
     /// Copies a built-in scenario or study to a file, for editing.
     Copy(copy::CopyArgs),
-    /// Validates scenario and study files.
+    /// Validates scenario and study files, and lists the hosts with their roles and zones.
     Check(check::CheckArgs),
     /// Runs a scenario with one seed.
     Run(run::RunArgs),

@@ -22,8 +22,17 @@ const STARTER: &str = "starter";
 const STANDARD: &str = "standard";
 /// Forbidden package names. Cargo rejects some, and the others clash with crates that the new
 /// package uses.
-const RESERVED: [&str; 8] =
-    ["build", "core", "deps", "examples", "incremental", "self", "std", "test"];
+const RESERVED: [&str; 9] =
+    ["alloc", "build", "core", "deps", "examples", "incremental", "proc-macro", "std", "test"];
+
+/// Rust's keywords, which Cargo rejects as package names.
+const KEYWORDS: [&str; 51] = [
+    "abstract", "as", "async", "await", "become", "box", "break", "const", "continue", "crate",
+    "do", "dyn", "else", "enum", "extern", "false", "final", "fn", "for", "gen", "if", "impl",
+    "in", "let", "loop", "macro", "match", "mod", "move", "mut", "override", "priv", "pub", "ref",
+    "return", "self", "static", "struct", "super", "trait", "true", "try", "type", "typeof",
+    "unsafe", "unsized", "use", "virtual", "where", "while", "yield",
+];
 
 const MANIFEST: &str = include_str!("../../template/manifest.toml");
 
@@ -51,8 +60,15 @@ pub struct NewArgs {
     with: Vec<String>,
     /// The Git repository to get seedbed from. By default the package depends on the checkout that
     /// built this program.
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL", value_parser = read_url)]
     git: Option<String>,
+}
+
+fn read_url(text: &str) -> Result<String, String> {
+    match text.split_once("://") {
+        Some((scheme, rest)) if !scheme.is_empty() && !rest.is_empty() => Ok(text.to_owned()),
+        _ => Err("expected a URL that starts with `https://`, `ssh://` or `file://`".to_owned()),
+    }
 }
 
 impl NewArgs {
@@ -79,9 +95,7 @@ impl NewArgs {
             let text = text.replace(STARTER, &name).replace("Registry::new()", &self.registry());
             files.push((path, text));
         }
-        for (path, text) in &files {
-            write_file(&self.folder.join(path), text.as_bytes())?;
-        }
+        self.write_all(&files)?;
         let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
         console.print_result(
             || json!({ "folder": self.folder.to_string_lossy(), "files": paths }),
@@ -97,6 +111,33 @@ impl NewArgs {
         Ok(Exit::Success)
     }
 
+    /// Writes all files or none. A half-written folder would make the next attempt fail.
+    fn write_all(&self, files: &[(&str, String)]) -> Result<(), CommandError> {
+        let existed = self.folder.exists();
+        for (path, text) in files {
+            if let Err(error) = write_file(&self.folder.join(path), text.as_bytes()) {
+                self.remove_all(files, existed);
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the files and their empty folders. Ignores errors, because not all of them exist.
+    fn remove_all(&self, files: &[(&str, String)], keeps_folder: bool) {
+        for (path, _) in files {
+            let _ = fs::remove_file(self.folder.join(path));
+            for parent in Path::new(path).ancestors().skip(1) {
+                if parent != Path::new("") {
+                    let _ = fs::remove_dir(self.folder.join(parent));
+                }
+            }
+        }
+        if !keeps_folder {
+            let _ = fs::remove_dir(&self.folder);
+        }
+    }
+
     fn name(&self) -> Result<String, String> {
         let name = self.folder.file_name().unwrap_or_default().to_string_lossy();
         let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
@@ -104,7 +145,7 @@ impl NewArgs {
             words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_lowercase();
         let is_dependency =
             kebab.starts_with("seedbed") || ["serde", "mimalloc"].contains(&&*kebab);
-        let is_taken = is_dependency || RESERVED.contains(&&*kebab);
+        let is_taken = is_dependency || RESERVED.contains(&&*kebab) || KEYWORDS.contains(&&*kebab);
         if is_taken {
             return Err(format!("the name `{name}` is reserved: use `my-{kebab}`"));
         }

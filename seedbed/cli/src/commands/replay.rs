@@ -92,6 +92,10 @@ impl ReplayArgs {
             let problem = "non-deterministic: the replay gave a different digest";
             console.print_stderr(&format!("error: {problem}\n"));
         }
+        if replay.is_broken || replay.violated_again {
+            let verb = if replay.violated_again { "violates" } else { "does not violate" };
+            console.conclude(format!("seed {} {verb} {}", failure.seed, failure.property));
+        }
         Ok(match (replay.is_broken, replay.violated_again) {
             (true, _) if self.bisect => Exit::Skip,
             (true, _) => Exit::Nondeterministic,
@@ -117,6 +121,7 @@ impl ReplayArgs {
             write_pages(laboratory, console, &[(&path, &report)], 1);
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
+            console.conclude(format!("seed {} violates {}", found.seed, failure.property));
             return Ok(Exit::Violated);
         }
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();
@@ -126,6 +131,7 @@ impl ReplayArgs {
              unknown or vacuous\n",
             OTHER_SEEDS - pass - fail
         ));
+        console.conclude(format!("no seed violates {}", failure.property));
         Ok(match pass {
             0 if self.bisect => Exit::Skip,
             0 => Exit::Unproven,

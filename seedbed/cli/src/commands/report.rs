@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 use seedbed_reports::failure::{page, picture};
+use seedbed_reports::plots::StudyTable;
 use seedbed_reports::{PlotFiles, plot, plot_panels, plots, results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
@@ -32,7 +33,8 @@ pub struct ReportArgs {
     /// Writes a picture of the events that led to the violation.
     #[arg(long, value_name = "FILE", group = "output", conflicts_with = "plots")]
     svg: Option<PathBuf>,
-    /// Writes each plot to this folder as SVG and PNG, and its values as CSV.
+    /// Writes each plot to this folder as SVG and PNG, and its values as CSV. A sentence in the
+    /// output replaces a plot that would be empty or a flat line.
     #[arg(long, value_name = "DIR", group = "output")]
     plots: Option<PathBuf>,
     /// Plots only the scenario with this name. Can be repeated.
@@ -139,16 +141,21 @@ impl ReportArgs {
         let written = pictures.chain(figures.iter().map(|figure| plot(folder, figure)));
         let written = written.collect::<io::Result<Vec<PlotFiles>>>();
         let written = written.map_err(|error| CommandError::new(Exit::Internal, error))?;
-        let plots = written.iter().map(|PlotFiles { name, title, files, is_empty }| {
-            json!({ "name": name, "title": title, "files": files, "empty": is_empty })
+        let plots = written.iter().map(|PlotFiles { name, title, files, sentence }| {
+            let is_empty = sentence.is_some();
+            json!({
+                "name": name, "title": title, "files": files, "empty": is_empty,
+                "sentence": sentence,
+            })
         });
-        let (plots, tables) = (plots.collect::<Value>(), plots::tables(&results, &self.scenario));
+        let plots = plots.collect::<Value>();
+        let tables: Vec<String> =
+            plots::tables(&results, &self.scenario).iter().map(StudyTable::to_markdown).collect();
         console.print_result(
             || json!({ "html": self.html, "plots": plots, "tables": tables, "hints": hints }),
             || {
-                written
-                    .iter()
-                    .fold(tables.concat() + &page, |text, one| text + &line_of(folder, one))
+                let start = sweep_page::describe_study(&results, &self.scenario) + &page;
+                written.iter().fold(start, |text, one| text + &line_of(folder, one))
             },
         );
         for hint in &hints {
@@ -176,8 +183,12 @@ impl ReportArgs {
 
 fn line_of(folder: &Path, plotted: &PlotFiles) -> String {
     let endings = plotted.files.iter().filter_map(|file| file.extension()?.to_str());
-    let endings = endings.collect::<Vec<&str>>().join(",");
     let path = folder.join(&plotted.name);
-    let empty = if plotted.is_empty { " (nothing to plot)" } else { "" };
-    format!("{}.{{{endings}}}  {}{empty}\n", path.display(), plotted.title)
+    let files = match &endings.collect::<Vec<&str>>()[..] {
+        [] => "no plot".to_owned(),
+        [ending] => format!("{}.{ending}", path.display()),
+        endings => format!("{}.{{{}}}", path.display(), endings.join(",")),
+    };
+    let sentence = plotted.sentence.as_ref().map(|sentence| format!(" ({sentence})"));
+    format!("{files}  {}{}\n", plotted.title, sentence.unwrap_or_default())
 }

@@ -151,6 +151,7 @@ impl RunArgs {
             };
             console.print_aside(&text);
         }
+        console.conclude(conclusion(record, is_one_of_several));
         Ok(exit)
     }
 
@@ -173,6 +174,20 @@ impl RunArgs {
         write_pages(laboratory, console, &[(&path, &report)], 1);
         let text = failure_block(console, &report, &unit.scenario.name, None, &path);
         Ok((again.record.digest, Some(text)))
+    }
+}
+
+/// Describes a run for the last line of the output.
+fn conclusion(record: &RunRecord, is_one_of_several: bool) -> String {
+    let name = if is_one_of_several { &record.protocol } else { &record.scenario };
+    let run = format!("{name} seed {}", record.seed);
+    match (record.verdict, &record.property) {
+        (Verdict::Pass, _) if is_one_of_several => format!("{run} passes"),
+        (Verdict::Pass, _) => run,
+        (Verdict::Fail, Some(property)) => format!("{run} violates {property}"),
+        (Verdict::Fail, None) => format!("{run} fails"),
+        (Verdict::Unknown, _) => format!("{run} has an unknown result"),
+        (Verdict::Vacuous, _) => format!("{run} is vacuous"),
     }
 }
 

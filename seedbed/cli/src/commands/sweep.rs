@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use seedbed_reports::results::Results;
 use seedbed_scenarios::canonical;
 use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
 use seedbed_scenarios::library::is_built_in;
@@ -16,8 +17,8 @@ use seedbed_scenarios::study::load_study;
 use seedbed_scenarios::sweep::{
     Finding, NOVELTY_RUNS_MAX, NoveltySearch, Overview, Point, Row, Runner, ScenarioGrid,
     SeedRange, Seeds, Shard, Strategy, SweepEnd, SweepOptions, SweepOutcome, SweepPlan,
-    SweepSettings, Unit, Vary, first_seed_of, grid_points, header_of, peek_header, plan_units,
-    read_header, read_rows, run_sweep,
+    SweepSettings, Unit, Vary, discard_results, first_seed_of, grid_points, header_of, peek_header,
+    plan_units, read_header, read_rows, run_sweep,
 };
 use serde_json::{Value, json};
 
@@ -28,7 +29,8 @@ use crate::next_steps::suggest_next_steps;
 use crate::pages::write_pages;
 use crate::progress::Reporter;
 use crate::signals::{self, STOP};
-use crate::sweep_page::write_index;
+use crate::sweep_page::{describe_study, write_index};
+use crate::sweep_verdict::SweepProblems;
 use crate::{CommandError, Console, Exit, Format, Laboratory, canary, ci, regressions};
 
 use super::{cores, determinism, sweep_text};
@@ -60,7 +62,7 @@ pub struct SweepArgs {
     #[arg(long, value_name = "M/N", value_parser = read_shard)]
     shard: Option<ChosenShard>,
     /// Writes results.jsonl, summary.json, failures/ and the page index.html to this folder. A
-    /// study also prints its table, and writes its picture there.
+    /// study also writes its picture there.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Sets a field of every scenario: `network.loss=2%`.
@@ -95,6 +97,9 @@ pub struct SweepArgs {
     /// Resumes the unfinished sweep in the --out folder.
     #[arg(long, requires = "out")]
     resume: bool,
+    /// Replaces the results in the --out folder.
+    #[arg(long, requires = "out", conflicts_with = "resume")]
+    overwrite: bool,
     /// Runs only the seeds that failed in this results file.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "seed_from", "shard"])]
     rerun: Option<PathBuf>,
@@ -164,12 +169,17 @@ impl SweepArgs {
         let options = self.options();
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
-        let (known, mut exit) =
+        let (known, exit) =
             regressions::replay_all(&laboratory.with_inputs_of(&plan.units), console)?;
+        let mut problems = SweepProblems::default();
+        problems.add(exit, "a regression test did not pass");
         if asked.has_folder {
             canary::check(laboratory)?;
         }
         self.warn_of_wider_bins(&plan, console);
+        if let Some(out) = self.out.as_ref().filter(|_| self.overwrite) {
+            discard_results(out)?;
+        }
         let explorer = NoveltySearch(laboratory);
         let runs: &dyn Runner = if is_novelty { &explorer } else { laboratory };
         let outcome =
@@ -177,34 +187,57 @@ impl SweepArgs {
         drop(reporter);
         let mut outcome = outcome?;
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
-            exit = exit.or(determinism::check(laboratory, &plan, &mut outcome, options.jobs)?);
+            let exit = determinism::check(laboratory, &plan, &mut outcome, options.jobs)?;
+            problems.add(exit, SweepProblems::NONDETERMINISTIC);
         }
 
-        console.print(&match console.format {
-            Format::Json => outcome.summary.to_text(),
-            Format::Human => sweep_text::describe(console, &plan, &outcome),
-        });
-        console.print_stderr(&sweep_text::ending(self.out.as_deref(), &outcome));
-        for broken in &outcome.broken {
-            console.print_stderr(&sweep_text::broken(&plan.units[broken.unit], broken));
-            exit = exit.or(Exit::Nondeterministic);
-        }
-        if outcome.ended == SweepEnd::Interrupted {
-            exit = exit.or(Exit::Interrupted);
-        }
+        self.print_outcome(console, asked.study.as_ref(), &plan, &outcome, &mut problems);
         let unreached = self.unreached(console, shard, &outcome);
-        exit = exit.or(sweep_text::report_unreached(console, &unreached));
+        problems.add(sweep_text::report_unreached(console, &unreached), SweepProblems::UNREACHED);
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
-        // Write the pages last. If a CI job is killed meanwhile, the verdict is already out.
-        write_all_pages(laboratory, console, &plan, &outcome, &options);
+        problems.add(copied, "a file could not be written");
         if !invalid.is_empty() {
-            exit = exit.or(CommandError::Scenarios(invalid).report(console));
+            let exit = CommandError::Scenarios(invalid).report(console);
+            problems.add(exit, SweepProblems::INVALID_FILES);
         }
-        let exit = exit.or(copied).or(sweep_text::exit_of(&outcome.judgements, &outcome.summary));
+        // Write the pages last. If a CI job is killed meanwhile, the results are already out.
+        write_all_pages(laboratory, console, &plan, &outcome, &options, &problems);
+        let exit = problems.conclude(console, &outcome.judgements, &outcome.summary);
         if exit == Exit::Success && self.is_first_look(&asked) {
             suggest_next_steps(laboratory, console, &plan.units[0].scenario.name);
         }
         Ok(exit)
+    }
+
+    /// Prints the results, and adds the problems that they show.
+    fn print_outcome(
+        &self,
+        console: &Console,
+        study: Option<&Study>,
+        plan: &SweepPlan,
+        outcome: &SweepOutcome,
+        problems: &mut SweepProblems,
+    ) {
+        // The table of a partial study would look like that of a complete one.
+        if let Some(study) = study.filter(|_| is_complete(plan, outcome)) {
+            let results = Results::of_study(study, &outcome.summary.histograms);
+            console.print_aside(&describe_study(&results, &[]));
+        }
+        console.print(&match console.format {
+            Format::Json => outcome.summary.to_text(),
+            Format::Human if study.is_some() => {
+                sweep_text::describe_briefly(console, plan, outcome)
+            }
+            Format::Human => sweep_text::describe(console, plan, outcome),
+        });
+        console.print_stderr(&sweep_text::ending(self.out.as_deref(), outcome));
+        for broken in &outcome.broken {
+            console.print_stderr(&sweep_text::broken(&plan.units[broken.unit], broken));
+            problems.add(Exit::Nondeterministic, SweepProblems::NONDETERMINISTIC);
+        }
+        if outcome.ended == SweepEnd::Interrupted {
+            problems.add(Exit::Interrupted, "the sweep was stopped early");
+        }
     }
 
     /// Whether the command line is as plain as the first command of the README.
@@ -387,6 +420,7 @@ fn write_all_pages(
     plan: &SweepPlan,
     outcome: &SweepOutcome,
     options: &SweepOptions<'_>,
+    problems: &SweepProblems,
 ) {
     let groups = outcome.summary.signatures.iter();
     let shown =
@@ -399,9 +433,14 @@ fn write_all_pages(
     write_pages(laboratory, console, &shown, options.jobs);
     if let Some(out) = &options.out {
         let SweepOutcome { tallies, judgements, .. } = outcome;
-        let is_complete = plan.shard.is_whole() && outcome.ended == SweepEnd::Complete;
-        write_index(console, out, Overview { tallies, judgements }, is_complete);
+        let overview = Overview { tallies, judgements };
+        write_index(console, out, overview, problems, is_complete(plan, outcome));
     }
+}
+
+/// Whether all seeds of all shards have run.
+fn is_complete(plan: &SweepPlan, outcome: &SweepOutcome) -> bool {
+    plan.shard.is_whole() && outcome.ended == SweepEnd::Complete
 }
 
 /// The seeds that failed in a results file.

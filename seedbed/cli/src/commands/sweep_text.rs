@@ -1,6 +1,6 @@
 //! The output of `sweep` and `merge`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
 use seedbed_scenarios::sweep::{
     DigestMismatch, Finding, Judgement, MergeOutcome, Point, Summary, SweepEnd, SweepOutcome,
-    SweepPlan, Unit, UnitInfo, Unreached, UnreachedList, WrittenFailure,
+    SweepPlan, Unit, UnitInfo, WrittenFailure,
 };
 use seedbed_scenarios::text::count_of;
 use serde_json::json;
@@ -20,8 +20,6 @@ use crate::{Console, Exit};
 
 /// How many failures are shown.
 const FAILURES_MAX: usize = 10;
-/// The width of a list of unreached names, without its indentation.
-const LIST_COLUMNS: usize = 96;
 
 /// The exit code for a sweep's findings.
 pub fn exit_of(judgements: &[Judgement], summary: &Summary) -> Exit {
@@ -51,6 +49,27 @@ pub fn representative<'a>(
 
 /// Formats the result of a sweep: failures grouped by signature, one line per scenario, and counts.
 pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    failure_blocks(console, plan, outcome)
+        + &scenario_lines(console, plan, outcome)
+        + &counts(&outcome.summary)
+        + &fault_table(plan, outcome)
+        + &milestone_table(plan, outcome)
+        + &unreached_line(&outcome.summary, !plan.shard.is_whole())
+        + &uncovered_table(plan, outcome)
+}
+
+/// Like [`describe`], for a study. Omits whatever went as expected, so that the study's table
+/// stays on the screen.
+pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let mut text = failure_blocks(console, plan, outcome);
+    if outcome.judgements.iter().any(|judgement| judgement.as_expected != Some(true)) {
+        text += &scenario_lines(console, plan, outcome);
+    }
+    text + &counts(&outcome.summary) + &uncovered_table(plan, outcome)
+}
+
+/// Describes the shortest unexpected failure of each signature.
+fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut text = String::new();
     let mut shown = 0;
     for signature in &outcome.summary.signatures {
@@ -70,41 +89,32 @@ pub fn describe(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> 
         let _ =
             writeln!(text, "and {}\n", count_of((shown - FAILURES_MAX) as u64, "more signature"));
     }
-    text + &scenario_lines(console, plan, outcome)
-        + &counts(&outcome.summary)
-        + &fault_table(plan, outcome)
-        + &milestone_table(plan, outcome)
-        + &unreached_lists(&outcome.summary, !plan.shard.is_whole())
-        + &uncovered_table(plan, outcome)
-}
-
-/// For each protocol, the milestones and messages that no seed has reached.
-fn unreached_lists(summary: &Summary, is_shard: bool) -> String {
-    let mut text = String::new();
-    let scope = if is_shard { " by this shard" } else { "" };
-    for (protocol, unreached) in &summary.unreached {
-        let lists = unreached.iter().flat_map(Unreached::lists);
-        for (index, list) in lists.enumerate() {
-            if index == 0 {
-                let _ = writeln!(text, "  not reached in {protocol}{scope}");
-            }
-            let _ = writeln!(text, "    {}", shortened(&list));
-        }
-    }
     text
 }
 
-/// Formats as many names as fit on one line, followed by the number of omitted names.
-fn shortened(list: &UnreachedList<'_>) -> String {
-    let line = |shown: usize| {
-        let start = format!("{}: {}", list.label, list.names[..shown].join(", "));
-        match list.names.len() - shown {
-            0 => start,
-            more => format!("{start} and {more} more"),
+/// Counts the required milestones and message kinds that no seed has reached. Empty if there are
+/// none. The page and `summary.json` have their names.
+fn unreached_line(summary: &Summary, is_shard: bool) -> String {
+    let mut protocols = Vec::new();
+    let (mut milestones, mut kinds) = (0, 0);
+    for (protocol, unreached) in &summary.unreached {
+        let Some(unreached) = unreached else { continue };
+        let of_roles = unreached.by_role.values().flatten();
+        let own_kinds: BTreeSet<&String> = unreached.kinds.iter().chain(of_roles).collect();
+        if !unreached.milestones.is_empty() || !own_kinds.is_empty() {
+            protocols.push(protocol);
         }
+        milestones += unreached.milestones.len() as u64;
+        kinds += own_kinds.len() as u64;
+    }
+    let owner = match protocols[..] {
+        [] => return String::new(),
+        [protocol] => protocol.clone(),
+        _ => count_of(protocols.len() as u64, "protocol"),
     };
-    let mut lines = (1..=list.names.len().min(LIST_COLUMNS)).rev().map(line);
-    lines.find(|line| line.len() <= LIST_COLUMNS).unwrap_or_else(|| line(1))
+    let note = if is_shard { "by this shard" } else { "see --require-reached" };
+    let (milestones, kinds) = (count_of(milestones, "milestone"), count_of(kinds, "message kind"));
+    format!("  not reached in {owner}: {milestones}, {kinds} ({note})\n")
 }
 
 /// Prints the findings of `--require-reached`, and returns their exit code.
@@ -162,7 +172,7 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     if let Some(first) = merged.failures.first() {
         let _ = writeln!(text, "replay    {}", replay_command(console, first));
     }
-    text + &counts(&merged.summary) + &unreached_lists(&merged.summary, false)
+    text + &counts(&merged.summary) + &unreached_line(&merged.summary, false)
 }
 
 /// Formats one line per judgement. Any unexpected findings and an example follow below that line.

@@ -3,16 +3,19 @@
 mod codes;
 mod determinism;
 mod golden;
+mod hosts;
 mod losses;
 mod plots;
 mod regressions;
 mod replays;
 mod series;
 mod shards;
+mod studies;
 mod sweep_page;
 mod sweeps;
 mod unreached;
 mod untrusted;
+mod verdicts;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -18,7 +18,7 @@ fn results_are_drawn_and_a_filled_folder_is_refused() {
     lab.failing("fails.json");
     lab.expect(100, "sweep fails.json --seeds 30 --series --out results");
     let said = ends(&lab, 0, "report results --plots plots");
-    for name in ["convergence", "messages-over-time", "messages-by-kind", "seeds-to-violation"] {
+    for name in ["messages-over-time", "seeds-to-violation"] {
         for ending in ["svg", "csv", "png"] {
             let path = lab.path(&format!("plots/{name}.{ending}"));
             assert!(fs::metadata(&path).unwrap().len() > 50, "{}", path.display());
@@ -26,14 +26,14 @@ fn results_are_drawn_and_a_filled_folder_is_refused() {
         assert!(said.stdout.contains(&format!("plots/{name}.{{svg,png,csv}}")), "{}", said.stdout);
     }
     assert_eq!(said.stderr, "");
-    let lines = said.stdout.lines().count();
-    assert_eq!(fs::read_dir(lab.path("plots")).unwrap().count(), lines * 3);
+    // The protocol has no milestones, and an empty plot gets no file.
+    assert!(!lab.path("plots/convergence.svg").exists());
 
-    let first = lab.read("plots/convergence.svg");
+    let first = lab.read("plots/messages-over-time.svg");
     let said = ends(&lab, 2, "report results --plots plots");
     assert!(said.stderr.contains("not empty"), "{}", said.stderr);
     lab.expect(0, "report results/results.jsonl --plots plots --overwrite");
-    assert_eq!(lab.read("plots/convergence.svg"), first);
+    assert_eq!(lab.read("plots/messages-over-time.svg"), first);
 }
 
 #[test]

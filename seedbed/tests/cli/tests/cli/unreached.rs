@@ -23,7 +23,7 @@ fn unreached(lab: &TestDir, out: &str) -> Value {
 #[test]
 fn unreached_names_are_listed_and_fail_only_on_request() {
     let lab = lab(json!([["knock"]]));
-    let list = "  not reached in door\n    milestones: rang\n    messages: ring\n";
+    let list = "  not reached in door: 1 milestone, 1 message kind (see --require-reached)\n";
     lab.expect_words(0, "sweep a.json --out out", list);
     let expected =
         json!({ "milestones": ["rang"], "kinds": ["ring"], "by_role": {}, "by_role_optional": {} });

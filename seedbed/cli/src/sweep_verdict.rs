@@ -1,0 +1,70 @@
+//! The overall verdict of `sweep` and `merge`. The exit code, the last line and the headline of the
+//! page all come from here, so they agree.
+
+use seedbed_reports::results::SweepProblem;
+use seedbed_scenarios::sweep::{Judgement, Summary};
+use seedbed_scenarios::text::count_of;
+
+use crate::commands::sweep_text::exit_of;
+use crate::{Console, Exit};
+
+/// The reasons for a non-zero exit code, other than the verdicts of scenarios.
+#[derive(Debug, Default)]
+pub struct SweepProblems {
+    problems: Vec<Problem>,
+}
+
+#[derive(Debug)]
+struct Problem {
+    exit: Exit,
+    text: &'static str,
+}
+
+impl SweepProblems {
+    pub const INVALID_FILES: &str = "some scenario files are invalid";
+    pub const NONDETERMINISTIC: &str = "some runs are not deterministic";
+    pub const UNREACHED: &str = "some milestones or message kinds were not reached";
+
+    /// Records the result of one step. `text` describes the problem if `exit` is not a success.
+    pub fn add(&mut self, exit: Exit, text: &'static str) {
+        if exit != Exit::Success && self.problems.iter().all(|known| known.text != text) {
+            self.problems.push(Problem { exit, text });
+        }
+    }
+
+    /// The problems for the page of the sweep, errors first.
+    pub fn for_page(&self) -> Vec<SweepProblem> {
+        let convert = |problem: &Problem| SweepProblem {
+            text: problem.text.to_owned(),
+            is_error: !matches!(problem.exit, Exit::Unproven | Exit::Interrupted),
+        };
+        let mut problems: Vec<SweepProblem> = self.problems.iter().map(convert).collect();
+        problems.sort_by_key(|problem| !problem.is_error);
+        problems
+    }
+
+    /// Prepares the last line of the output, and returns the exit code.
+    pub fn conclude(&self, console: &Console, judgements: &[Judgement], summary: &Summary) -> Exit {
+        let mut exit = exit_of(judgements, summary);
+        for problem in &self.problems {
+            console.conclude(problem.text.to_owned());
+            exit = exit.or(problem.exit);
+        }
+        console.conclude(count_scenarios(judgements, summary));
+        exit
+    }
+}
+
+/// Counts the scenarios with the worst result: `2 of 3 scenarios not as expected, 60 seeds`.
+fn count_scenarios(judgements: &[Judgement], summary: &Summary) -> String {
+    let count = |wanted: Option<bool>| {
+        judgements.iter().filter(|judgement| judgement.as_expected == wanted).count()
+    };
+    let (count, result) = match (count(Some(false)), count(None)) {
+        (0, 0) => (judgements.len(), "as expected"),
+        (0, open) => (open, "not judged yet"),
+        (unexpected, _) => (unexpected, "not as expected"),
+    };
+    let scenarios = count_of(judgements.len() as u64, "scenario");
+    format!("{count} of {scenarios} {result}, {}", count_of(summary.seeds, "seed"))
+}
