@@ -19,7 +19,7 @@ use super::units::{Nanos, Quantity};
 /// A check: `"linearizable"`, `{"name": {options}}`, `{"milestone": {..}}` or `{"without": [..]}`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Check {
-    /// A history checker, a bound or an invariant, by name, with its raw options (`null` if only named).
+    /// A history checker, a bound or an invariant, with its raw options (`null` if only named).
     Checker(Named),
     /// A milestone must be reached in time.
     Milestone(MilestoneCheck),
