@@ -1,5 +1,7 @@
 //! Formatting of values for people.
 
+use std::collections::BTreeSet;
+
 use crate::format::Nanos;
 
 /// Whether a measure is in nanoseconds.
@@ -51,6 +53,66 @@ pub fn abridge(text: &str, room: usize) -> String {
     head.chain(" ... ".chars()).chain(text.chars().skip(count - tail)).collect()
 }
 
+/// Shortens a text to about `room` characters, and keeps the words that are `wanted`. Replaces
+/// each gap by `...`.
+#[must_use]
+pub fn abridge_around(text: &str, room: usize, wanted: impl Fn(&str) -> bool) -> String {
+    if text.len() <= room {
+        return text.to_owned();
+    }
+    let words: Vec<&str> = text.split(' ').collect();
+    let wanted: Vec<usize> = (0..words.len()).filter(|at| wanted(words[*at])).collect();
+    keep_words(&words, room, &wanted)
+}
+
+/// Shortens `text` to about `room` characters, and keeps the part in which it differs from `other`.
+#[must_use]
+pub fn abridge_difference(text: &str, other: &str, room: usize) -> String {
+    if text.len() <= room {
+        return text.to_owned();
+    }
+    let words: Vec<&str> = text.split(' ').collect();
+    let others: Vec<&str> = other.split(' ').collect();
+    let first = words.iter().zip(&others).take_while(|(one, other)| one == other).count();
+    let first = first.min(words.len() - 1);
+    if words[first].len() > room / 2 {
+        // Words do not help here, so cut between characters.
+        let common = text.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
+        let skipped = common.saturating_sub(room / 4);
+        let rest: String = text.chars().skip(skipped).collect();
+        return format!("{}{}", if skipped > 0 { "... " } else { "" }, abridge(&rest, room));
+    }
+    let known: BTreeSet<&str> = others.iter().map(|word| word.trim_matches(['[', ']'])).collect();
+    let is_new = |at: &usize| !known.contains(words[*at].trim_matches(['[', ']']));
+    let wanted: Vec<usize> = (0..words.len()).filter(is_new).chain([first]).collect();
+    keep_words(&words, room, &wanted)
+}
+
+/// Keeps the words at the positions `wanted`, then the first and the last word, then the neighbours
+/// of all those, as long as they fit.
+fn keep_words(words: &[&str], room: usize, wanted: &[usize]) -> String {
+    if wanted.is_empty() {
+        return abridge(&words.join(" "), room);
+    }
+    let neighbours = wanted.iter().flat_map(|at| [at.saturating_sub(1), at + 1]);
+    let order = wanted.iter().copied().chain([0, words.len() - 1]).chain(neighbours);
+    let (mut kept, mut used) = (BTreeSet::new(), 0);
+    for at in order.filter(|at| *at < words.len()) {
+        if (kept.is_empty() || used + words[at].len() < room) && kept.insert(at) {
+            used += words[at].len() + 1;
+        }
+    }
+    let mut parts: Vec<String> = Vec::new();
+    for (at, word) in words.iter().enumerate() {
+        if kept.contains(&at) {
+            parts.push(abridge(word, room));
+        } else if at == 0 || kept.contains(&(at - 1)) {
+            parts.push("...".to_owned());
+        }
+    }
+    parts.join(" ")
+}
+
 /// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
 pub(crate) fn shorten_durations(text: &str) -> String {
     // This fast path matters because every trace line passes through here. Few lines contain a
@@ -81,6 +143,16 @@ mod tests {
         assert_eq!(seconds(0), "0.000s");
         assert_eq!(seconds(999), "0.000000999s");
         assert_eq!(seconds(60_000_000_000), "60.000s");
+    }
+
+    #[test]
+    fn a_shortened_value_keeps_the_part_that_differs() {
+        let all: Vec<String> = (100..140).map(|item| item.to_string()).collect();
+        let (before, after) = (all.join(" "), all.join(" ").replace("120 ", ""));
+        assert_eq!(abridge_difference(&before, &after, 24), "100 ... 119 120 121 ... 139");
+        assert_eq!(abridge_difference(&after, &before, 24), "100 ... 119 121 122 ... 139");
+        let [one, other] = ["a", "b"].map(|middle| format!("{middle:-^400}"));
+        assert!(abridge_difference(&one, &other, 24).contains("-a-"));
     }
 
     #[test]

@@ -139,6 +139,16 @@ fn steps(Explanation { graph, story, output, .. }: &Explanation) -> Markup {
             @if story.steps.is_empty() {
                 p { "No single event explains this violation." }
             }
+            @if !story.hosts.is_empty() {
+                h2 { "State at " (seconds(story.time_ns)) }
+                @for host in &story.hosts {
+                    p.host { strong { (host.heading(graph)) } " " (host.fields) }
+                }
+            }
+            @if !story.script.is_empty() {
+                h2 { "Script" }
+                @for line in &story.script { p.host { (line) } }
+            }
             @if let Some(message) = message {
                 h2 { "Full violation message" }
                 pre { (message) }

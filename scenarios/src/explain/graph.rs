@@ -85,6 +85,8 @@ pub struct Event {
     /// A description of the trigger: the timer, the error, the data lost in a crash, or a message
     /// that the host sent to itself.
     pub text: String,
+    /// The kind of the message, if the host sent it to itself.
+    pub own_kind: String,
     /// The message that arrived from another lane.
     pub received: Option<usize>,
     /// The event that sent the message, set the timer or started the sync.
@@ -218,8 +220,10 @@ pub struct FaultSpan {
     pub until_ns: u64,
     /// The part of the scenario that caused it.
     pub source: Option<FaultSource>,
-    /// Whether the failure disappears without it. `None` if that was not tested.
+    /// Whether the failure disappears without it. `None` if that was not tested alone.
     pub is_needed: Option<bool>,
+    /// Whether it was removed together with other faults, and the failure disappeared.
+    pub is_in_needed_group: bool,
 }
 
 impl EventGraph {
@@ -242,6 +246,19 @@ impl EventGraph {
     #[must_use]
     pub fn actor(&self, event: usize) -> &str {
         &self.lanes[self.events[event].lane].name
+    }
+
+    /// The start of the first fault, apart from those that are active from the beginning.
+    pub(super) fn first_fault_ns(&self) -> Option<u64> {
+        self.faults.iter().map(|fault| fault.from_ns).find(|from_ns| *from_ns > 0)
+    }
+
+    /// The number of the scenario's faults that the failure needs.
+    pub(super) fn needed_sources(&self) -> usize {
+        let needed = self.faults.iter().filter(|fault| fault.is_needed == Some(true));
+        let mut sources: Vec<_> = needed.map(|fault| fault.source).collect();
+        sources.dedup();
+        sources.len()
     }
 
     /// The events of a lane up to and including `until`, latest first.

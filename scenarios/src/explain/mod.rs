@@ -2,41 +2,51 @@
 //!
 //! ```text
 //! read      trace -> graph of events and messages (`graph`)
+//! cited     violation -> its event and its client operations
+//! faults    which faults the failure needs
 //! select    graph and violation -> the few events that matter
 //! rules     the rules that propose those events
+//! topic     the identifiers in question, such as a key or a transaction
+//! thread    the events that did something to them
+//! layers    which messages and fields belong to an embedded protocol
+//! liveness  the rules for a run that makes no progress
+//! waits     who waits for whom
 //! fields    the state changes that matter
-//! waits     for a liveness failure: who waits for whom
+//! states    the state of the hosts at the end
 //! phrases   events -> sentences
 //! ```
 //!
 //! The rules are independent of the protocol. A protocol can improve its stories with
 //! `Protocol::status`, `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
 
+mod cited;
+mod faults;
 mod fields;
 mod graph;
+mod layers;
+mod liveness;
 mod phrases;
 mod read;
 mod rules;
 mod select;
+mod states;
+mod thread;
 mod topic;
 mod waits;
 
 use std::ops::Range;
 
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use self::cited::Citation;
 pub use self::graph::{Event, EventGraph, Fate, FaultSpan, Lane, Message, Operation, Trigger};
-use crate::run::{FaultSource, RunOptions, RunOutput, TraceLevel, Verdict};
+use crate::run::{FaultSource, RunOptions, RunOutput, TraceLevel};
 use crate::shrink::ScenarioLoader;
 use crate::unit::Unit;
 
 /// States are recorded for this many events before the violation, and a tenth as many after it.
 const STATES_MAX: u64 = 10_000;
-/// The maximum number of faults to test by repeating the run without them.
-const REMOVALS_MAX: u64 = 16;
-/// The total event budget for the runs that each omit one fault.
-const REMOVAL_EVENTS_MAX: u64 = 1_000_000;
 
 /// A failing run and its causes.
 #[derive(Clone, Debug)]
@@ -76,6 +86,10 @@ pub struct Story {
     pub operations: Vec<usize>,
     /// The requests that made no progress. Empty if there is a violating event.
     pub waits: Vec<Wait>,
+    /// The state of the hosts at the violation. A liveness failure lists all hosts.
+    pub hosts: Vec<HostState>,
+    /// The latest operations and faults of the scenario's script, one per line.
+    pub script: Vec<String>,
     /// For each event, whether the violation depends on it.
     pub past: Vec<bool>,
     /// The decisive stretch: the times of the first step and of the violation.
@@ -92,7 +106,7 @@ pub struct Step {
     pub event: usize,
     /// One sentence, which starts with the host.
     pub text: String,
-    /// Up to three short lines: state changes, and messages that were sent or lost.
+    /// A few short lines: state changes, and messages that were sent or lost.
     pub details: Vec<String>,
     /// Whether this step is the violation, or is mentioned in [`Story::how`].
     pub is_decisive: bool,
@@ -107,6 +121,27 @@ pub struct Wait {
     pub to: Vec<usize>,
     /// The requests and their outcomes, in one sentence.
     pub text: String,
+}
+
+/// The state of a host at the end of a story.
+#[derive(Clone, Debug)]
+pub struct HostState {
+    /// The host. In a large cluster, several hosts with the same status share an entry.
+    pub lanes: Vec<usize>,
+    /// Its role and status, such as `broker, down since 1.500s`.
+    pub status: String,
+    /// The most relevant fields of its state. May be empty.
+    pub fields: String,
+}
+
+impl HostState {
+    /// The hosts and their status, such as `n2 (follower in term 3)`.
+    #[must_use]
+    pub fn heading(&self, graph: &EventGraph) -> String {
+        let names: Vec<String> =
+            self.lanes.iter().map(|lane| graph.lanes[*lane].name.clone()).collect();
+        format!("{} ({})", phrases::join(&names), self.status)
+    }
 }
 
 /// A run without one of its faults.
@@ -129,70 +164,20 @@ pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Ex
         let output = loader.run(unit, seed, &options);
         (EventGraph::new(&output, &unit.scenario.nodes), output, options.states)
     };
-    let point = loader.run(unit, seed, &RunOptions::default()).violation?;
+    let plain = loader.run(unit, seed, &RunOptions::default());
+    let (point, message) = (plain.violation?, plain.record.message.unwrap_or_default());
     let (mut graph, mut output, mut states) = trace(point.event);
     // History checks fail at the end of the run, but the conflicting operations may be much
     // earlier.
-    let last = select::violating_event(&graph, &point).map(|index| graph.events[index].number);
+    let last = Citation::new(&graph, &point, &message).event.map(|index| graph.events[index].number);
     if let Some(last) = last.filter(|last| last.saturating_sub(STATES_MAX / 2) < states.start) {
         drop((graph, output));
         (graph, output, states) = trace(last);
     }
     let point = output.violation.as_ref()?;
-    let last = select::violating_event(&graph, point);
+    let last = Citation::new(&graph, point, &message).event;
     let time_ns = last.map_or(point.time_ns, |index| graph.events[index].time_ns);
-    let without = remove_faults(loader, unit, &output, &graph, time_ns);
-    for fault in graph.faults.iter_mut().filter(|fault| fault.from_ns <= time_ns) {
-        let removal = without.iter().find(|removal| Some(removal.source) == fault.source);
-        fault.is_needed = removal.map(|removal| removal.violated != output.record.property);
-    }
+    let without = faults::test(loader, unit, &output, &mut graph, time_ns);
     let story = select::story(&graph, point, &output.record);
     Some(Explanation { output, graph, states, story, without })
-}
-
-/// Repeats the run several times, each time without one fault. Tests only the latest faults that
-/// started by `time_ns`.
-fn remove_faults(
-    loader: &dyn ScenarioLoader,
-    unit: &Unit,
-    output: &RunOutput,
-    graph: &EventGraph,
-    time_ns: u64,
-) -> Vec<FaultRemoval> {
-    // The violation ended the original run early. A run without the fault could take much longer,
-    // so limit its events.
-    let events_max = 3 * output.record.events + 20_000;
-    let count = (REMOVAL_EVENTS_MAX / events_max).clamp(1, REMOVALS_MAX);
-    let mut sources = Vec::new();
-    for fault in graph.faults.iter().rev().filter(|fault| fault.from_ns <= time_ns) {
-        let has_room = sources.len() < count as usize;
-        sources.extend(fault.source.filter(|source| has_room && !sources.contains(source)));
-    }
-    let removals = sources.into_iter().rev().filter_map(|source| {
-        let (fault, scenario) = without_fault(&unit.json, source, output)?;
-        let mut unit = loader.prepare(&scenario, &unit.protocol)?;
-        let limits = &mut std::sync::Arc::make_mut(&mut unit.scenario).limits;
-        limits.events = limits.events.min(events_max);
-        let record = loader.run(&unit, output.record.seed, &RunOptions::default()).record;
-        let violated = record.property.filter(|_| record.verdict == Verdict::Fail);
-        Some(FaultRemoval { fault, source, violated })
-    });
-    removals.collect()
-}
-
-/// Returns a fault and a copy of the scenario without that fault. An omitted random fault still
-/// consumes its random numbers, so the other faults do not change.
-fn without_fault(
-    scenario: &Value,
-    source: FaultSource,
-    output: &RunOutput,
-) -> Option<(Value, Value)> {
-    let mut scenario = scenario.clone();
-    let faults = scenario["faults"].as_array_mut().filter(|faults| source.entry < faults.len())?;
-    let Some(draw) = source.draw else { return Some((faults.remove(source.entry), scenario)) };
-    let mut drawn = output.decisions.iter().filter(|decision| decision.fault == source.entry);
-    let others = drawn.clone().map(|decision| decision.number).filter(|number| *number != draw);
-    faults[source.entry]["random"]["only"] = others.collect();
-    let placed = drawn.find(|decision| decision.number == draw)?.placed.first().cloned();
-    Some((placed.unwrap_or_else(|| json!({ "random": { "only": [draw] } })), scenario))
 }

@@ -1,12 +1,14 @@
 //! Describes events, messages and faults in words.
 
-use super::graph::{Event, EventGraph, Fate, FaultSpan, Message, Operation, Trigger};
+use std::cmp::Reverse;
+
+use super::graph::{Event, EventGraph, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
 use crate::run::RoleKind;
-use crate::text::{abridge, seconds};
+use crate::text::abridge_around;
 
 /// The maximum number of characters of a message or value in a sentence.
-const CONTENT_MAX: usize = 72;
+const CONTENT_MAX: usize = 100;
 
 impl Event {
     /// The notes that the node wrote itself. They are rare, unlike delivered items.
@@ -87,10 +89,11 @@ fn excerpt(text: &str, topic: &Topic) -> String {
     shorten(text, topic, CONTENT_MAX)
 }
 
-/// Shortens a value to about `room` bytes by leaving out whole items. The first items and the
-/// first mention of the topic stay.
+/// Shortens a value to about `room` bytes by leaving out whole items. The first items stay, and so
+/// do the two that mention most of the topic.
 fn shorten(text: &str, topic: &Topic, room: usize) -> String {
     let room = room.max(CONTENT_MAX / 2);
+    let abridge = |text, room| abridge_around(text, room, |word| topic.is_in(word));
     let Some(items) = split_items(text).filter(|_| text.len() > room) else {
         return abridge(text, room);
     };
@@ -101,11 +104,15 @@ fn shorten(text: &str, topic: &Topic, room: usize) -> String {
         let inner = shorten(item[open + 1..close].trim(), topic, room.saturating_sub(open));
         return format!("{head}{inner}{}", &item[close..]);
     }
-    let mention = items.iter().position(|item| topic.is_in(item));
-    let mut left = room.saturating_sub(mention.map_or(0, |at| items[at].len().min(room * 3 / 4)));
+    let count = |at: &usize| topic.find(items[*at]).count_ones();
+    let mut mentions: Vec<usize> = (0..items.len()).filter(|at| count(at) > 0).collect();
+    mentions.sort_by_key(|at| Reverse((count(at), items[*at].len() > 12)));
+    mentions.truncate(2);
+    let reserved: usize = mentions.iter().map(|at| items[*at].len()).sum();
+    let mut left = room - reserved.min(room * 3 / 4);
     let mut kept: Vec<String> = Vec::new();
     for (index, item) in items.iter().enumerate() {
-        if Some(index) == mention {
+        if mentions.contains(&index) {
             kept.push(shorten(item, topic, room * 3 / 4));
         } else if item.len() <= left || left > room / 2 {
             kept.push(shorten(item, topic, left));
@@ -126,13 +133,13 @@ impl Operation {
         self.phrase_about(&Topic::default())
     }
 
-    fn phrase_about(&self, topic: &Topic) -> String {
+    pub(super) fn phrase_about(&self, topic: &Topic) -> String {
         let request = excerpt(&self.request, topic);
         match self.outcome.as_str() {
             "ok" => format!("{request} returns {}", excerpt(&self.result, topic)),
             "fail" => format!("{request} fails"),
             "info" => format!("{request} ends with an unknown outcome"),
-            _ => format!("{request} never ends"),
+            _ => format!("{request} is unanswered so far"),
         }
     }
 }
@@ -221,47 +228,6 @@ impl EventGraph {
             });
         Some(format!("sends {} to {}", first.phrase(topic), join(&receivers.collect::<Vec<_>>())))
     }
-
-    /// The lines of [`Story::faults`](super::Story::faults).
-    pub(super) fn needed_faults(&self, time_ns: u64) -> Vec<String> {
-        let is_earlier = |fault: &&FaultSpan| fault.from_ns <= time_ns && fault.kind != "heal";
-        let faults: Vec<&FaultSpan> = self.faults.iter().filter(is_earlier).collect();
-        let mut lines = Vec::new();
-        for (index, fault) in
-            faults.iter().enumerate().filter(|pair| pair.1.is_needed == Some(true))
-        {
-            let same = |others: &[&FaultSpan]| {
-                others.iter().filter(|other| other.source == fault.source).count()
-            };
-            if same(&faults[index..]) == 1 {
-                let before = match same(&faults[..index]) {
-                    0 => String::new(),
-                    count => format!(" (the last of {})", count + 1),
-                };
-                lines.push(format!("{} at {}{before}", fault.text, seconds(fault.from_ns)));
-            }
-        }
-        // The latest fault is the most likely cause.
-        lines.reverse();
-        let count =
-            |is_needed| faults.iter().filter(|fault| fault.is_needed == is_needed).count() as u64;
-        if faults.is_empty() {
-            let is_lossy = self.messages.iter().any(|message| message.fate == Fate::Lost);
-            let loss = if is_lossy { ", but the network loses messages" } else { "" };
-            lines.push(format!("none was injected before the violation{loss}"));
-        } else if lines.is_empty() && count(Some(false)) > 0 {
-            lines.push("no single fault: the run still fails when any one is removed".to_owned());
-        }
-        if let Some(last) = faults.iter().rfind(|fault| fault.is_needed.is_none()) {
-            let more = if count(None) > 1 {
-                format!(", and {} more", count(None) - 1)
-            } else {
-                String::new()
-            };
-            lines.push(format!("not tested: {} at {}{more}", last.text, seconds(last.from_ns)));
-        }
-        lines
-    }
 }
 
 /// Joins phrases as `a, b and c`. Long lists end with a count.
@@ -284,6 +250,7 @@ mod tests {
         let text = format!("Gossip(Beats {{ round: 4, all: [{}] }})", beats.join(", "));
         let message = Message { kind: "gossip/beats".to_owned(), text, ..Message::default() };
         let phrase = message.phrase(&Topic::new(&["n6".to_owned()]));
-        assert_eq!(phrase, "beats (round: 4, all: [..., Beat { member: n6, count: 3 }, ...])");
+        assert!(phrase.starts_with("beats (round: 4, all: ["), "{phrase}");
+        assert!(phrase.ends_with("..., Beat { member: n6, count: 3 }, ...])"), "{phrase}");
     }
 }

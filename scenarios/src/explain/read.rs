@@ -9,7 +9,7 @@ use crate::format::Nodes;
 use crate::run::{RunOutput, TraceLine};
 
 /// The lane of all operators. Each submission of a script has an operator of its own.
-const OPERATORS: &str = "script";
+pub(super) const OPERATORS: &str = "script";
 
 #[derive(Default)]
 struct GraphBuilder {
@@ -136,6 +136,9 @@ impl GraphBuilder {
             _ => return self.add_effect(lane, line),
         };
         let event = self.begin(lane, trigger, line);
+        if trigger == Trigger::Message {
+            self.graph.events[event].own_kind = line.kind.clone().unwrap_or_default();
+        }
         self.graph.events[event].text = match (trigger, &line.peer, &line.kind) {
             (Trigger::Disconnect, Some(peer), _) => peer.clone(),
             (Trigger::Message, _, Some(kind)) => {
@@ -271,7 +274,7 @@ impl GraphBuilder {
             from_ns: line.time_ns,
             until_ns: span.until_ns.unwrap_or(self.graph.end_ns),
             source: span.source,
-            is_needed: None,
+            ..FaultSpan::default()
         });
     }
 }

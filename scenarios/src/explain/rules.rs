@@ -1,6 +1,5 @@
 //! The rules that propose the steps of a story.
 
-use super::fields::mentions;
 use super::graph::Trigger;
 use super::select::{Selection, Weight};
 use super::topic::is_alike;
@@ -18,6 +17,10 @@ impl Selection<'_> {
     pub(super) fn rise(&mut self, lane: usize) {
         let graph = self.graph;
         let Some((risen, status)) = graph.status(lane, self.last) else { return };
+        // The first elections of an embedded protocol happen in every run.
+        if self.layers.exist() && self.is_startup(risen) {
+            return;
+        }
         let is_leading = status.kind == RoleKind::Leader;
         self.propose(if is_leading { Weight::Essential } else { Weight::Background }, risen);
         let before = graph.events[risen].previous.and_then(|earlier| graph.status(lane, earlier));
@@ -50,6 +53,7 @@ impl Selection<'_> {
                     [message.from, lane, rival.to].map(|index| &graph.lanes[index].name);
                 let phrase = message.phrase(&self.topic);
                 self.findings.push(format!("{from} sent {phrase} to both {first} and {second}."));
+                self.is_solved = true;
             }
         }
     }
@@ -57,7 +61,7 @@ impl Selection<'_> {
     /// Reports a message that was late, duplicated or overtaken when an event handled it.
     pub(super) fn examine_arrival(&mut self, event: usize) {
         let graph = self.graph;
-        let Some(message) = graph.received(event) else { return };
+        let Some(message) = graph.received(event).filter(|got| !got.is_embedded()) else { return };
         let (name, kind, from) =
             (graph.actor(event), message.short_kind(), graph.actor(message.sent));
         let mut meanwhile =
@@ -81,7 +85,7 @@ impl Selection<'_> {
                     _ => "before it restarted".to_owned(),
                 };
             format!("{name} acted on a late {kind} from {from}: it had asked {change}.")
-        } else if let Some(newer) = newer.filter(|later| !graph.events[*later].changes.is_empty()) {
+        } else if let Some(newer) = newer.filter(|later| self.is_undone_or_repeated(*later, event)) {
             self.propose(Weight::Essential, newer);
 
             match graph.events[newer].cause == Some(message.sent) {
@@ -94,7 +98,22 @@ impl Selection<'_> {
             return;
         };
         self.propose(Weight::Decisive, event);
+        self.is_solved = true;
         self.findings.insert(if message.is_late { 0 } else { self.findings.len() }, finding);
+    }
+
+    /// Whether `event` handled the same message as `earlier`, or lowered a number that it raised.
+    fn is_undone_or_repeated(&self, earlier: usize, event: usize) -> bool {
+        let (earlier, event) = (&self.graph.events[earlier], &self.graph.events[event]);
+        let number = |value: &Option<String>| value.as_ref()?.parse::<u64>().ok();
+        let mut overwritten = event.changes.iter().filter(|change| {
+            earlier.changes.iter().any(|other| other.path == change.path && other.after.is_some())
+        });
+        (earlier.cause == event.cause && !earlier.changes.is_empty())
+            || overwritten.any(|change| match (number(&change.before), number(&change.after)) {
+                (Some(before), Some(after)) => after < before,
+                _ => change.after.is_some(),
+            })
     }
 
     /// Adds an operation's attempts if they changed a host's state. Each of those may have taken
@@ -106,8 +125,14 @@ impl Selection<'_> {
             .clone()
             .filter_map(|message| message.handled)
             .filter(|arrival| *arrival <= self.last);
-        let accepted: Vec<usize> =
-            arrivals.filter(|arrival| !graph.events[*arrival].changes.is_empty()).collect();
+        // States are not recorded for early events, but a message to another host shows the same.
+        let has_effect = |arrival: &usize| {
+            let event = &graph.events[*arrival];
+            let mut sent = event.produced.iter().map(|number| &graph.messages[*number]);
+            !event.changes.is_empty() || sent.any(|message| !graph.lanes[message.to].is_client)
+        };
+        let arrivals = arrivals.filter(|arrival| !graph.lanes[graph.events[*arrival].lane].is_client);
+        let accepted: Vec<usize> = arrivals.filter(has_effect).collect();
         let weight = if accepted.len() > 1 { Weight::Essential } else { Weight::Helpful };
         for event in accepted.iter().rev().take(3) {
             self.propose(weight, *event);
@@ -158,8 +183,10 @@ impl Selection<'_> {
             if is_periodic || graph.lanes[graph.events[cause].lane].is_client {
                 return;
             }
-            self.propose(if depth == 0 { weight } else { Weight::Background }, cause);
-            if depth == 0 && graph.events[cause].own_notes().any(|note| self.topic.is_in(note)) {
+            if !self.is_routine(cause) {
+                self.propose(if depth == 0 { weight } else { Weight::Background }, cause);
+            }
+            if depth == 0 && graph.events[cause].own_notes().any(|note| self.subject.is_in(note)) {
                 self.examine_arrival(cause);
             }
             if graph.events[event].trigger == Trigger::Timer {
@@ -181,25 +208,20 @@ impl Selection<'_> {
             paths.len() < count && !earlier.is_snapshot
         });
         for (writer, weight) in writers.zip([Weight::Helpful, Weight::Background]) {
-            self.propose(weight, writer);
+            if !self.is_routine(writer) {
+                self.propose(weight, writer);
+            }
         }
     }
 
-    /// Adds the latest events that mention the topic in a note, a state change or a message.
+    /// Adds the latest events that mention the subject in a note.
     pub(super) fn mentions(&mut self, lanes: &[usize]) {
         let graph = self.graph;
         let mut told: Vec<(usize, &String)> = Vec::new();
-        let mut trends = Vec::new();
-        let mut room = [
-            (Weight::Essential, 7),
-            (Weight::Helpful, 2),
-            (Weight::Helpful, 2),
-            (Weight::Helpful, 1),
-            (Weight::Background, 1),
-        ];
+        let mut room = [(Weight::Essential, 7), (Weight::Helpful, 2)];
         for (index, event) in graph.events[..self.last].iter().enumerate().rev() {
             let is_named = lanes.contains(&event.lane);
-            let note = event.notes.iter().rfind(|note| self.topic.is_in(note));
+            let note = event.notes.iter().rfind(|note| self.subject.is_in(note));
             // Limit the notes per host, so that one host cannot fill the story. Hosts outside
             // `lanes` contribute only notes that they wrote themselves.
             let is_new = note.is_some_and(|note| {
@@ -210,31 +232,11 @@ impl Selection<'_> {
                     false => alike == 0 && event.own_notes().any(|own| own == note),
                 }
             });
-            // Show at most one increase and one decrease of each field.
-            let best = (is_named && note.is_none()).then(|| self.fields.best(event, &self.topic));
-            let change = best.into_iter().flatten().find(|change| mentions(change, &self.topic));
-            let trend = change.map(|change| (&change.path, change.before < change.after));
-            let has_changed = trend.is_some_and(|trend| !trends.contains(&trend));
-            let has_heard =
-                graph.received(index).is_some_and(|message| self.topic.is_in(&message.text));
-            let mut sent = event.produced.iter().map(|number| &graph.messages[*number]);
-            let is_lost = sent.any(|message| {
-                message.fate.is_loss()
-                    && lanes.contains(&message.to)
-                    && self.topic.is_in(&message.text)
-            });
-            let rules = [
-                is_named && is_new,
-                is_new && self.story.past[index],
-                has_changed,
-                is_lost,
-                is_named && has_heard,
-            ];
+            let rules = [is_named && is_new, is_new && self.story.past[index]];
             if let Some((weight, count @ 1..)) =
                 rules.iter().position(|applies| *applies).map(|rule| &mut room[rule])
             {
                 *count -= 1;
-                trends.extend(trend);
                 told.extend(note.map(|note| (event.lane, note)));
                 self.propose(*weight, index);
             }
@@ -254,7 +256,9 @@ impl Selection<'_> {
                 event.status.as_ref().is_some_and(|status| status.kind != RoleKind::Follower);
             let is_topical = self.topic.is_in(note);
             let mut alike = told.iter().filter(|other| is_alike(other.1, note));
+            let is_routine = self.layers.exist() && self.is_startup(index);
             if !is_rise
+                && !is_routine
                 && told.len() < 3
                 && !alike.any(|other| !is_topical || self.topic.is_in(other.1))
             {
@@ -283,13 +287,11 @@ impl Selection<'_> {
         // A restart can lose state, so even an early one may matter. There are two exceptions. If
         // the failure needs many faults, most of them only shift the timing. If the protocol has
         // terms, the host recovers its state from the leader.
-        let mut needed: Vec<_> =
-            graph.faults.iter().filter(|fault| fault.is_needed == Some(true)).collect();
-        let is_victim = needed.iter().any(|fault| fault.lanes.contains(&lane));
-        needed.dedup_by_key(|fault| fault.source);
+        let mut needed = graph.faults.iter().filter(|fault| fault.is_needed == Some(true));
+        let is_victim = needed.any(|fault| fault.lanes.contains(&lane));
         let is_late = self.time(latest) >= self.time(until) / 10 * 9;
         let has_terms = graph.status(lane, until).is_some_and(|status| status.1.epoch.is_some());
-        let is_rare = needed.len() <= 2 && !has_terms;
+        let is_rare = graph.needed_sources() <= 2 && !has_terms;
         let is_cause = is_victim && trigger(latest) == Restart && (is_late || is_rare);
         let is_recent = graph.history(lane, until).take(RECENT_EVENTS).any(|index| index == latest);
         if !is_cause && !is_recent {
@@ -313,7 +315,7 @@ impl Selection<'_> {
         let mut changes =
             self.graph.history(lane, self.last).filter(|index| !events[*index].changes.is_empty());
         if self.proposals.iter().all(|proposal| events[proposal.1].lane != lane)
-            && let Some(event) = changes.next()
+            && let Some(event) = changes.find(|index| !self.is_routine(*index))
         {
             self.propose(Weight::Helpful, event);
         }

@@ -3,23 +3,26 @@
 //! The causal past of a violation is nearly the whole run. So several rules each propose events
 //! with a [`Weight`], and the heaviest events become the steps.
 
+use std::cmp::Reverse;
+
 use seedbed_sim::NodeId;
 
+use super::cited::Citation;
 use super::fields::FieldRanking;
 use super::graph::{EventGraph, Message, Trigger};
-
-use super::phrases::join;
-use super::topic::{Topic, is_alike};
-use super::waits::{reply, stuck_operation, waits};
+use super::layers::Layers;
+use super::topic::{Topic, identifiers, is_alike, operation_ids, request_identifiers};
 use super::{Step, Story};
-
 use crate::run::{RoleKind, RunRecord, ViolationPoint};
-use crate::text::{abridge, count_of, seconds};
+use crate::text::{abridge, seconds};
 
+/// The maximum number of steps that the rules for particular patterns may take. A story has no more
+/// steps than this if one of those rules has found the cause.
+const PATTERN_STEPS_MAX: usize = 12;
 /// The maximum number of steps.
-const STEPS_MAX: usize = 12;
-/// The preferred maximum length of a title.
-const TITLE_MAX: usize = 120;
+const STEPS_MAX: usize = 20;
+/// The maximum number of identifiers that one text adds to the topic.
+const IDENTIFIERS_MAX: usize = 8;
 
 /// The importance of a proposed step, most important first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +31,8 @@ pub(super) enum Weight {
     Essential,
     Helpful,
     Background,
+    /// The event concerns the topic, but fits no particular pattern.
+    Related,
 }
 
 pub(super) struct Selection<'a> {
@@ -36,53 +41,22 @@ pub(super) struct Selection<'a> {
     pub(super) last: usize,
     /// The story describes a message as delayed if it takes longer than this.
     pub(super) slow_ns: u64,
+    /// The identifiers that the violation's `Subject` names.
+    pub(super) subject: Topic,
+    /// The subject, and the identifiers in the title and in the cited operations.
     pub(super) topic: Topic,
+    pub(super) layers: Layers,
+    /// The operations whose way through the hosts matters.
+    pub(super) traced: Vec<usize>,
+    /// The time of the first fault or of the first successful request, whichever is earlier.
+    pub(super) started_ns: u64,
+    /// Whether a rule has found the cause.
+    pub(super) is_solved: bool,
     pub(super) fields: FieldRanking,
     pub(super) proposals: Vec<(Weight, usize)>,
     /// The sentences of [`Story::how`], most relevant first.
     pub(super) findings: Vec<String>,
     pub(super) story: Story,
-}
-
-/// The operations that a violation cites.
-fn cited_operations(graph: &EventGraph, point: &ViolationPoint) -> Vec<usize> {
-    let is_cited = |index: &usize| point.subject.items.contains(&graph.operations[*index].id);
-    (0..graph.operations.len()).filter(is_cited).collect()
-}
-
-/// The event that violated an invariant. For a failed history check, this is the end of the latest
-/// cited operation. If that operation did not succeed, it is the invocation.
-pub(super) fn violating_event(graph: &EventGraph, point: &ViolationPoint) -> Option<usize> {
-    if point.is_invariant {
-        let first = graph.events.partition_point(|event| event.number < point.event);
-        let mut same =
-            (first..graph.events.len()).filter(|index| graph.events[*index].number == point.event);
-        return same.find(|index| !graph.lanes[graph.events[*index].lane].is_client);
-    }
-    let cited = cited_operations(graph, point).into_iter().map(|index| &graph.operations[index]);
-    // If no cited operation got a result, the failure is one of liveness.
-    cited.clone().find(|operation| operation.outcome == "ok")?;
-    let last = cited.max_by_key(|operation| operation.invoked)?;
-    Some(last.ended.filter(|_| last.outcome == "ok").unwrap_or(last.invoked))
-}
-
-/// The first line of the message. If a checker's line is too long, describes the conflicting
-/// operation instead.
-fn title(graph: &EventGraph, point: &ViolationPoint, message: &str) -> String {
-    let line = message.lines().next().unwrap_or_default();
-    let others = cited_operations(graph, point).len().saturating_sub(1) as u64;
-    let Some(event) = violating_event(graph, point).filter(|_| !point.is_invariant) else {
-        return abridge(line, 2 * TITLE_MAX);
-    };
-    // A checker's message starts with the name of its rule.
-    let line = line.split_once(": ").map_or(line, |(_, sentence)| sentence);
-    match graph.events[event].ended.filter(|_| others > 0 && line.len() > TITLE_MAX) {
-        Some(last) => {
-            let (name, phrase) = (graph.actor(event), graph.operations[last].phrase());
-            format!("{name}'s {phrase}, which contradicts {}", count_of(others, "other operation"))
-        }
-        None => abridge(line, 2 * TITLE_MAX),
-    }
 }
 
 fn median_latency(graph: &EventGraph) -> u64 {
@@ -96,74 +70,150 @@ fn median_latency(graph: &EventGraph) -> u64 {
     latencies.get(latencies.len() / 2).map_or(0, |latency| *latency as u64)
 }
 
+/// The time at which the cluster has started. See [`Selection::is_startup`].
+fn started_ns(graph: &EventGraph) -> u64 {
+    let has_data = |text: &str| text.contains(|letter: char| !letter.is_alphabetic());
+    let served = graph.operations.iter().filter(|served| served.outcome == "ok");
+    let arrivals = served.filter(|served| has_data(&served.request)).filter_map(|served| {
+        let messages = served.messages.iter().map(|index| &graph.messages[*index]);
+        messages.filter(|message| !graph.lanes[message.to].is_client).filter_map(|request| request.handled).max()
+    });
+    let served_ns = arrivals.min().map(|event| graph.events[event].time_ns);
+    let fault_ns = graph.first_fault_ns();
+    served_ns.into_iter().chain(fault_ns).min().unwrap_or(0)
+}
+
+/// The identifiers of a text. Of a long list, the first two and the last ones stay.
+fn some_identifiers(text: &str) -> Vec<String> {
+    let mut found = identifiers(text);
+    if found.len() > IDENTIFIERS_MAX {
+        found.drain(2..found.len() + 2 - IDENTIFIERS_MAX);
+    }
+    found
+}
+
 /// Tells the story of the violation at `point`.
 pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunRecord) -> Story {
     let message = record.message.as_deref().unwrap_or_default();
-    let violation = violating_event(graph, point);
-    let time_ns = violation.map_or(point.time_ns, |event| graph.events[event].time_ns);
+    let property = record.property.as_deref().unwrap_or_default();
+    let citation = Citation::new(graph, point, message);
+    let time_ns = citation.event.map_or(point.time_ns, |event| graph.events[event].time_ns);
     let story = Story {
-        title: title(graph, point, message),
-        violation,
+        title: citation.title(graph, property, message),
+        violation: citation.event,
         time_ns,
-        operations: cited_operations(graph, point),
+        operations: citation.operations.clone(),
         stretch_ns: (0, time_ns),
         faults: graph.needed_faults(time_ns),
+        script: graph.script_lines(time_ns),
         ..Story::default()
     };
-    let Some(last) = violation.or(graph.events.len().checked_sub(1)) else { return story };
+    let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else { return story };
     let mut names: Vec<String> = point.subject.hosts.iter().map(NodeId::to_string).collect();
-
     let lane_of = |name: &String| graph.lanes.iter().position(|lane| lane.name == *name);
     let mut lanes: Vec<usize> = names.iter().filter_map(lane_of).collect();
     // If the protocol has terms, the story follows status changes. Otherwise it follows mentions of
     // the hosts that the violation names.
-    let has_terms = graph
-        .events
-        .iter()
-        .any(|event| event.status.as_ref().is_some_and(|status| status.epoch.is_some()));
+    let mut statuses = graph.events.iter().filter_map(|event| event.status.as_ref());
+    let has_terms = statuses.any(|status| status.epoch.is_some());
     let actor =
         graph.received(last).filter(|_| !point.is_invariant).map_or(last, |message| message.sent);
     let has_items = point.is_invariant && !point.subject.items.is_empty();
     names.retain(|name| !has_terms && !has_items && name != graph.actor(actor));
-    let topic = Topic::new(&[&names[..], &point.subject.items].concat());
-    let mut selection = Selection {
-        graph,
-        last,
-        slow_ns: 20 * median_latency(graph),
-        topic,
-        fields: FieldRanking::new(graph, record.property.as_deref().unwrap_or_default()),
-        proposals: Vec::new(),
-        findings: Vec::new(),
-        story,
-    };
-    selection.story.past = graph.past(&[last]);
-    match violation {
+    let mut selection = Selection::new(graph, story, last, property);
+    let line = message.lines().next().unwrap_or_default();
+    match citation.event {
         Some(event) if point.is_invariant => {
             lanes.retain(|lane| *lane != graph.events[event].lane);
             lanes.insert(0, graph.events[event].lane);
-            selection.invariant(&lanes);
+            selection.subject = Topic::new(&[&names[..], &point.subject.items].concat());
+            selection.invariant(&lanes, line);
             // If the topic names hosts, skip the latest notes, which may concern unrelated members.
-            if names.is_empty() {
+            if names.is_empty() && (has_terms || selection.topic.count() == 0) {
                 let start = if has_terms { selection.start(Weight::Helpful) } else { 0 };
                 for lane in lanes.iter().take(2) {
                     selection.last_notes(*lane, start);
                 }
             }
+            selection.conclude(&lanes);
         }
-        Some(_) => selection.history(names, &lanes),
-        None if record
-            .property
-            .as_ref()
-            .is_some_and(|property| record.measures.contains_key(property)) =>
-        {
-            selection.measure()
+        Some(_) => {
+            let servers = selection.history(names, &lanes, &citation, line);
+            selection.conclude(&servers);
         }
+        None if record.measures.contains_key(property) => selection.measure(),
         None => selection.liveness(&lanes),
     }
     selection.finish(lanes)
 }
 
-impl Selection<'_> {
+impl<'a> Selection<'a> {
+    fn new(graph: &'a EventGraph, story: Story, last: usize, property: &str) -> Selection<'a> {
+        Selection {
+            graph,
+            last,
+            slow_ns: 20 * median_latency(graph),
+            subject: Topic::default(),
+            topic: Topic::default(),
+            layers: Layers::new(graph),
+            traced: Vec::new(),
+            started_ns: started_ns(graph),
+            is_solved: false,
+            fields: FieldRanking::new(graph, property, &story.title),
+            proposals: Vec::new(),
+            findings: Vec::new(),
+            story: Story { past: graph.past(&[last]), ..story },
+        }
+    }
+
+    /// Whether an event only belongs to the start of the cluster, as the first elections do. An
+    /// embedded protocol has nothing new to tell before the first fault.
+    pub(super) fn is_startup(&self, event: usize) -> bool {
+        let is_calm = self.graph.first_fault_ns().is_none_or(|first_ns| self.time(event) < first_ns);
+        self.time(event) < self.started_ns || (is_calm && self.graph.is_embedded(event))
+    }
+
+    /// Whether an event is routine work of an embedded protocol, which does not touch the topic.
+    pub(super) fn is_routine(&self, index: usize) -> bool {
+        let event = &self.graph.events[index];
+        let mut texts = event.notes.iter().chain(self.graph.received(index).map(|got| &got.text));
+        let is_news = event.written > 0 && !self.is_startup(index);
+        self.graph.is_embedded(index) && !is_news && !texts.any(|text| self.topic.is_in(text))
+    }
+
+    /// Fills the story with events that concern the topic, and adds the state of `lanes`.
+    fn conclude(&mut self, lanes: &[usize]) {
+        let room = if self.is_solved { PATTERN_STEPS_MAX } else { STEPS_MAX };
+        self.follow(lanes, self.last, room.saturating_sub(self.chosen().len()));
+        let mut hosts: Vec<usize> = Vec::new();
+        for lane in lanes.iter().filter(|lane| !self.graph.lanes[**lane].is_client) {
+            if hosts.len() < 3 && !hosts.contains(lane) {
+                hosts.push(*lane);
+            }
+        }
+        self.story.hosts = self.host_states(&hosts);
+    }
+
+    /// The steps that the story has room for, in order.
+    pub(super) fn chosen(&self) -> Vec<usize> {
+        let mut chosen = Vec::new();
+        for (weight, room) in [
+            (Weight::Decisive, PATTERN_STEPS_MAX),
+            (Weight::Essential, PATTERN_STEPS_MAX),
+            (Weight::Helpful, PATTERN_STEPS_MAX),
+            (Weight::Background, PATTERN_STEPS_MAX / 2),
+            (Weight::Related, STEPS_MAX),
+        ] {
+            for (_, event) in self.proposals.iter().filter(|proposal| proposal.0 == weight) {
+                if chosen.len() < room && !chosen.contains(event) {
+                    chosen.push(*event);
+                }
+            }
+        }
+        chosen.sort_unstable();
+        chosen
+    }
+
     pub(super) fn propose(&mut self, weight: Weight, event: usize) {
         if event <= self.last && self.graph.events[event].trigger != Trigger::Boot {
             self.proposals.push((weight, event));
@@ -180,8 +230,18 @@ impl Selection<'_> {
         heavy.map(|proposal| proposal.1).min().unwrap_or(self.last)
     }
 
-    fn invariant(&mut self, lanes: &[usize]) {
+    /// Starts from the event that violated an invariant. `line` is the violation's message.
+    fn invariant(&mut self, lanes: &[usize], line: &str) {
         let handler = self.graph.handler(self.last);
+        self.topic = self.subject.clone();
+        self.topic.extend(&some_identifiers(line));
+        // The operation that the event worked on belongs to the topic too.
+        let event = &self.graph.events[handler];
+        let text = self.graph.received(handler).map_or(&event.text, |message| &message.text);
+        if let [id] = operation_ids(text).collect::<Vec<&str>>()[..] {
+            self.topic.extend(&[id.to_owned()]);
+        }
+        self.refine_topic();
         self.proposals.push((Weight::Decisive, self.last));
         self.propose(Weight::Essential, handler);
         self.examine_arrival(handler);
@@ -202,19 +262,24 @@ impl Selection<'_> {
         for lane in lanes.iter().copied().chain(sender) {
             self.outage(lane, self.last);
         }
+        if self.graph.needed_sources() <= 2 {
+            self.needed_restarts();
+        }
         self.summarize(handler);
     }
 
     /// Says what the violating event did, and names the last decision that led to it.
     fn summarize(&mut self, handler: usize) {
         let graph = self.graph;
-        if self.findings.is_empty() {
+        // A restart alone does not say what went wrong.
+        let is_told = self.graph.events[handler].trigger == Trigger::Restart;
+        if self.findings.is_empty() || (!self.is_solved && self.findings.len() < 2 && !is_told) {
             let sentence = graph.sentence_about(handler, &self.topic);
             self.findings.push(format!("The check fails when {sentence}."));
         }
-        let is_topical = |note: &&String| self.topic.is_in(note);
+        let is_topical = |note: &&String| self.subject.is_in(note);
         let sender = graph.received(handler).map(|message| message.producer);
-        let earlier = self.proposals.iter().filter(|proposal| proposal.1 < handler);
+        let earlier = self.proposals.iter().filter(|proposal| proposal.1 < handler && !self.is_startup(proposal.1));
         let heavy = earlier
             .filter(|proposal| proposal.0 <= Weight::Essential || Some(proposal.1) == sender);
         let noted = heavy
@@ -227,7 +292,7 @@ impl Selection<'_> {
         }
     }
 
-    fn cite(&mut self, event: usize, note: &str) {
+    pub(super) fn cite(&mut self, event: usize, note: &str) {
         let (time, name) = (seconds(self.time(event)), self.graph.actor(event));
         self.propose(Weight::Decisive, event);
         self.findings.push(format!("At {time}, {name} {note}."));
@@ -247,26 +312,58 @@ impl Selection<'_> {
             let name = &graph.lanes[lane].name;
             let text = format!("The steps are a sample from {name}, which wrote the most notes.");
             self.findings.extend(self.proposals.first().map(|_| text));
+            self.follow(&[lane], self.last, PATTERN_STEPS_MAX / 2);
+            self.story.hosts = self.host_states(&[lane]);
         }
     }
 
+    /// Sets the topic of a failed check of the history. `hosts` are the hosts that it names.
+    fn set_history_topic(&mut self, hosts: &[String], citation: &Citation, line: &str) {
+        let graph = self.graph;
+        let named = some_identifiers(line);
+        // Of many operations, only those matter that the message names and the latest ones.
+        let topic = Topic::new(&named);
+        let count = |index: &usize| {
+            let operation = &graph.operations[*index];
+            (topic.find(&operation.request) | topic.find(&operation.result)).count_ones()
+        };
+        let mut traced = citation.operations.clone();
+        traced.sort_by_key(|index| Reverse((Some(*index) == citation.culprit, count(index), *index)));
+        traced.truncate(6);
+        self.subject = Topic::new(hosts);
+        self.topic = Topic::new(&[hosts, &named].concat());
+        for operation in traced.iter().take(3).map(|index| &graph.operations[*index]) {
+            let mut items = request_identifiers(&operation.request);
+            items.truncate(IDENTIFIERS_MAX / 2);
+            self.topic.extend(&items);
+            // Short identifiers are keys, which many other operations use too.
+            items.retain(|item| item.len() > 3 && !item.contains(' '));
+            items.retain(|item| item.contains(char::is_numeric));
+            self.subject.extend(&items);
+            self.topic.extend(std::slice::from_ref(&operation.id));
+        }
+        // Hosts know a transaction by the id of its first operation.
+        let firsts = citation.operations.iter().map(|index| &graph.operations[*index]);
+        let firsts = firsts.filter(|operation| !operation.request.contains(' ')).take(3);
+        self.topic.extend(&firsts.map(|operation| operation.id.clone()).collect::<Vec<String>>());
+        self.traced = traced;
+        self.refine_topic();
+    }
+
     /// Starts from the operations that contradict each other, and adds the hosts that served them.
-    fn history(&mut self, mut items: Vec<String>, named: &[usize]) {
+    /// Returns those hosts.
+    fn history(
+        &mut self,
+        names: Vec<String>,
+        named: &[usize],
+        citation: &Citation,
+        line: &str,
+    ) -> Vec<usize> {
         let graph = self.graph;
         self.proposals.push((Weight::Decisive, self.last));
-        let cited = self.story.operations.clone();
-        // Use the written values as the topic. Skip short words, which would also match terms,
-        // indices and hosts.
-        let requests = cited.iter().map(|index| &graph.operations[*index].request);
-        let values = requests.flat_map(|request| {
-            request.split(|letter: char| !letter.is_alphanumeric() && letter != '-')
-        });
-        let values = values
-            .filter(|value| (4..20).contains(&value.len()) && value.contains(char::is_numeric));
-        items.extend(values.map(str::to_owned));
-        self.topic = Topic::new(&items);
+        self.set_history_topic(&names, citation, line);
         let mut answers = Vec::new();
-        for (age, index) in cited.into_iter().rev().take(6).enumerate() {
+        for (age, index) in self.traced.clone().into_iter().enumerate() {
             let operation = &graph.operations[index];
             let weight = if age < 3 { Weight::Essential } else { Weight::Helpful };
             let ended = operation.ended.filter(|index| *index <= self.last);
@@ -274,17 +371,18 @@ impl Selection<'_> {
             let answer = ended.and_then(|index| {
                 graph.received(index).map(|message| message.producer).or(graph.events[index].cause)
             });
-            if let Some(answer) = answer {
-                self.propose(weight, answer);
+            if let Some(answer) = answer.filter(|_| age < 3) {
+                self.propose(Weight::Helpful, answer);
                 if self.findings.is_empty() {
                     self.stale_server(answer, graph.actor(operation.invoked));
                 }
                 answers.push((answer, operation));
             }
-            if age < 2 && ended.is_some() && self.topic.is_in(&operation.request) {
+            if age < 2 && ended.is_some() && self.subject.is_in(&operation.request) {
                 self.attempts(index);
             }
         }
+        self.traced.truncate(3);
         let mut lanes = named.to_vec();
         for (answer, _) in answers.iter().take(2).rev() {
             lanes.push(graph.events[*answer].lane);
@@ -293,18 +391,24 @@ impl Selection<'_> {
         // If a stale server already explains the failure, there is no need to trace the written
         // values.
         if self.start(Weight::Decisive) < self.last {
-            return;
+            self.is_solved = true;
+            return lanes;
         }
         self.mentions(&lanes);
         self.needed_restarts();
-        let served = answers.iter().take(2).rev().map(|(answer, operation)| {
+        answers.truncate(2);
+        answers.sort_by_key(|(answer, _)| *answer);
+        let served = answers.iter().map(|(answer, operation)| {
             let (host, client) = (graph.actor(*answer), graph.actor(operation.invoked));
             let (request, time) = (abridge(&operation.request, 40), seconds(self.time(*answer)));
             format!("{host} answered {client}'s {request} at {time}")
         });
         let served = served.collect::<Vec<String>>().join(", and ");
         self.findings.extend(answers.first().map(|_| served + "."));
-        self.summarize(self.last);
+        if self.findings.is_empty() {
+            self.summarize(self.last);
+        }
+        lanes
     }
 
     /// Reports a host that answered a client although another host had taken over.
@@ -331,120 +435,52 @@ impl Selection<'_> {
         }
     }
 
-    /// Shows the last attempt of each stuck request, and how the hosts reached their final status.
-    fn liveness(&mut self, named: &[usize]) {
-        let graph = self.graph;
-        self.story.operations = Vec::from_iter(stuck_operation(graph));
-        let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
-        let victims: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().take(2).collect();
-        self.topic = Topic::new(
-            &victims.iter().map(|lane| graph.lanes[*lane].name.clone()).collect::<Vec<_>>(),
-        );
-        let mut lanes = [named, &victims].concat();
-        for (wait, request) in waits(graph, &self.topic) {
-            let Message { from, to, handled, producer, .. } = graph.messages[request];
-            self.propose(Weight::Essential, handled.unwrap_or(producer));
-            self.story.messages.extend([request].into_iter().chain(reply(graph, request)));
-            lanes.extend([to, from]);
-            self.story.waits.push(wait);
+    /// Describes the most relevant messages that an event sent. Leaves out those that another step
+    /// receives.
+    fn sends(&mut self, index: usize, chosen: &[usize]) -> Vec<String> {
+        let (graph, event) = (self.graph, &self.graph.events[index]);
+        if graph.lanes[event.lane].is_client {
+            return Vec::new();
         }
-        self.final_statuses(&lanes);
-        let mut lasting = graph
-            .faults
-            .iter()
-            .filter(|fault| fault.is_needed != Some(false) && fault.until_ns == graph.end_ns);
-        if let Some(fault) =
-            lasting.rfind(|fault| fault.from_ns < fault.until_ns && fault.kind != "crash")
-        {
-            self.findings.push(format!("The fault `{}` is still active.", fault.text));
-        }
-        for lane in victims.iter() {
-            self.outage(*lane, self.last);
-        }
-        self.rare_delays();
-        let calm_ns = graph
-            .faults
-            .iter()
-            .rfind(|fault| fault.kind != "heal")
-            .map_or(0, |fault| fault.from_ns);
-        let notes = lanes.iter().filter_map(|lane| self.last_notes(*lane, 0));
-        if let Some(event) = notes.max().filter(|index| self.time(*index) >= calm_ns)
-            && let Some(note) = graph.events[event].own_notes().last()
-        {
-            self.cite(event, note);
-        }
-        if let Some(wait) = self.story.waits.first() {
-            let names: Vec<String> =
-                wait.to.iter().map(|lane| graph.lanes[*lane].name.clone()).collect();
-            let (from, to) = (&graph.lanes[wait.from].name, join(&names));
-            self.findings.push(format!("At the end, {from} still sends requests to {to}."));
-        } else if let Some(message) = graph.messages.last() {
-            self.propose(Weight::Essential, message.handled.unwrap_or(message.producer));
-            let since = seconds(self.time(message.sent));
-            self.findings.push(format!("The last message was sent at {since}."));
-        }
-    }
-
-    /// Reports which hosts are down at the end and which are leaders. Also reports the status of
-    /// each waiting host.
-    fn final_statuses(&mut self, waiting: &[usize]) {
-        let graph = self.graph;
-        let (mut leaders, mut down) = (Vec::new(), Vec::new());
-        for lane in waiting.iter().copied().chain(0..graph.lanes.len()) {
-            let Some(latest) = graph.history(lane, self.last).next() else { continue };
-            if matches!(graph.events[latest].trigger, Trigger::Crash | Trigger::Stop) {
-                down.push(latest);
-            } else if let Some((event, status)) =
-                graph.status(lane, self.last).filter(|status| status.1.epoch.is_some())
-            {
-                leaders.push(status.kind == RoleKind::Leader);
-                match status.kind {
-                    RoleKind::Leader => self.propose(Weight::Essential, event),
-                    _ if waiting.contains(&lane) => self.propose(Weight::Background, event),
-                    _ => {}
-                }
+        // A lost message is outside the causal past, but its loss may be the cause.
+        let rank = |message: &Message| {
+            let is_cited = message.operation.is_some_and(|id| self.story.operations.contains(&id));
+            let is_received = message.handled.is_some_and(|handler| chosen.contains(&handler));
+            if is_received && !(is_cited && event.produced.len() > 1) {
+                None
+            } else if is_cited || self.topic.is_in(&message.text) {
+                Some(u8::from(!is_cited && !message.fate.is_loss()))
+            } else if message.is_embedded() {
+                (message.fate.is_loss() || event.status.is_some()).then_some(4)
+            } else {
+                Some(if message.fate.is_loss() { 2 } else { 3 })
             }
+        };
+        let sent = event.produced.iter().copied().filter(|number| !graph.messages[*number].is_copy);
+        let ranks = sent.clone().filter_map(|number| Some((rank(&graph.messages[number])?, number)));
+        let mut ranked: Vec<(u8, usize)> = ranks.collect();
+        ranked.sort_unstable();
+        let (mut told, mut lines): (Vec<&str>, Vec<String>) = (Vec::new(), Vec::new());
+        for (rank, first) in ranked {
+            let text = graph.messages[first].text.as_str();
+            if told.contains(&text) || told.len() >= if rank < 3 { 3 } else { 1 } {
+                continue;
+            }
+            told.push(text);
+            let alike: Vec<usize> =
+                sent.clone().filter(|number| graph.messages[*number].text == text).collect();
+            let lost = alike.iter().filter(|number| graph.messages[**number].fate.is_loss());
+            self.story.messages.extend(lost.take(4));
+            lines.extend(graph.sends(&alike, &self.topic));
         }
-        if let Some(&crash) = down.first() {
-            self.propose(Weight::Decisive, crash);
-            let since = seconds(self.time(crash));
-            self.findings.push(format!("{} has been down since {since}.", graph.actor(crash)));
-        }
-        if !leaders.is_empty() && !leaders.contains(&true) {
-            self.findings.push("No host is leading.".to_owned());
-        }
+        lines
     }
 
     fn step(&mut self, index: usize, chosen: &[usize]) -> Step {
         let (graph, event) = (self.graph, &self.graph.events[index]);
         let request = graph.received(index).and_then(|message| message.reply_to);
         self.story.messages.extend(event.received.into_iter().chain(request));
-        // A lost message is outside the causal past, but its loss may be the cause.
-        let rank = |index: &&usize| match &graph.messages[**index] {
-            message if message.handled.is_some_and(|handler| chosen.contains(&handler)) => 3,
-            message
-                if message
-                    .operation
-                    .is_some_and(|operation| self.story.operations.contains(&operation)) =>
-            {
-                0
-            }
-            message if message.fate.is_loss() => 0,
-            message if self.topic.is_in(&message.text) => 1,
-            _ => 2,
-        };
-        let sent = event.produced.iter().filter(|number| !graph.messages[**number].is_copy);
-        let first = sent
-            .clone()
-            .min_by_key(rank)
-            .filter(|number| rank(number) < 3 && !graph.lanes[event.lane].is_client);
-        let alike = sent.filter(|number| {
-            first.is_some_and(|first| graph.messages[*first].text == graph.messages[**number].text)
-        });
-        let alike: Vec<usize> = alike.copied().collect();
-        self.story
-            .messages
-            .extend(alike.iter().filter(|number| graph.messages[**number].fate.is_loss()).take(4));
+        let sends = self.sends(index, chosen);
         let invoked = event.ended.map(|ended| self.time(graph.operations[ended].invoked));
         let slow = graph
             .received(index)
@@ -454,28 +490,18 @@ impl Selection<'_> {
         let details = [
             invoked.map(|time| format!("invoked at {}", seconds(time))).or(delayed),
             self.fields.describe(event, &self.topic),
-            graph.sends(&alike, &self.topic),
         ];
         Step {
             event: index,
             text: graph.sentence_about(index, &self.topic),
-            details: details.into_iter().flatten().collect(),
+            details: details.into_iter().flatten().chain(sends).collect(),
             is_decisive: self.proposals.contains(&(Weight::Decisive, index)),
         }
     }
 
     fn finish(mut self, mut lanes: Vec<usize>) -> Story {
         let graph = self.graph;
-        let mut chosen = Vec::new();
-        for weight in [Weight::Decisive, Weight::Essential, Weight::Helpful, Weight::Background] {
-            let room = if weight == Weight::Background { STEPS_MAX / 2 } else { STEPS_MAX };
-            for (_, event) in self.proposals.iter().filter(|proposal| proposal.0 == weight) {
-                if chosen.len() < room && !chosen.contains(event) {
-                    chosen.push(*event);
-                }
-            }
-        }
-        chosen.sort_unstable();
+        let chosen = self.chosen();
         self.story.steps = chosen.iter().map(|event| self.step(*event, &chosen)).collect();
         let Selection { mut story, findings, .. } = self;
         let distinct = findings

@@ -129,13 +129,17 @@ fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usi
         outcomes.iter().min_by_key(|outcome| (reply(graph, outcome.2).is_some(), outcome.1.len()));
     let last = unusual.map_or(requests[requests.len() - 1], |outcome| outcome.2);
     let message = &graph.messages[last];
-    let mut text = format!(
-        "{} has sent {} {} since {}.",
-        graph.lanes[message.from].name,
-        message.short_kind(),
-        count_of(requests.len() as u64, "time"),
-        seconds(graph.events[graph.messages[requests[0]].sent].time_ns),
-    );
+    let since = seconds(graph.events[graph.messages[requests[0]].sent].time_ns);
+    let (from, count) = (&graph.lanes[message.from], count_of(requests.len() as u64, "time"));
+    let sent = format!("has sent {} {count} since {since}", message.short_kind());
+    // A host whose requests are all answered may only be sending heartbeats.
+    let mut text = match from.is_client || reply(graph, last).is_none() {
+        true => format!("{} waits for {}. It {sent}", from.name, graph.lanes[message.to].name),
+        false => format!("{} {sent}", from.name),
+    };
+    if let Some(content) = message.phrase(topic).strip_prefix(message.short_kind()) {
+        text += &format!("{}{content}.", if content.is_empty() { "" } else { ", such as" });
+    }
     let (unusual, usual): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.2 == last);
     let usual = usual.into_iter().max_by_key(|outcome| outcome.1.len());
     for (outcome, names, _) in unusual.into_iter().chain(usual.filter(|_| outcomes.len() <= 3)) {

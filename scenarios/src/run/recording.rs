@@ -101,15 +101,18 @@ pub struct Change {
 pub struct FaultInterval {
     /// The virtual time of its end. `None` if it was active when the run ended.
     pub until_ns: Option<u64>,
-    /// The fault's position in the scenario. `None` for script faults and for the final heal.
+    /// The fault's position in the scenario. `None` for the final heal.
     pub source: Option<FaultSource>,
 }
 
 /// The part of a scenario that caused a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct FaultSource {
-    /// The index in `faults`.
+    /// The index in `faults`, or in `script`.
     pub entry: usize,
+    /// Whether the fault is a step of the script, or is nested in one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub in_script: bool,
     /// For a `random` entry: the number of the fault, as used by `only`.
     pub draw: Option<u32>,
 }

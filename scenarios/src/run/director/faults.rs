@@ -5,6 +5,7 @@ use seedbed_sim::{SimTime, VecSet};
 
 use super::Director;
 use crate::format::Fault;
+use crate::run::FaultSource;
 
 /// The state of one fault of the scenario, across all its firings.
 #[derive(Clone, Debug)]
@@ -31,6 +32,13 @@ impl FaultState {
     /// The index of its entry in the scenario's `faults`. `None` for a fault of the script.
     pub(super) fn entry(&self) -> Option<usize> {
         self.path.strip_prefix("faults[")?.split(']').next()?.parse().ok()
+    }
+
+    /// Its position in the scenario. `draw` is its number in a `random` entry.
+    pub(super) fn source(&self, draw: Option<u32>) -> Option<FaultSource> {
+        let (list, rest) = self.path.split_once('[')?;
+        let entry = rest.split(']').next()?.parse().ok()?;
+        Some(FaultSource { entry, in_script: list == "script", draw })
     }
 
     /// The reason why this fault makes the run vacuous, if it does.

@@ -288,7 +288,7 @@ impl Director {
     /// Records the scenario's fault `fault_id` as the source of `spans[first..]`.
     pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
         for span in &mut self.spans[first..] {
-            span.source = self.faults[fault_id].entry().map(|entry| FaultSource { entry, draw });
+            span.source = self.faults[fault_id].source(draw);
         }
     }
 

@@ -101,12 +101,18 @@ fn to_json(explanation: &Explanation, decided: Option<&Causality>) -> Value {
             "text": step.text, "details": step.details, "decisive": step.is_decisive,
         })
     });
+    let hosts = story.hosts.iter().map(|host| {
+        let names: Value = host.lanes.iter().map(|lane| graph.lanes[*lane].name.as_str()).collect();
+        json!({ "hosts": names, "status": host.status, "fields": host.fields })
+    });
     let mut object = json!({
         "property": record.property,
         "message": record.message,
         "how": story.how,
         "story": steps.collect::<Value>(),
         "waits": story.waits.iter().map(|wait| wait.text.as_str()).collect::<Value>(),
+        "script": story.script,
+        "hosts": hosts.collect::<Value>(),
         "without": explanation.without,
     });
     if let Some(decided) = decided {
@@ -122,9 +128,8 @@ fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> Stri
     let mut text = format!("{property} violated at {}: {}\n", seconds(story.time_ns), story.title);
     text.extend(message.lines().skip(1).map(|line| format!("{line}\n")));
     text += &indented(&story.how, 0);
-    if !story.waits.is_empty() {
-        text += "\nWaiting\n";
-        text.extend(story.waits.iter().map(|wait| indented(&wait.text, 2)));
+    if !story.script.is_empty() {
+        text += &format!("\nScript\n{}", indented(&story.script.join("\n"), 2));
     }
     text += &format!("\nSteps{}\n", roles(nodes));
     for (number, step) in (1..).zip(&story.steps) {
@@ -132,6 +137,16 @@ fn describe(explanation: &Explanation, nodes: &Nodes, console: &Console) -> Stri
         let mark = if step.is_decisive { '*' } else { ' ' };
         text += &format!("{mark}{number:>3} {time:>8}  {}\n", step.text);
         text += &indented(&step.details.join("\n"), 18);
+    }
+    if !story.hosts.is_empty() {
+        text += &format!("\nState at {}\n", seconds(story.time_ns));
+        for host in &story.hosts {
+            text += &(indented(&host.heading(graph), 2) + &indented(&host.fields, 4));
+        }
+    }
+    if !story.waits.is_empty() {
+        text += "\nWho waits for whom\n";
+        text.extend(story.waits.iter().map(|wait| indented(&wait.text, 2)));
     }
     text + "\nFaults needed to reproduce\n" + &indented(&story.faults.join("\n"), 2)
 }

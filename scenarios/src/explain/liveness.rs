@@ -1,0 +1,123 @@
+//! The rules for a run that makes no progress.
+
+use super::graph::{Message, Trigger};
+use super::phrases::join;
+use super::select::{Selection, Weight};
+use super::topic::{Topic, request_identifiers};
+use super::waits::{reply, stuck_operation, waits};
+use crate::run::RoleKind;
+use crate::text::seconds;
+
+/// The maximum number of steps that show how the hosts got stuck.
+const RELATED_STEPS_MAX: usize = 8;
+
+impl Selection<'_> {
+    /// Shows the last attempt of each stuck request, and how the hosts reached their final status.
+    pub(super) fn liveness(&mut self, named: &[usize]) {
+        let graph = self.graph;
+        self.story.operations = Vec::from_iter(stuck_operation(graph));
+        let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
+        let victims: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().take(2).collect();
+        self.topic = Topic::new(
+            &victims.iter().map(|lane| graph.lanes[*lane].name.clone()).collect::<Vec<_>>(),
+        );
+        for stuck in self.story.operations.iter().map(|index| &graph.operations[*index]) {
+            self.topic.extend(std::slice::from_ref(&stuck.id));
+            let mut items = request_identifiers(&stuck.request);
+            items.retain(|item| item.contains(char::is_numeric));
+            self.topic.extend(&items);
+        }
+        self.topic.extend(&self.lingering_operations());
+        let mut lanes = [named, &victims].concat();
+        for (wait, request) in waits(graph, &self.topic) {
+            let Message { from, to, handled, producer, .. } = graph.messages[request];
+            self.propose(Weight::Essential, handled.unwrap_or(producer));
+            self.story.messages.extend([request].into_iter().chain(reply(graph, request)));
+            lanes.extend([to, from]);
+            self.story.waits.push(wait);
+        }
+        self.final_statuses(&lanes);
+        let mut lasting = graph
+            .faults
+            .iter()
+            .filter(|fault| fault.is_needed != Some(false) && fault.until_ns == graph.end_ns);
+        if let Some(fault) =
+            lasting.rfind(|fault| fault.from_ns < fault.until_ns && fault.kind != "crash")
+        {
+            self.findings.push(format!("The fault `{}` is still active.", fault.text));
+        }
+        for lane in victims.iter() {
+            self.outage(*lane, self.last);
+        }
+        self.rare_delays();
+        let calm_ns = graph
+            .faults
+            .iter()
+            .rfind(|fault| fault.kind != "heal")
+            .map_or(0, |fault| fault.from_ns);
+        let notes = lanes.iter().filter_map(|lane| self.last_notes(*lane, 0));
+        if let Some(event) = notes.max().filter(|index| self.time(*index) >= calm_ns)
+            && let Some(note) = graph.events[event].own_notes().last()
+        {
+            self.cite(event, note);
+        }
+        if let Some(wait) = self.story.waits.first() {
+            let names: Vec<String> =
+                wait.to.iter().map(|lane| graph.lanes[*lane].name.clone()).collect();
+            let (from, to) = (&graph.lanes[wait.from].name, join(&names));
+            self.findings.push(format!("At the end, {from} still sends requests to {to}."));
+        } else if let Some(message) = graph.messages.last() {
+            self.propose(Weight::Essential, message.handled.unwrap_or(message.producer));
+            let since = seconds(self.time(message.sent));
+            self.findings.push(format!("The last message was sent at {since}."));
+        }
+        self.conclude_liveness(&lanes);
+    }
+
+    /// Reports which hosts are down at the end and which are leaders. Also reports the status of
+    /// each waiting host.
+    fn final_statuses(&mut self, waiting: &[usize]) {
+        let graph = self.graph;
+        let (mut leaders, mut down) = (Vec::new(), Vec::new());
+        for lane in waiting.iter().copied().chain(0..graph.lanes.len()) {
+            let Some(latest) = graph.history(lane, self.last).next() else { continue };
+            if matches!(graph.events[latest].trigger, Trigger::Crash | Trigger::Stop) {
+                down.push(latest);
+            } else if let Some((event, status)) =
+                graph.status(lane, self.last).filter(|status| status.1.epoch.is_some())
+            {
+                leaders.push(status.kind == RoleKind::Leader);
+                match status.kind {
+                    RoleKind::Leader => self.propose(Weight::Essential, event),
+                    _ if waiting.contains(&lane) => self.propose(Weight::Background, event),
+                    _ => {}
+                }
+            }
+        }
+        if let Some(&crash) = down.first() {
+            self.propose(Weight::Decisive, crash);
+            let since = seconds(self.time(crash));
+            self.findings.push(format!("{} has been down since {since}.", graph.actor(crash)));
+        }
+        if !leaders.is_empty() && !leaders.contains(&true) {
+            self.findings.push("No host is leading.".to_owned());
+        }
+    }
+
+    /// Adds the events that left the hosts in their final state, and that state itself.
+    fn conclude_liveness(&mut self, waiting: &[usize]) {
+        let graph = self.graph;
+        let mut hosts: Vec<usize> = Vec::new();
+        for lane in waiting.iter().copied().chain(0..graph.lanes.len()) {
+            if !graph.lanes[lane].is_client && !hosts.contains(&lane) {
+                hosts.push(lane);
+            }
+        }
+        // The cause lies near the last fault, which may be long before the deadline.
+        let fault = graph.faults.iter().rfind(|fault| fault.kind != "heal");
+        let calm_ns = fault.map_or(graph.end_ns, |fault| fault.from_ns);
+        let anchor = graph.events.partition_point(|event| event.time_ns < calm_ns);
+        self.follow(waiting, anchor, RELATED_STEPS_MAX);
+        self.story.hosts = self.host_states(&hosts);
+    }
+}
