@@ -77,7 +77,8 @@ pub fn abridge_difference(text: &str, other: &str, room: usize) -> String {
     let first = first.min(words.len() - 1);
     if words[first].len() > room / 2 {
         // Words do not help here, so cut between characters.
-        let common = text.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
+        let common =
+            text.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
         let skipped = common.saturating_sub(room / 4);
         let rest: String = text.chars().skip(skipped).collect();
         return format!("{}{}", if skipped > 0 { "... " } else { "" }, abridge(&rest, room));

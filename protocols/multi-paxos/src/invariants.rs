@@ -114,11 +114,13 @@ fn acceptor_durable<M: StateMachine>() -> BoxedInvariant<M> {
 
 /// A replica without bugs, crashes or snapshots. It applies each slot once, when the first host has
 /// applied it.
-struct Reference<M> {
+struct Reference<M: StateMachine> {
     replica: Replica<M>,
     window: u64,
     /// The state after each slot. Index 0 is the initial state.
     states: Vec<ReferenceState>,
+    /// The command of each slot, from slot 1.
+    commands: Vec<Command<Op<M>>>,
 }
 
 struct ReferenceState {
@@ -131,7 +133,7 @@ impl<M: StateMachine> Reference<M> {
     fn new(members: &[NodeId], window: u64) -> Self {
         let replica = Replica::<M>::new(members);
         let initial = ReferenceState { digest: replica.machine.digest(), first_host: None };
-        Reference { replica, window, states: vec![initial] }
+        Reference { replica, window, states: vec![initial], commands: Vec::new() }
     }
 
     /// Applies the slots that `node` is the first to have applied.
@@ -142,7 +144,32 @@ impl<M: StateMachine> Reference<M> {
             self.replica.apply(command, self.window, None);
             let digest = self.replica.machine.digest();
             self.states.push(ReferenceState { digest, first_host: Some(host) });
+            self.commands.push(command.clone());
         }
+    }
+
+    /// Replays the log, and describes how the state of `node` differs from the result. Also returns
+    /// the slot that explains the difference.
+    #[cold]
+    fn difference(&self, members: &[NodeId], node: &MultiPaxos<M>) -> Option<(String, Slot)> {
+        let mut expected = Replica::<M>::new(members);
+        let mut ids = Vec::new();
+        for (slot, chosen) in (1..=node.replica.applied).zip(&self.commands) {
+            if let Some(own) = node.decisions.get(&slot).filter(|own| own.id() != chosen.id()) {
+                let [own, chosen] = [own, chosen].map(|command| match command.id() {
+                    Some(id) => id.to_string(),
+                    None => "a no-op".to_owned(),
+                });
+                return Some((
+                    format!("it applied {own} in slot {slot} instead of {chosen}"),
+                    slot,
+                ));
+            }
+            expected.apply(chosen, self.window, None);
+            ids.extend(chosen.id());
+        }
+        let text = node.replica.machine.difference(&expected.machine, &ids)?;
+        Some((text, node.replica.applied))
     }
 }
 
@@ -172,7 +199,13 @@ fn state_from_log<M: StateMachine>(window: u64) -> BoxedInvariant<M> {
             if let Some(first_host) = expected.and_then(|state| state.first_host) {
                 hosts.push(first_host);
             }
-            let text = format!("the state of {host} differs from the log's result at slot {slot}");
+            let mut text =
+                format!("the state of {host} differs from the log's result at slot {slot}");
+            let mut slot = slot;
+            if let Some((difference, cause)) = reference.difference(world.members(), node) {
+                text += &format!(": {difference}");
+                slot = cause;
+            }
             let error = InvariantError::new(text).hosts(&hosts).item(format!("slot {slot}"));
             match node.decisions.get(&slot).and_then(Command::id) {
                 Some(id) => error.item(id),

@@ -144,7 +144,8 @@ impl EventGraph {
         let mut lines = Vec::new();
         for (index, fault) in faults.iter().enumerate() {
             let is_same = |other: &&&FaultSpan| other.source == fault.source;
-            if fault.is_needed == Some(true) && !faults[..index].iter().any(|other| is_same(&other)) {
+            if fault.is_needed == Some(true) && !faults[..index].iter().any(|other| is_same(&other))
+            {
                 lines.push(match faults.iter().filter(is_same).count() {
                     1 => describe(fault),
                     count => format!("{} (the last of {count})", describe(fault)),
@@ -166,7 +167,8 @@ impl EventGraph {
             lines.push(format!("at least one of {count}, up to {}", describe(last)));
         }
         // The scenario is invalid without such a fault, for example because a later step names it.
-        let fixed = faults.iter().find(|fault| fault.is_needed.is_none() && !fault.is_in_needed_group);
+        let fixed =
+            faults.iter().find(|fault| fault.is_needed.is_none() && !fault.is_in_needed_group);
         lines.extend(fixed.map(|fault| format!("cannot be removed: {}", describe(fault))));
         lines
     }
@@ -192,7 +194,8 @@ impl EventGraph {
             let request = message.text.split_once(' ').map_or("", |(_, request)| request);
             if self.lanes[message.from].name == OPERATORS && submitted.last() != Some(&request) {
                 submitted.push(request);
-                let text = format!("{} is submitted to {}", message.text, self.lanes[message.to].name);
+                let text =
+                    format!("{} is submitted to {}", message.text, self.lanes[message.to].name);
                 lines.push((self.events[message.sent].time_ns, text));
             }
         }

@@ -167,7 +167,8 @@ impl FieldRanking {
                 (change.after.is_none() && !is_about_value, 5),
                 (self.layers.own(&change.path), 8),
             ];
-            let cost = self.counts[name(change)].ilog2() as usize + change.path.matches('.').count();
+            let cost =
+                self.counts[name(change)].ilog2() as usize + change.path.matches('.').count();
             let points: i32 = traits.iter().filter(|(has, _)| *has).map(|(_, points)| points).sum();
             ranked.push((cost as i32 + points, index));
         }

@@ -248,6 +248,11 @@ impl EventGraph {
         &self.lanes[self.events[event].lane].name
     }
 
+    /// Whether an event belongs to a client or an operator.
+    pub(super) fn is_client(&self, event: usize) -> bool {
+        self.lanes[self.events[event].lane].is_client
+    }
+
     /// The start of the first fault, apart from those that are active from the beginning.
     pub(super) fn first_fault_ns(&self) -> Option<u64> {
         self.faults.iter().map(|fault| fault.from_ns).find(|from_ns| *from_ns > 0)

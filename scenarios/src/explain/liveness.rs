@@ -3,7 +3,7 @@
 use super::graph::{Message, Trigger};
 use super::phrases::join;
 use super::select::{Selection, Weight};
-use super::topic::{Topic, request_identifiers};
+use super::topic::request_identifiers;
 use super::waits::{reply, stuck_operation, waits};
 use crate::run::RoleKind;
 use crate::text::seconds;
@@ -18,16 +18,13 @@ impl Selection<'_> {
         self.story.operations = Vec::from_iter(stuck_operation(graph));
         let needed = graph.faults.iter().rev().filter(|fault| fault.is_needed == Some(true));
         let victims: Vec<usize> = needed.flat_map(|fault| &fault.lanes).copied().take(2).collect();
-        self.topic = Topic::new(
-            &victims.iter().map(|lane| graph.lanes[*lane].name.clone()).collect::<Vec<_>>(),
-        );
         for stuck in self.story.operations.iter().map(|index| &graph.operations[*index]) {
             self.topic.extend(std::slice::from_ref(&stuck.id));
             let mut items = request_identifiers(&stuck.request);
             items.retain(|item| item.contains(char::is_numeric));
             self.topic.extend(&items);
         }
-        self.topic.extend(&self.lingering_operations());
+        self.topic.extend(&self.lingering_items());
         let mut lanes = [named, &victims].concat();
         for (wait, request) in waits(graph, &self.topic) {
             let Message { from, to, handled, producer, .. } = graph.messages[request];
@@ -60,6 +57,7 @@ impl Selection<'_> {
             && let Some(note) = graph.events[event].own_notes().last()
         {
             self.cite(event, note);
+            self.onset(event, note);
         }
         if let Some(wait) = self.story.waits.first() {
             let names: Vec<String> =
@@ -72,6 +70,26 @@ impl Selection<'_> {
             self.findings.push(format!("The last message was sent at {since}."));
         }
         self.conclude_liveness(&lanes);
+    }
+
+    /// If a host keeps writing the same note, adds the first one. If that is a restart, also adds the
+    /// crash and the note before it: they show what the host was doing when the damage happened.
+    fn onset(&mut self, event: usize, note: &str) {
+        let (graph, lane) = (self.graph, self.graph.events[event].lane);
+        let has_note = |index: &usize| graph.events[*index].own_notes().any(|other| other == note);
+        let first = graph.history(lane, event).filter(has_note).last().unwrap_or(event);
+        self.propose(Weight::Essential, first);
+        if let (Trigger::Restart, Some(crash)) =
+            (graph.events[first].trigger, graph.events[first].previous)
+        {
+            self.propose(Weight::Essential, crash);
+            let mut before = graph.history(lane, crash).skip(1);
+            let active = before.clone().find(|index| !graph.events[*index].changes.is_empty());
+            let noted = before.find(|index| graph.events[*index].written > 0);
+            for index in active.into_iter().chain(noted) {
+                self.propose(Weight::Essential, index);
+            }
+        }
     }
 
     /// Reports which hosts are down at the end and which are leaders. Also reports the status of
@@ -98,6 +116,13 @@ impl Selection<'_> {
             self.propose(Weight::Decisive, crash);
             let since = seconds(self.time(crash));
             self.findings.push(format!("{} has been down since {since}.", graph.actor(crash)));
+            // A host that crashes right after each restart usually says why.
+            let boot = graph.events[crash].previous.map(|boot| (boot, &graph.events[boot]));
+            if let Some((index, boot)) = boot.filter(|(_, boot)| boot.trigger == Trigger::Restart)
+                && let Some(note) = boot.own_notes().last()
+            {
+                self.onset(index, note);
+            }
         }
         if !leaders.is_empty() && !leaders.contains(&true) {
             self.findings.push("No host is leading.".to_owned());
@@ -113,10 +138,15 @@ impl Selection<'_> {
                 hosts.push(lane);
             }
         }
-        // The cause lies near the last fault, which may be long before the deadline.
+        // The cause lies near the last success or the last fault. The deadline may be much later.
         let fault = graph.faults.iter().rfind(|fault| fault.kind != "heal");
         let calm_ns = fault.map_or(graph.end_ns, |fault| fault.from_ns);
-        let anchor = graph.events.partition_point(|event| event.time_ns < calm_ns);
+        let calm = graph.events.partition_point(|event| event.time_ns < calm_ns);
+        let served = graph.operations.iter().filter(|operation| operation.outcome == "ok");
+        let anchor = served
+            .filter_map(|operation| operation.ended)
+            .max()
+            .map_or(calm, |last| last.min(calm));
         self.follow(waiting, anchor, RELATED_STEPS_MAX);
         self.story.hosts = self.host_states(&hosts);
     }

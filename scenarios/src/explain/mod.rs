@@ -169,7 +169,8 @@ pub fn explain(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64) -> Option<Ex
     let (mut graph, mut output, mut states) = trace(point.event);
     // History checks fail at the end of the run, but the conflicting operations may be much
     // earlier.
-    let last = Citation::new(&graph, &point, &message).event.map(|index| graph.events[index].number);
+    let last =
+        Citation::new(&graph, &point, &message).event.map(|index| graph.events[index].number);
     if let Some(last) = last.filter(|last| last.saturating_sub(STATES_MAX / 2) < states.start) {
         drop((graph, output));
         (graph, output, states) = trace(last);

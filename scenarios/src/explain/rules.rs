@@ -3,6 +3,7 @@
 use super::graph::Trigger;
 use super::select::{Selection, Weight};
 use super::topic::is_alike;
+use super::waits::reply;
 use crate::run::RoleKind;
 use crate::text::seconds;
 
@@ -44,7 +45,9 @@ impl Selection<'_> {
             let mut others =
                 self.proposals.iter().filter_map(|proposal| graph.received(proposal.1));
             let rival = others.find(|other| {
-                (other.from, &other.text) == (message.from, &message.text) && other.to != lane
+                (other.from, &other.kind) == (message.from, &message.kind)
+                    && other.text == message.text
+                    && other.to != lane
             });
             if let Some(rival) = rival {
                 self.propose(Weight::Decisive, rival.producer);
@@ -85,7 +88,8 @@ impl Selection<'_> {
                     _ => "before it restarted".to_owned(),
                 };
             format!("{name} acted on a late {kind} from {from}: it had asked {change}.")
-        } else if let Some(newer) = newer.filter(|later| self.is_undone_or_repeated(*later, event)) {
+        } else if let Some(newer) = newer.filter(|later| self.is_undone_or_repeated(*later, event))
+        {
             self.propose(Weight::Essential, newer);
 
             match graph.events[newer].cause == Some(message.sent) {
@@ -131,7 +135,8 @@ impl Selection<'_> {
             let mut sent = event.produced.iter().map(|number| &graph.messages[*number]);
             !event.changes.is_empty() || sent.any(|message| !graph.lanes[message.to].is_client)
         };
-        let arrivals = arrivals.filter(|arrival| !graph.lanes[graph.events[*arrival].lane].is_client);
+        let arrivals =
+            arrivals.filter(|arrival| !graph.lanes[graph.events[*arrival].lane].is_client);
         let accepted: Vec<usize> = arrivals.filter(has_effect).collect();
         let weight = if accepted.len() > 1 { Weight::Essential } else { Weight::Helpful };
         for event in accepted.iter().rev().take(3) {
@@ -153,7 +158,8 @@ impl Selection<'_> {
         }
     }
 
-    /// Adds the delayed messages between hosts, if the run has only a few.
+    /// Adds the delayed messages between hosts, if the run has only a few. If the failure needs a
+    /// delay, adds the last one in any case, and the arrival of its reply.
     pub(super) fn rare_delays(&mut self) {
         let messages = self.graph.messages.iter().filter(|message| message.operation.is_none());
         let delayed = messages.filter_map(|message| {
@@ -162,9 +168,21 @@ impl Selection<'_> {
                 .filter(|event| self.time(*event) - self.time(message.sent) > self.slow_ns)
         });
         let delayed: Vec<usize> = delayed.collect();
+        let last = delayed.iter().copied().filter(|event| *event <= self.last).max();
         if delayed.len() <= 2 {
             for event in delayed {
                 self.propose(Weight::Essential, event);
+            }
+        }
+        let graph = self.graph;
+        let mut needed = graph.faults.iter().filter(|fault| fault.is_needed == Some(true));
+        if let Some(last) = last.filter(|_| graph.needed_sources() <= 2)
+            && needed.any(|fault| fault.kind == "delay")
+        {
+            self.propose(Weight::Helpful, last);
+            let reply = graph.events[last].received.and_then(|request| reply(graph, request));
+            if let Some(arrival) = reply.and_then(|reply| graph.messages[reply].handled) {
+                self.propose(Weight::Helpful, arrival);
             }
         }
     }

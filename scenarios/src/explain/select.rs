@@ -9,7 +9,7 @@ use seedbed_sim::NodeId;
 
 use super::cited::Citation;
 use super::fields::FieldRanking;
-use super::graph::{EventGraph, Message, Trigger};
+use super::graph::{Event, EventGraph, Message, Trigger};
 use super::layers::Layers;
 use super::topic::{Topic, identifiers, is_alike, operation_ids, request_identifiers};
 use super::{Step, Story};
@@ -23,6 +23,8 @@ const PATTERN_STEPS_MAX: usize = 12;
 const STEPS_MAX: usize = 20;
 /// The maximum number of identifiers that one text adds to the topic.
 const IDENTIFIERS_MAX: usize = 8;
+/// A host whose states are recorded changes one within this many of its events.
+const RECORDED_EVENTS: usize = 50;
 
 /// The importance of a proposed step, most important first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +78,10 @@ fn started_ns(graph: &EventGraph) -> u64 {
     let served = graph.operations.iter().filter(|served| served.outcome == "ok");
     let arrivals = served.filter(|served| has_data(&served.request)).filter_map(|served| {
         let messages = served.messages.iter().map(|index| &graph.messages[*index]);
-        messages.filter(|message| !graph.lanes[message.to].is_client).filter_map(|request| request.handled).max()
+        messages
+            .filter(|message| !graph.lanes[message.to].is_client)
+            .filter_map(|request| request.handled)
+            .max()
     });
     let served_ns = arrivals.min().map(|event| graph.events[event].time_ns);
     let fault_ns = graph.first_fault_ns();
@@ -169,8 +174,17 @@ impl<'a> Selection<'a> {
     /// Whether an event only belongs to the start of the cluster, as the first elections do. An
     /// embedded protocol has nothing new to tell before the first fault.
     pub(super) fn is_startup(&self, event: usize) -> bool {
-        let is_calm = self.graph.first_fault_ns().is_none_or(|first_ns| self.time(event) < first_ns);
-        self.time(event) < self.started_ns || (is_calm && self.graph.is_embedded(event))
+        let is_calm =
+            self.graph.first_fault_ns().is_none_or(|first_ns| self.time(event) < first_ns);
+        self.time(event) < self.started_ns || (is_calm && self.is_below(event))
+    }
+
+    /// Whether an embedded protocol handled an event: its message, or a timer that changed only its
+    /// fields.
+    pub(super) fn is_below(&self, index: usize) -> bool {
+        let Event { trigger, changes, .. } = &self.graph.events[index];
+        let is_own = !changes.is_empty() && changes.iter().all(|one| self.layers.own(&one.path));
+        self.graph.is_embedded(index) || (*trigger == Trigger::Timer && is_own)
     }
 
     /// Whether an event is routine work of an embedded protocol, which does not touch the topic.
@@ -178,20 +192,25 @@ impl<'a> Selection<'a> {
         let event = &self.graph.events[index];
         let mut texts = event.notes.iter().chain(self.graph.received(index).map(|got| &got.text));
         let is_news = event.written > 0 && !self.is_startup(index);
-        self.graph.is_embedded(index) && !is_news && !texts.any(|text| self.topic.is_in(text))
+        self.is_below(index) && !is_news && !texts.any(|text| self.topic.is_in(text))
     }
 
     /// Fills the story with events that concern the topic, and adds the state of `lanes`.
     fn conclude(&mut self, lanes: &[usize]) {
         let room = if self.is_solved { PATTERN_STEPS_MAX } else { STEPS_MAX };
         self.follow(lanes, self.last, room.saturating_sub(self.chosen().len()));
+        // A host that only passes requests on has no state worth showing, so add the hosts on which
+        // the topic last changed.
+        let changed = self.chosen().into_iter().rev().filter(|index| self.changes_topic(*index));
+        let changed = changed.map(|index| self.graph.events[index].lane);
         let mut hosts: Vec<usize> = Vec::new();
-        for lane in lanes.iter().filter(|lane| !self.graph.lanes[**lane].is_client) {
-            if hosts.len() < 3 && !hosts.contains(lane) {
-                hosts.push(*lane);
+        for lane in lanes.iter().copied().chain(changed) {
+            if hosts.len() < 3 && !hosts.contains(&lane) && !self.graph.lanes[lane].is_client {
+                hosts.push(lane);
             }
         }
         self.story.hosts = self.host_states(&hosts);
+        self.story.hosts.retain(|host| !host.fields.is_empty());
     }
 
     /// The steps that the story has room for, in order.
@@ -279,7 +298,10 @@ impl<'a> Selection<'a> {
         }
         let is_topical = |note: &&String| self.subject.is_in(note);
         let sender = graph.received(handler).map(|message| message.producer);
-        let earlier = self.proposals.iter().filter(|proposal| proposal.1 < handler && !self.is_startup(proposal.1));
+        let earlier = self
+            .proposals
+            .iter()
+            .filter(|proposal| proposal.1 < handler && !self.is_startup(proposal.1));
         let heavy = earlier
             .filter(|proposal| proposal.0 <= Weight::Essential || Some(proposal.1) == sender);
         let noted = heavy
@@ -328,16 +350,22 @@ impl<'a> Selection<'a> {
             (topic.find(&operation.request) | topic.find(&operation.result)).count_ones()
         };
         let mut traced = citation.operations.clone();
-        traced.sort_by_key(|index| Reverse((Some(*index) == citation.culprit, count(index), *index)));
+        traced
+            .sort_by_key(|index| Reverse((Some(*index) == citation.culprit, count(index), *index)));
         traced.truncate(6);
         self.subject = Topic::new(hosts);
         self.topic = Topic::new(&[hosts, &named].concat());
         for operation in traced.iter().take(3).map(|index| &graph.operations[*index]) {
             let mut items = request_identifiers(&operation.request);
+            // A request that writes a whole list repeats the values of many other requests.
+            if items.len() > IDENTIFIERS_MAX {
+                items.retain(|item| !item.starts_with(char::is_numeric));
+            }
             items.truncate(IDENTIFIERS_MAX / 2);
             self.topic.extend(&items);
             // Short identifiers are keys, which many other operations use too.
-            items.retain(|item| item.len() > 3 && !item.contains(' '));
+            items.retain(|item| item.len() > 3 || item.starts_with(char::is_numeric));
+            items.retain(|item| !item.contains(' '));
             items.retain(|item| item.contains(char::is_numeric));
             self.subject.extend(&items);
             self.topic.extend(std::slice::from_ref(&operation.id));
@@ -371,7 +399,7 @@ impl<'a> Selection<'a> {
             let answer = ended.and_then(|index| {
                 graph.received(index).map(|message| message.producer).or(graph.events[index].cause)
             });
-            if let Some(answer) = answer.filter(|_| age < 3) {
+            if let Some(answer) = answer.filter(|answer| age < 3 && !graph.is_client(*answer)) {
                 self.propose(Weight::Helpful, answer);
                 if self.findings.is_empty() {
                     self.stale_server(answer, graph.actor(operation.invoked));
@@ -392,6 +420,9 @@ impl<'a> Selection<'a> {
         // values.
         if self.start(Weight::Decisive) < self.last {
             self.is_solved = true;
+            if graph.needed_sources() <= 3 {
+                self.needed_restarts();
+            }
             return lanes;
         }
         self.mentions(&lanes);
@@ -457,7 +488,8 @@ impl<'a> Selection<'a> {
             }
         };
         let sent = event.produced.iter().copied().filter(|number| !graph.messages[*number].is_copy);
-        let ranks = sent.clone().filter_map(|number| Some((rank(&graph.messages[number])?, number)));
+        let ranks =
+            sent.clone().filter_map(|number| Some((rank(&graph.messages[number])?, number)));
         let mut ranked: Vec<(u8, usize)> = ranks.collect();
         ranked.sort_unstable();
         let (mut told, mut lines): (Vec<&str>, Vec<String>) = (Vec::new(), Vec::new());
@@ -476,6 +508,21 @@ impl<'a> Selection<'a> {
         lines
     }
 
+    /// Says that a message about the topic left its receiver as it was. A missing effect is easy to
+    /// overlook.
+    fn ignored(&self, index: usize) -> Option<String> {
+        let (graph, event) = (self.graph, &self.graph.events[index]);
+        let text = graph.received(index).map_or(&event.text, |message| &message.text);
+        // Without an earlier change, the states of this stretch may not have been recorded.
+        let mut earlier = graph.history(event.lane, index).take(RECORDED_EVENTS);
+        let is_ignored = event.trigger == Trigger::Message
+            && event.changes.is_empty()
+            && event.notes.is_empty()
+            && self.topic.is_in(text)
+            && earlier.any(|earlier| !graph.events[earlier].changes.is_empty());
+        is_ignored.then(|| "state unchanged".to_owned())
+    }
+
     fn step(&mut self, index: usize, chosen: &[usize]) -> Step {
         let (graph, event) = (self.graph, &self.graph.events[index]);
         let request = graph.received(index).and_then(|message| message.reply_to);
@@ -489,7 +536,7 @@ impl<'a> Selection<'a> {
             slow.map(|message| format!("delayed: sent at {}", seconds(self.time(message.sent))));
         let details = [
             invoked.map(|time| format!("invoked at {}", seconds(time))).or(delayed),
-            self.fields.describe(event, &self.topic),
+            self.fields.describe(event, &self.topic).or_else(|| self.ignored(index)),
         ];
         Step {
             event: index,

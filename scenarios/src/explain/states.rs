@@ -6,11 +6,11 @@ use super::HostState;
 use super::fields::{is_empty, is_opaque, short_path};
 use super::graph::{EventGraph, Trigger};
 use super::select::Selection;
-use super::topic::{operation_ids, stems};
+use super::topic::{is_lane_name, operation_ids, stems, words};
 use crate::text::{abridge_around, seconds};
 
 /// At most this many hosts get a line of their own. The others are grouped by status.
-const HOSTS_MAX: usize = 8;
+const HOSTS_MAX: usize = 12;
 /// The maximum number of fields of one host.
 const FIELDS_MAX: usize = 16;
 /// The maximum number of fields with the same parent. It does not apply to the top level.
@@ -34,6 +34,12 @@ fn fields_at(graph: &EventGraph, lane: usize, until: usize) -> Fields<'_> {
         };
     }
     fields
+}
+
+/// Whether a word looks like `k3`.
+fn is_key(word: &str) -> bool {
+    let is_numbered = word.starts_with(char::is_alphabetic) && word.ends_with(char::is_numeric);
+    is_numbered && !is_lane_name(word) && !word.starts_with('o')
 }
 
 fn parent(path: &str) -> &str {
@@ -64,20 +70,29 @@ fn is_in_any(path: &str, collections: &[&str]) -> bool {
 }
 
 impl Selection<'_> {
-    /// The old operations that hosts still hold outside their logs and tables, oldest first. In a
-    /// run without progress, these are often the ones that are stuck.
-    pub(super) fn lingering_operations(&self) -> Vec<String> {
+    /// The items that hosts still hold outside their logs and tables: the oldest operation, and a
+    /// key that only one host of a role has. In a run without progress, these are often stuck.
+    pub(super) fn lingering_items(&self) -> Vec<String> {
         let graph = self.graph;
-        let mut ids: Vec<&str> = Vec::new();
-        for lane in (0..graph.lanes.len()).filter(|lane| !graph.lanes[*lane].is_client) {
-            let fields = fields_at(graph, lane, self.last);
-            let large = large_collections(&fields);
+        let hosts = (0..graph.lanes.len()).filter(|lane| !graph.lanes[*lane].is_client);
+        let all: Vec<(usize, Fields<'_>)> =
+            hosts.take(HOSTS_MAX).map(|lane| (lane, fields_at(graph, lane, self.last))).collect();
+        let (mut ids, mut keys): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
+        for (lane, fields) in &all {
+            let large = large_collections(fields);
+            let peers =
+                all.iter().filter(|(other, _)| graph.lanes[*other].role == graph.lanes[*lane].role);
             for (path, value) in fields.iter().filter(|(path, _)| !is_in_any(path, &large)) {
                 ids.extend(operation_ids(path).chain(operation_ids(value)));
+                let holders = peers.clone().filter(|(_, other)| other.contains_key(path)).count();
+                if holders == 1 && peers.clone().count() > 2 {
+                    keys.extend(words(path).filter(|word| is_key(word)));
+                }
             }
         }
-        let held = graph.operations.iter().filter(|operation| ids.contains(&operation.id.as_str()));
-        held.take(1).map(|operation| operation.id.clone()).collect()
+        let mut held = graph.operations.iter().map(|operation| operation.id.as_str());
+        let oldest = held.find(|id| ids.contains(id));
+        oldest.into_iter().chain(keys.first().copied()).map(str::to_owned).collect()
     }
 
     /// The states of `lanes`, which must be hosts.
@@ -126,8 +141,12 @@ impl Selection<'_> {
             events.find(|event| matches!(event.trigger, Crash | Pause | Restart | Resume | Stop));
         match outage.map(|event| (event.trigger, seconds(event.time_ns))) {
             Some((Crash | Stop, time)) => parts.push(format!("down since {time}")),
-            Some((Pause, time)) => parts.extend(status.into_iter().chain([format!("paused since {time}")])),
-            Some((Restart, time)) => parts.extend(status.into_iter().chain([format!("restarted at {time}")])),
+            Some((Pause, time)) => {
+                parts.extend(status.into_iter().chain([format!("paused since {time}")]))
+            }
+            Some((Restart, time)) => {
+                parts.extend(status.into_iter().chain([format!("restarted at {time}")]))
+            }
             _ if !has_booted => parts.push("never started".to_owned()),
             _ => parts.push(status.unwrap_or_else(|| "running".to_owned())),
         }
@@ -143,13 +162,15 @@ impl Selection<'_> {
             let mentioned = self.topic.find_in_path(path) | self.topic.find(value);
             let alike = peers.iter().filter(|peer| peer.get(path) == Some(value)).count();
             let stands_out = peers.len() > 1 && 2 * alike <= peers.len();
+            let mut others = peers.iter().filter_map(|peer| peer.get(path));
+            let is_contradicted = others.any(|other| other != value);
             let is_word = value.chars().all(char::is_alphabetic) && !is_empty(value);
             let traits = [
                 (mentioned != 0, 5 + 4 * mentioned.count_ones() as i32),
                 (stands_out, 3),
                 (is_word || name == "length", 3),
                 (stems(name).any(|stem| self.fields.is_named(stem)), 3),
-                (is_empty(value) && !stands_out, -7),
+                (is_empty(value) && !(stands_out && is_contradicted), -7),
                 (self.layers.own(path), -2),
                 (is_in_any(path, &large), -8),
             ];
@@ -164,7 +185,11 @@ impl Selection<'_> {
             let siblings = groups.get(parent(path)).map_or(0, Vec::len);
             if room > 0 && (siblings < SIBLINGS_MAX || parent(path).is_empty()) {
                 let value = abridge_around(fields[path], VALUE_MAX, |word| self.topic.is_in(word));
-                groups.entry(parent(path)).or_default().push(format!("{} {}", short_path(name), value.trim()));
+                groups.entry(parent(path)).or_default().push(format!(
+                    "{} {}",
+                    short_path(name),
+                    value.trim()
+                ));
                 room -= 1;
             }
         }

@@ -95,6 +95,11 @@ impl Selection<'_> {
         mentions
     }
 
+    /// Whether an event changed the topic in a host's state.
+    pub(super) fn changes_topic(&self, index: usize) -> bool {
+        self.mentions_of(index).changed != 0
+    }
+
     /// How many of the examined events mention each identifier.
     fn count_mentions(&self, mentions: impl Iterator<Item = TopicMask>) -> Vec<usize> {
         let mut counts = vec![0; self.topic.count()];
@@ -217,7 +222,7 @@ impl Selection<'_> {
             let event = &graph.events[index];
             let is_rare = members(mentions.all()).any(|at| counts[at] <= RARE_MENTIONS_MAX);
             // An embedded protocol only carries a frequent identifier, unless the event acts on it.
-            let is_carried = graph.is_embedded(index) && mentions.noted | mentions.changed == 0;
+            let is_carried = self.is_below(index) && mentions.noted | mentions.changed == 0;
             let topical = members(mentions.all())
                 .map(|position| mentions.strength(position) + rarity(11, counts[position]))
                 .max()
@@ -247,12 +252,24 @@ impl Selection<'_> {
         candidates
     }
 
-    /// The points for an event on a named host, and for one that uses a word of the title.
+    /// Whether an event acted on a message that was late or much delayed.
+    fn is_untimely(&self, index: usize) -> bool {
+        let is_slow = |sent: usize| self.time(index) - self.time(sent) > self.slow_ns;
+        !self.graph.events[index].changes.is_empty()
+            && self.graph.received(index).is_some_and(|got| got.is_late || is_slow(got.sent))
+    }
+
+    /// The points for an event on a named host, for one that uses a word of the title, and for an
+    /// untimely one.
     fn bonus(&self, index: usize, lanes: &[usize]) -> i32 {
         let event = &self.graph.events[index];
         let texts = event.own_notes().map(String::as_str).chain([self.graph.kind(index)]);
         let is_worded = texts.flat_map(stems).any(|stem| self.fields.is_named(stem));
-        [lanes.contains(&event.lane), is_worded].iter().filter(|has| **has).count() as i32 * 2
+        [lanes.contains(&event.lane), is_worded, self.is_untimely(index)]
+            .iter()
+            .filter(|has| **has)
+            .count() as i32
+            * 2
     }
 
     /// The shape of each event, and the number of events that have each shape.
@@ -275,6 +292,7 @@ impl Selection<'_> {
                     changed.filter(|change| changed_identifiers(change, &self.topic) != 0);
                 key.extend(topical.next().map(name));
             }
+            key.extend(self.is_untimely(*index).then_some("untimely"));
             let shape = *known.entry(key).or_insert(counts.len());
             counts.resize(counts.len().max(shape + 1), 0);
             counts[shape] += 1;

@@ -2,7 +2,7 @@
 
 /// The maximum number of identifiers in a topic. Each has one bit in a [`TopicMask`].
 const IDENTIFIERS_MAX: usize = 32;
-/// Smaller numbers occur everywhere, so they identify nothing without a noun.
+/// Smaller numbers occur everywhere, so they identify nothing in a path without a noun.
 const DISTINCT_NUMBER_MIN: u64 = 20;
 /// Words that never say what a number counts, and that are never a key.
 const FILLERS: &[&str] = &[
@@ -110,7 +110,7 @@ fn tokens(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Whether a word is the name of a host or client.
-fn is_lane_name(token: &str) -> bool {
+pub(super) fn is_lane_name(token: &str) -> bool {
     token.strip_prefix(['n', 'c']).is_some_and(|rest| rest.parse::<u32>().is_ok())
 }
 
@@ -129,7 +129,7 @@ pub(super) fn identifiers(text: &str) -> Vec<String> {
         let identifier = if is_number && is_noun && token.len() < 5 {
             Some(format!("{previous} {token}"))
         } else if is_number {
-            is_distinct(token).then(|| token.to_owned())
+            (token.len() > 2).then(|| token.to_owned())
         } else if token.contains(char::is_numeric) {
             (!is_duration && !is_lane_name(token)).then(|| token.to_owned())
         } else {
@@ -144,6 +144,12 @@ pub(super) fn identifiers(text: &str) -> Vec<String> {
 /// The identifiers in a client's request. Its second word is usually the key, such as `cart`.
 pub(super) fn request_identifiers(request: &str) -> Vec<String> {
     let mut found = identifiers(request);
+    // The only argument of a request identifies an item, even if it is a small number.
+    if let [_, argument] = tokens(request).collect::<Vec<&str>>()[..]
+        && argument.parse::<u64>().is_ok()
+    {
+        return vec![argument.to_owned()];
+    }
     let mut rest = tokens(request).skip(1);
     let key = rest.next().filter(|key| !FILLERS.contains(key) && !key.contains(char::is_numeric));
     let is_noun = rest.next().is_some_and(|next| next.len() < 5 && next.parse::<u32>().is_ok());

@@ -44,7 +44,12 @@ pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
             let is_told =
                 found.iter().any(|known| graph.messages[known.1].kind == first(group).kind);
             let is_repeated = group.len() > 1 || graph.lanes[lane].is_client;
-            if is_repeated && !is_told && found.len() < WAITS_MAX {
+            // An embedded protocol whose requests are all answered is only keeping itself alive.
+            let is_answered = |request: &usize| reply(graph, *request).is_some();
+            let is_routine = first(group).is_embedded()
+                && group.iter().filter(|request| !is_answered(request)).count() * 4 < group.len()
+                && found.len() > 1;
+            if is_repeated && !is_told && !is_routine && found.len() < WAITS_MAX {
                 let (wait, last) = describe(graph, group, topic);
                 lanes.extend(wait.to.iter().filter(|to| !lanes.contains(to)).collect::<Vec<_>>());
                 found.push((wait, last));

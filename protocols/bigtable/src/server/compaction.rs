@@ -156,6 +156,12 @@ impl Bigtable {
         let is_major = job.kept == 0;
         planted!(self, DeletionsDropped => let is_major = true);
         if is_major {
+            for (key, _) in cells.iter().filter(|(_, cell)| cell.is_deletion_entry()) {
+                let older = job.kept;
+                ctx.note(|| {
+                    format!("drops the deletion entry of {key} (older SSTables that stay: {older})")
+                });
+            }
             cells.retain(|_, cell| !cell.is_deletion_entry());
         }
         job.split_key = self.choose_split_key(&job.row, &cells);

@@ -108,6 +108,9 @@ impl Bigtable {
             tablet.apply(&key, change);
         }
 
+        if row.server.is_some() {
+            ctx.note(|| describe_replay(row, &logged));
+        }
         for (key, cell) in logged {
             let StoredCell::Logged(changes) = cell else { continue };
             for (sequence, change) in changes {
@@ -122,4 +125,19 @@ impl Bigtable {
         // so they must be in an SSTable before the row names this server.
         self.compact(ctx, &row.end);
     }
+}
+
+/// Says which entries of a dead server's log a load has found, for the trace.
+fn describe_replay(row: &TabletRow, logged: &Cells) -> String {
+    let mut entries = Vec::new();
+    for (key, cell) in logged.iter() {
+        if let StoredCell::Logged(changes) = cell
+            && let Some((sequence, _)) = changes.iter().last()
+        {
+            entries.push(format!("{key} up to entry {sequence}"));
+        }
+    }
+    let (tablet, redo_point) = (row.end.tablet_name(), row.redo_point);
+    let entries = entries.join(", ");
+    format!("replays the log of the {tablet} after the redo point {redo_point}, from [{entries}]")
 }

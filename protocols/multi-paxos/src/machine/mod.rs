@@ -78,4 +78,10 @@ pub trait StateMachine: Clone + Debug + Default + Serialize + DeserializeOwned +
 
     /// A digest of the state, for invariants.
     fn digest(&self) -> u64;
+
+    /// Describes how the state differs from the `expected` one, for the message of a violation.
+    /// `ids` are the requests that have been applied, in order.
+    fn difference(&self, _expected: &Self, _ids: &[OpId]) -> Option<String> {
+        None
+    }
 }

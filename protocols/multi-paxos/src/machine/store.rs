@@ -79,4 +79,26 @@ impl StateMachine for Store {
     fn digest(&self) -> u64 {
         codec::digest_of(self)
     }
+
+    fn difference(&self, expected: &Store, ids: &[OpId]) -> Option<String> {
+        for (key, _) in self.keys.iter().chain(expected.keys.iter()) {
+            let [actual, wanted] = [self, expected].map(|store| match store.keys.get(key) {
+                Some(held) => format!("\"{}\" (version {})", held.value, held.version),
+                None => "missing".to_owned(),
+            });
+            if actual != wanted {
+                return Some(format!("{key} is {actual} instead of {wanted}"));
+            }
+        }
+        for &id in ids.iter().rev() {
+            let [actual, wanted] = [self, expected].map(|store| match store.stored_result(id) {
+                Some(reply) => reply.to_string(),
+                None => "missing".to_owned(),
+            });
+            if actual != wanted {
+                return Some(format!("the stored reply to {id} is {actual} instead of {wanted}"));
+            }
+        }
+        Some("the keys agree, but the sessions differ".to_owned())
+    }
 }

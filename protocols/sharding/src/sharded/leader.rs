@@ -122,12 +122,18 @@ impl ShardedKv {
                 return;
             }
             ShardEffect::Adopted => {
+                let number = store.config.number;
+                ctx.note(|| format!("adopts configuration {number} in group {group}"));
                 self.continue_reconfiguration(ctx, group, is_retry);
                 return;
             }
             // Only now is the shard safe here. Before the commit, a change of leader could lose it,
             // and the old owner would have deleted the last copy.
-            ShardEffect::Installed(shard_move) => self.confirm_install(ctx, shard_move),
+            ShardEffect::Installed(shard_move) => {
+                let ShardMove { shard, from, .. } = shard_move;
+                ctx.note(|| format!("installs shard {shard} from group {from} in group {group}"));
+                self.confirm_install(ctx, shard_move);
+            }
             ShardEffect::Deleted(ShardMove { shard, to, .. }) => {
                 ctx.reached("shard-moved");
                 ctx.note(|| {
