@@ -1,8 +1,10 @@
 //! The client operations that a violation cites, and the event at which it happens.
 
+use std::collections::BTreeSet;
+
 use super::graph::{EventGraph, Operation};
 use super::read::OPERATORS;
-use super::topic::{Topic, identifiers};
+use super::topic::identifiers;
 use crate::run::ViolationPoint;
 use crate::text::{abridge, count_of};
 
@@ -45,10 +47,13 @@ impl Citation {
         // If no cited operation got a result, the failure is one of liveness.
         let answered = operations.iter().filter(|index| graph.operations[**index].outcome == "ok");
         let line = message.lines().next().unwrap_or_default();
-        let named = answered.clone().filter(|index| is_quoted(&graph.operations[**index], line));
-        // A line that quotes a write and a read blames the read, because only that returns a value.
-        let has_value = |index: usize| !identifiers(&graph.operations[index].result).is_empty();
-        let culprit = named.copied().max_by_key(|index| (has_value(*index), *index));
+        let quote = line.rsplit('`').nth(1).unwrap_or_default();
+        let named = answered.clone().filter(|index| is_quoted(&graph.operations[**index], quote));
+        // A write and a read of one value have the same identifiers, but another first word.
+        let has_verb = |index: usize| {
+            graph.operations[index].request.split(' ').next() == quote.split(' ').next()
+        };
+        let culprit = named.copied().max_by_key(|index| (has_verb(*index), *index));
         let culprit = culprit.filter(|_| line.len() > TITLE_MAX && operations.len() > 1);
         let event = match culprit {
             Some(culprit) => graph.operations[culprit].ended,
@@ -73,15 +78,11 @@ impl Citation {
     }
 }
 
-/// Whether a line contains every identifier of an operation's request and result.
-fn is_quoted(operation: &Operation, line: &str) -> bool {
-    let mut items = identifiers(&operation.request);
-    items.extend(identifiers(&operation.result));
-    let topic = Topic::new(&items);
-    let verb = operation.request.split(' ').next().unwrap_or_default();
-    topic.count() > 0
-        && topic.find(line).count_ones() as usize == topic.count()
-        && (line.contains(verb) || !identifiers(&operation.result).is_empty())
+/// Whether a quoted operation has exactly the identifiers of this request and its result.
+fn is_quoted(operation: &Operation, quote: &str) -> bool {
+    let own: BTreeSet<String> =
+        identifiers(&operation.request).into_iter().chain(identifiers(&operation.result)).collect();
+    !own.is_empty() && own == identifiers(quote).into_iter().collect()
 }
 
 /// A checker cites an interactive transaction by its first operation, which is a single word and

@@ -33,7 +33,7 @@ fn values(change: &Change) -> impl Iterator<Item = &String> {
 }
 
 /// The identifiers that the value of a field gains or loses.
-fn moved_identifiers(change: &Change, topic: &Topic) -> TopicMask {
+pub(super) fn moved_identifiers(change: &Change, topic: &Topic) -> TopicMask {
     values(change).fold(0, |mask, value| mask ^ topic.find(value))
 }
 

@@ -9,8 +9,10 @@
 //! topic     the identifiers in question, such as a key or a transaction
 //! thread    the events that did something to them
 //! layers    which messages and fields belong to an embedded protocol
+//! history   the rules for operations that contradict each other
 //! liveness  the rules for a run that makes no progress
 //! waits     who waits for whom
+//! steps     the details of each step
 //! fields    the state changes that matter
 //! states    the state of the hosts at the end
 //! phrases   events -> sentences
@@ -23,6 +25,7 @@ mod cited;
 mod faults;
 mod fields;
 mod graph;
+mod history;
 mod layers;
 mod liveness;
 mod phrases;
@@ -30,6 +33,7 @@ mod read;
 mod rules;
 mod select;
 mod states;
+mod steps;
 mod thread;
 mod topic;
 mod waits;

@@ -3,18 +3,16 @@
 //! The causal past of a violation is nearly the whole run. So several rules each propose events
 //! with a [`Weight`], and the heaviest events become the steps.
 
-use std::cmp::Reverse;
-
 use seedbed_sim::NodeId;
 
+use super::Story;
 use super::cited::Citation;
 use super::fields::FieldRanking;
 use super::graph::{Event, EventGraph, Message, Trigger};
 use super::layers::Layers;
-use super::topic::{Topic, identifiers, is_alike, operation_ids, request_identifiers};
-use super::{Step, Story};
-use crate::run::{RoleKind, RunRecord, ViolationPoint};
-use crate::text::{abridge, seconds};
+use super::topic::{Topic, identifiers, is_alike, is_lane_name, operation_ids, words};
+use crate::run::{RunRecord, ViolationPoint};
+use crate::text::seconds;
 
 /// The maximum number of steps that the rules for particular patterns may take. A story has no more
 /// steps than this if one of those rules has found the cause.
@@ -22,9 +20,7 @@ const PATTERN_STEPS_MAX: usize = 12;
 /// The maximum number of steps.
 const STEPS_MAX: usize = 20;
 /// The maximum number of identifiers that one text adds to the topic.
-const IDENTIFIERS_MAX: usize = 8;
-/// A host whose states are recorded changes one within this many of its events.
-const RECORDED_EVENTS: usize = 50;
+pub(super) const IDENTIFIERS_MAX: usize = 8;
 
 /// The importance of a proposed step, most important first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,7 +85,7 @@ fn started_ns(graph: &EventGraph) -> u64 {
 }
 
 /// The identifiers of a text. Of a long list, the first two and the last ones stay.
-fn some_identifiers(text: &str) -> Vec<String> {
+pub(super) fn some_identifiers(text: &str) -> Vec<String> {
     let mut found = identifiers(text);
     if found.len() > IDENTIFIERS_MAX {
         found.drain(2..found.len() + 2 - IDENTIFIERS_MAX);
@@ -115,6 +111,12 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunReco
     };
     let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else { return story };
     let mut names: Vec<String> = point.subject.hosts.iter().map(NodeId::to_string).collect();
+    let line = message.lines().next().unwrap_or_default();
+    // A checker cites only operations. If its message has nothing else to follow, take its hosts.
+    if names.is_empty() && !citation.operations.is_empty() && identifiers(line).is_empty() {
+        names.extend(words(line).filter(|word| is_lane_name(word)).map(str::to_owned));
+        names.retain(|name| name.starts_with('n'));
+    }
     let lane_of = |name: &String| graph.lanes.iter().position(|lane| lane.name == *name);
     let mut lanes: Vec<usize> = names.iter().filter_map(lane_of).collect();
     // If the protocol has terms, the story follows status changes. Otherwise it follows mentions of
@@ -126,7 +128,6 @@ pub(super) fn story(graph: &EventGraph, point: &ViolationPoint, record: &RunReco
     let has_items = point.is_invariant && !point.subject.items.is_empty();
     names.retain(|name| !has_terms && !has_items && name != graph.actor(actor));
     let mut selection = Selection::new(graph, story, last, property);
-    let line = message.lines().next().unwrap_or_default();
     match citation.event {
         Some(event) if point.is_invariant => {
             lanes.retain(|lane| *lane != graph.events[event].lane);
@@ -268,6 +269,7 @@ impl<'a> Selection<'a> {
             self.rise(*lane);
         }
         self.mentions(lanes);
+        self.last_changes();
         self.chain(Weight::Helpful, handler);
         self.last_writers(handler);
         for operation in self.story.operations.clone() {
@@ -288,7 +290,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Says what the violating event did, and names the last decision that led to it.
-    fn summarize(&mut self, handler: usize) {
+    pub(super) fn summarize(&mut self, handler: usize) {
         let graph = self.graph;
         // A restart alone does not say what went wrong.
         let is_told = self.graph.events[handler].trigger == Trigger::Restart;
@@ -336,213 +338,6 @@ impl<'a> Selection<'a> {
             self.findings.extend(self.proposals.first().map(|_| text));
             self.follow(&[lane], self.last, PATTERN_STEPS_MAX / 2);
             self.story.hosts = self.host_states(&[lane]);
-        }
-    }
-
-    /// Sets the topic of a failed check of the history. `hosts` are the hosts that it names.
-    fn set_history_topic(&mut self, hosts: &[String], citation: &Citation, line: &str) {
-        let graph = self.graph;
-        let named = some_identifiers(line);
-        // Of many operations, only those matter that the message names and the latest ones.
-        let topic = Topic::new(&named);
-        let count = |index: &usize| {
-            let operation = &graph.operations[*index];
-            (topic.find(&operation.request) | topic.find(&operation.result)).count_ones()
-        };
-        let mut traced = citation.operations.clone();
-        traced
-            .sort_by_key(|index| Reverse((Some(*index) == citation.culprit, count(index), *index)));
-        traced.truncate(6);
-        self.subject = Topic::new(hosts);
-        self.topic = Topic::new(&[hosts, &named].concat());
-        for operation in traced.iter().take(3).map(|index| &graph.operations[*index]) {
-            let mut items = request_identifiers(&operation.request);
-            // A request that writes a whole list repeats the values of many other requests.
-            if items.len() > IDENTIFIERS_MAX {
-                items.retain(|item| !item.starts_with(char::is_numeric));
-            }
-            items.truncate(IDENTIFIERS_MAX / 2);
-            self.topic.extend(&items);
-            // Short identifiers are keys, which many other operations use too.
-            items.retain(|item| item.len() > 3 || item.starts_with(char::is_numeric));
-            items.retain(|item| !item.contains(' '));
-            items.retain(|item| item.contains(char::is_numeric));
-            self.subject.extend(&items);
-            self.topic.extend(std::slice::from_ref(&operation.id));
-        }
-        // Hosts know a transaction by the id of its first operation.
-        let firsts = citation.operations.iter().map(|index| &graph.operations[*index]);
-        let firsts = firsts.filter(|operation| !operation.request.contains(' ')).take(3);
-        self.topic.extend(&firsts.map(|operation| operation.id.clone()).collect::<Vec<String>>());
-        self.traced = traced;
-        self.refine_topic();
-    }
-
-    /// Starts from the operations that contradict each other, and adds the hosts that served them.
-    /// Returns those hosts.
-    fn history(
-        &mut self,
-        names: Vec<String>,
-        named: &[usize],
-        citation: &Citation,
-        line: &str,
-    ) -> Vec<usize> {
-        let graph = self.graph;
-        self.proposals.push((Weight::Decisive, self.last));
-        self.set_history_topic(&names, citation, line);
-        let mut answers = Vec::new();
-        for (age, index) in self.traced.clone().into_iter().enumerate() {
-            let operation = &graph.operations[index];
-            let weight = if age < 3 { Weight::Essential } else { Weight::Helpful };
-            let ended = operation.ended.filter(|index| *index <= self.last);
-            self.propose(weight, ended.unwrap_or(operation.invoked));
-            let answer = ended.and_then(|index| {
-                graph.received(index).map(|message| message.producer).or(graph.events[index].cause)
-            });
-            if let Some(answer) = answer.filter(|answer| age < 3 && !graph.is_client(*answer)) {
-                self.propose(Weight::Helpful, answer);
-                if self.findings.is_empty() {
-                    self.stale_server(answer, graph.actor(operation.invoked));
-                }
-                answers.push((answer, operation));
-            }
-            if age < 2 && ended.is_some() && self.subject.is_in(&operation.request) {
-                self.attempts(index);
-            }
-        }
-        self.traced.truncate(3);
-        let mut lanes = named.to_vec();
-        for (answer, _) in answers.iter().take(2).rev() {
-            lanes.push(graph.events[*answer].lane);
-            self.outage(graph.events[*answer].lane, *answer);
-        }
-        // If a stale server already explains the failure, there is no need to trace the written
-        // values.
-        if self.start(Weight::Decisive) < self.last {
-            self.is_solved = true;
-            if graph.needed_sources() <= 3 {
-                self.needed_restarts();
-            }
-            return lanes;
-        }
-        self.mentions(&lanes);
-        self.needed_restarts();
-        answers.truncate(2);
-        answers.sort_by_key(|(answer, _)| *answer);
-        let served = answers.iter().map(|(answer, operation)| {
-            let (host, client) = (graph.actor(*answer), graph.actor(operation.invoked));
-            let (request, time) = (abridge(&operation.request, 40), seconds(self.time(*answer)));
-            format!("{host} answered {client}'s {request} at {time}")
-        });
-        let served = served.collect::<Vec<String>>().join(", and ");
-        self.findings.extend(answers.first().map(|_| served + "."));
-        if self.findings.is_empty() {
-            self.summarize(self.last);
-        }
-        lanes
-    }
-
-    /// Reports a host that answered a client although another host had taken over.
-    fn stale_server(&mut self, answer: usize, client: &str) {
-        let (graph, lane) = (self.graph, self.graph.events[answer].lane);
-        let Some((since, own)) = graph.status(lane, answer) else { return };
-        let is_local = graph.received(answer).is_some_and(|request| request.operation.is_some());
-        let others = (0..graph.lanes.len()).filter(|other| *other != lane && own.epoch.is_some());
-        let rival =
-            others.filter_map(|other| graph.status(other, answer)).find(|(_, rival_status)| {
-                rival_status.kind == RoleKind::Leader
-                    && (rival_status.epoch > own.epoch
-                        || (is_local && rival_status.epoch == own.epoch))
-            });
-        let manner = if is_local { " at once" } else { "" };
-        let text = format!("{} answered {client}{manner} as {own}", graph.actor(answer));
-        if let Some((event, status)) = rival {
-            self.propose(Weight::Essential, since);
-            self.propose(Weight::Decisive, event);
-            self.propose(Weight::Decisive, answer);
-            self.findings.insert(0, format!("{text}, while {} was {status}.", graph.actor(event)));
-        } else if is_local && own.epoch.is_some() {
-            self.findings.push(format!("{text}, without waiting for another host."));
-        }
-    }
-
-    /// Describes the most relevant messages that an event sent. Leaves out those that another step
-    /// receives.
-    fn sends(&mut self, index: usize, chosen: &[usize]) -> Vec<String> {
-        let (graph, event) = (self.graph, &self.graph.events[index]);
-        if graph.lanes[event.lane].is_client {
-            return Vec::new();
-        }
-        // A lost message is outside the causal past, but its loss may be the cause.
-        let rank = |message: &Message| {
-            let is_cited = message.operation.is_some_and(|id| self.story.operations.contains(&id));
-            let is_received = message.handled.is_some_and(|handler| chosen.contains(&handler));
-            if is_received && !(is_cited && event.produced.len() > 1) {
-                None
-            } else if is_cited || self.topic.is_in(&message.text) {
-                Some(u8::from(!is_cited && !message.fate.is_loss()))
-            } else if message.is_embedded() {
-                (message.fate.is_loss() || event.status.is_some()).then_some(4)
-            } else {
-                Some(if message.fate.is_loss() { 2 } else { 3 })
-            }
-        };
-        let sent = event.produced.iter().copied().filter(|number| !graph.messages[*number].is_copy);
-        let ranks =
-            sent.clone().filter_map(|number| Some((rank(&graph.messages[number])?, number)));
-        let mut ranked: Vec<(u8, usize)> = ranks.collect();
-        ranked.sort_unstable();
-        let (mut told, mut lines): (Vec<&str>, Vec<String>) = (Vec::new(), Vec::new());
-        for (rank, first) in ranked {
-            let text = graph.messages[first].text.as_str();
-            if told.contains(&text) || told.len() >= if rank < 3 { 3 } else { 1 } {
-                continue;
-            }
-            told.push(text);
-            let alike: Vec<usize> =
-                sent.clone().filter(|number| graph.messages[*number].text == text).collect();
-            let lost = alike.iter().filter(|number| graph.messages[**number].fate.is_loss());
-            self.story.messages.extend(lost.take(4));
-            lines.extend(graph.sends(&alike, &self.topic));
-        }
-        lines
-    }
-
-    /// Says that a message about the topic left its receiver as it was. A missing effect is easy to
-    /// overlook.
-    fn ignored(&self, index: usize) -> Option<String> {
-        let (graph, event) = (self.graph, &self.graph.events[index]);
-        let text = graph.received(index).map_or(&event.text, |message| &message.text);
-        // Without an earlier change, the states of this stretch may not have been recorded.
-        let mut earlier = graph.history(event.lane, index).take(RECORDED_EVENTS);
-        let is_ignored = event.trigger == Trigger::Message
-            && event.changes.is_empty()
-            && event.notes.is_empty()
-            && self.topic.is_in(text)
-            && earlier.any(|earlier| !graph.events[earlier].changes.is_empty());
-        is_ignored.then(|| "state unchanged".to_owned())
-    }
-
-    fn step(&mut self, index: usize, chosen: &[usize]) -> Step {
-        let (graph, event) = (self.graph, &self.graph.events[index]);
-        let request = graph.received(index).and_then(|message| message.reply_to);
-        self.story.messages.extend(event.received.into_iter().chain(request));
-        let sends = self.sends(index, chosen);
-        let invoked = event.ended.map(|ended| self.time(graph.operations[ended].invoked));
-        let slow = graph
-            .received(index)
-            .filter(|message| self.time(index) - self.time(message.sent) > self.slow_ns);
-        let delayed =
-            slow.map(|message| format!("delayed: sent at {}", seconds(self.time(message.sent))));
-        let details = [
-            invoked.map(|time| format!("invoked at {}", seconds(time))).or(delayed),
-            self.fields.describe(event, &self.topic).or_else(|| self.ignored(index)),
-        ];
-        Step {
-            event: index,
-            text: graph.sentence_about(index, &self.topic),
-            details: details.into_iter().flatten().chain(sends).collect(),
-            is_decisive: self.proposals.contains(&(Weight::Decisive, index)),
         }
     }
 

@@ -83,7 +83,8 @@ impl Selection<'_> {
             let peers =
                 all.iter().filter(|(other, _)| graph.lanes[*other].role == graph.lanes[*lane].role);
             for (path, value) in fields.iter().filter(|(path, _)| !is_in_any(path, &large)) {
-                ids.extend(operation_ids(path).chain(operation_ids(value)));
+                // A list of ids, or a table by id, usually remembers finished operations.
+                ids.extend(operation_ids(value).filter(|id| id == value));
                 let holders = peers.clone().filter(|(_, other)| other.contains_key(path)).count();
                 if holders == 1 && peers.clone().count() > 2 {
                     keys.extend(words(path).filter(|word| is_key(word)));
@@ -168,11 +169,12 @@ impl Selection<'_> {
             let traits = [
                 (mentioned != 0, 5 + 4 * mentioned.count_ones() as i32),
                 (stands_out, 3),
+                (stands_out && is_contradicted, 1),
                 (is_word || name == "length", 3),
                 (stems(name).any(|stem| self.fields.is_named(stem)), 3),
                 (is_empty(value) && !(stands_out && is_contradicted), -7),
                 (self.layers.own(path), -2),
-                (is_in_any(path, &large), -8),
+                (is_in_any(path, &large) && !is_contradicted, -8),
             ];
             let points: i32 = traits.iter().filter(|(has, _)| *has).map(|(_, points)| points).sum();
             ranked.push((path.matches('.').count() as i32 - points, path));

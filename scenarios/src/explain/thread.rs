@@ -6,10 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use super::fields::{changed_identifiers, is_artifact, name};
+use super::fields::{changed_identifiers, is_artifact, moved_identifiers, name};
 use super::graph::{EventGraph, Trigger};
 use super::select::{Selection, Weight};
 use super::topic::{TopicMask, members, operation_ids, plain_words, stems};
+use crate::run::Change;
 
 /// The search examines this many events before the violation.
 const EVENTS_MAX: usize = 200_000;
@@ -19,6 +20,11 @@ const CANDIDATES_MAX: usize = 400;
 const RARE_MENTIONS_MAX: usize = 64;
 /// An event with a lower score is not worth a step.
 const SCORE_MIN: i32 = 15;
+/// A story with fewer steps than this also takes events with [`SCORE_MIN_IF_FEW`].
+const FEW_STEPS: usize = 6;
+const SCORE_MIN_IF_FEW: i32 = 9;
+/// The number of last changes that [`Selection::last_changes`] adds.
+const LAST_CHANGES_MAX: usize = 3;
 
 /// The ways in which an event can mention an identifier.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,6 +33,9 @@ struct Mentions {
     noted: TopicMask,
     /// In a state change or a delivered item.
     changed: TopicMask,
+    /// The part of `changed` in which a field got another value. A field that only appears or
+    /// disappears is usually the record of a request.
+    replaced: TopicMask,
     /// In the message or timer that it handled, or in a message of its own that was lost.
     heard: TopicMask,
     /// In a message that it sent.
@@ -40,7 +49,13 @@ impl Mentions {
 
     /// How strongly the event concerns the identifier at `position`.
     fn strength(self, position: usize) -> i32 {
-        let ways = [(self.noted, 7), (self.changed, 6), (self.heard, 4), (self.sent, 2)];
+        let ways = [
+            (self.noted, 8),
+            (self.replaced, 7),
+            (self.changed, 5),
+            (self.heard, 4),
+            (self.sent, 2),
+        ];
         ways.iter().find(|(mask, _)| mask & 1 << position != 0).map_or(0, |(_, points)| *points)
     }
 }
@@ -83,6 +98,9 @@ impl Selection<'_> {
             let mask = changed_identifiers(change, topic);
             if mask != 0 && !self.layers.own(&change.path) && !is_artifact(change, &event.changes) {
                 mentions.changed |= mask;
+                if change.before.is_some() && change.after.is_some() {
+                    mentions.replaced |= mask;
+                }
             }
         }
         mentions.heard = topic.find(graph.received(index).map_or(&event.text, |got| &got.text));
@@ -98,6 +116,30 @@ impl Selection<'_> {
     /// Whether an event changed the topic in a host's state.
     pub(super) fn changes_topic(&self, index: usize) -> bool {
         self.mentions_of(index).changed != 0
+    }
+
+    /// Adds the last events that gave a key one of the values in question, or took one from it. If
+    /// several replicas made a change, adds the first.
+    pub(super) fn last_changes(&mut self) {
+        let mut found: Vec<(&Change, usize)> = Vec::new();
+        for index in self.examined() {
+            let event = &self.graph.events[index];
+            for change in event.changes.iter().filter(|_| !event.is_snapshot) {
+                if let Some(known) = found.iter_mut().find(|(known, _)| *known == change) {
+                    known.1 = index;
+                } else if found.len() < LAST_CHANGES_MAX
+                    && change.before.is_some()
+                    && change.after.is_some()
+                    && self.topic.find_in_path(&change.path) != 0
+                    && moved_identifiers(change, &self.topic) != 0
+                {
+                    found.push((change, index));
+                }
+            }
+        }
+        for (_, event) in found {
+            self.propose(Weight::Essential, event);
+        }
     }
 
     /// How many of the examined events mention each identifier.
@@ -171,9 +213,10 @@ impl Selection<'_> {
         for chosen in known {
             self.discount(&mut open, chosen);
         }
-        for _ in 0..room {
+        for count in (told.len()..).take(room) {
+            let least = if count < FEW_STEPS { SCORE_MIN_IF_FEW } else { SCORE_MIN };
             let best = (0..open.len()).rev().max_by_key(|position| open[*position].score);
-            let Some(best) = best.filter(|best| open[*best].score >= SCORE_MIN) else { return };
+            let Some(best) = best.filter(|best| open[*best].score >= least) else { return };
             let chosen = open.remove(best);
             self.propose(Weight::Related, chosen.event);
             self.discount(&mut open, chosen);
@@ -222,7 +265,8 @@ impl Selection<'_> {
             let event = &graph.events[index];
             let is_rare = members(mentions.all()).any(|at| counts[at] <= RARE_MENTIONS_MAX);
             // An embedded protocol only carries a frequent identifier, unless the event acts on it.
-            let is_carried = self.is_below(index) && mentions.noted | mentions.changed == 0;
+            let is_passive = event.written == 0 && mentions.changed == 0;
+            let is_carried = is_passive && self.is_below(index);
             let topical = members(mentions.all())
                 .map(|position| mentions.strength(position) + rarity(11, counts[position]))
                 .max()
@@ -238,7 +282,6 @@ impl Selection<'_> {
             *repeated += 1;
             let distance = (index.abs_diff(anchor) / 100 + 1).ilog2() as i32;
             let is_close = is_rare || served[index];
-            let is_passive = event.written == 0 && mentions.changed == 0;
             let drawbacks = [
                 (!is_close, distance / 2 + repeated.ilog2() as i32),
                 (is_carried, 4),

@@ -10,6 +10,8 @@ use crate::text::{count_of, seconds};
 const WAITS_MAX: usize = 4;
 /// The search examines this many messages at the end of the run.
 const MESSAGES_MAX: usize = 2000;
+/// This many messages of a kind show whether it gets a reply.
+const SAMPLE_MAX: usize = 20;
 
 /// Finds the first client whose last operation did not succeed, and returns that operation.
 pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
@@ -100,6 +102,14 @@ pub(super) fn reply(graph: &EventGraph, request: usize) -> Option<usize> {
     candidates.iter().copied().filter(|later| *later > request).find(answers)
 }
 
+/// Whether receivers answered most of the first messages of this kind.
+fn expects_reply(graph: &EventGraph, kind: &str) -> bool {
+    let is_alike = |index: &usize| graph.messages[*index].kind == kind;
+    let delivered = |index: &usize| graph.messages[*index].handled.is_some();
+    let sample = (0..graph.messages.len()).filter(is_alike).filter(delivered).take(SAMPLE_MAX);
+    2 * sample.clone().filter(|index| reply(graph, *index).is_some()).count() > sample.count()
+}
+
 fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usize) {
     let settled =
         || requests.iter().rev().filter(|index| graph.messages[**index].fate != Fate::InFlight);
@@ -138,7 +148,8 @@ fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usi
     let (from, count) = (&graph.lanes[message.from], count_of(requests.len() as u64, "time"));
     let sent = format!("has sent {} {count} since {since}", message.short_kind());
     // A host whose requests are all answered may only be sending heartbeats.
-    let mut text = match from.is_client || reply(graph, last).is_none() {
+    let is_unanswered = message.fate.is_loss() || expects_reply(graph, &message.kind);
+    let mut text = match from.is_client || (is_unanswered && reply(graph, last).is_none()) {
         true => format!("{} waits for {}. It {sent}", from.name, graph.lanes[message.to].name),
         false => format!("{} {sent}", from.name),
     };

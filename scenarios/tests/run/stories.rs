@@ -17,13 +17,14 @@ fn explained(name: &str, seed: u64) -> Explanation {
     let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
     let explanation = explain(&runner, &unit, seed).expect("a failure");
     let Explanation { story, graph, .. } = &explanation;
-    assert!((1..=12).contains(&story.steps.len()), "{name}");
+    assert!((1..=20).contains(&story.steps.len()), "{name}");
     assert!(story.steps.is_sorted_by(|one, next| one.event < next.event), "{name}");
     assert!(story.steps.iter().all(|step| story.lanes.contains(&graph.events[step.event].lane)));
     if let Some(violation) = story.violation {
         assert!(story.steps.last().is_some_and(|step| step.event == violation && step.is_decisive));
         assert!(story.past[violation] && story.waits.is_empty(), "{name}");
     }
+    assert!(!story.faults.iter().any(|line| line.starts_with("cannot be removed")), "{name}");
     explanation
 }
 
@@ -37,6 +38,12 @@ fn assert_steps(story: &Story, facts: &[&str]) {
     for fact in facts {
         rest = rest.split_once(fact).unwrap_or_else(|| panic!("missing: {fact}\n{text}")).1;
     }
+}
+
+/// The status and the fields that a story shows for a host.
+fn state_of(Explanation { story, graph, .. }: &Explanation, name: &str) -> String {
+    let state = story.hosts.iter().find(|host| graph.lanes[host.lanes[0]].name == name);
+    state.map(|host| format!("{}: {}", host.status, host.fields)).expect("a state of the host")
 }
 
 #[test]
@@ -115,4 +122,89 @@ fn a_liveness_failure_shows_who_waits_for_whom() {
 fn a_missed_bound_on_a_measure_has_no_waits() {
     let story = explained("swim/bugs/no-self-doubt", 2).story;
     assert!(story.violation.is_none() && story.waits.is_empty());
+}
+
+#[test]
+fn the_steps_include_both_events_of_the_title_and_no_first_election() {
+    let story = explained("spanner/bugs/prepare-timestamps-ignored", 0).story;
+    let title = "a snapshot at 291.605 ms misses the write of k6 at 291.203 ms";
+    assert_eq!(story.title, title);
+    let (prepared, committed) = ("has prepared at 291.605 ms", "commit of c4#2 at 291.203 ms");
+    assert_steps(&story, &["[k6 = 3000008] at 291.605 ms", prepared, committed]);
+    assert!(!story.steps.iter().any(|step| step.text.contains("vote-reply")));
+}
+
+#[test]
+fn conflicting_records_show_both_writes() {
+    let story = explained("kafka/bugs/no-leader-epochs", 0).story;
+    assert_steps(&story, &["offset 1 of epoch 1: value 2", "offset 1 of epoch 3: value 3"]);
+}
+
+#[test]
+fn a_lost_write_shows_the_last_changes_of_its_key() {
+    let story = explained("sharded-kv/bugs/installed-twice", 0).story;
+    let (before, after) = ("c4-2 c3-2 c2-3", "c4-2 c3-2 c2-3 c2-7");
+    assert_steps(&story, &[&format!("{before} → {after}"), &format!("{after} → {before}")]);
+}
+
+#[test]
+fn a_write_without_effect_is_marked() {
+    let story = explained("dynamo/bugs/clocks-compared-by-sum", 0).story;
+    assert_steps(&story, &["replica-write", "3000005", "state unchanged", "returns done"]);
+}
+
+#[test]
+fn the_title_blames_the_operation_that_the_checker_quotes() {
+    let story = explained("cassandra/bugs/commit-not-repaired", 9).story;
+    assert!(
+        story.title.starts_with(r#"c1's get k1 at level SERIAL returns """#),
+        "{}",
+        story.title
+    );
+}
+
+#[test]
+fn an_interactive_transaction_is_followed_to_its_end() {
+    let story = explained("hat/bugs/writes-not-buffered", 0).story;
+    assert_steps(&story, &["write k1 1000010", "read k1 returns [1000010]", "c1: abort"]);
+}
+
+#[test]
+fn different_states_say_what_differs() {
+    let story = explained("multi-paxos/bugs/sessions-not-in-snapshot", 0).story;
+    assert!(story.title.ends_with("is missing instead of done"), "{}", story.title);
+}
+
+#[test]
+fn the_faults_of_a_script_are_tested_and_its_open_request_is_unanswered() {
+    let story = explained("memcache/bugs/lease-after-query", 0).story;
+    assert!(matches!(&story.faults[..], [only] if only.starts_with("delay by 300ms")));
+    assert_eq!(story.script.last().expect("a line"), "1.267s o1#4 get x is unanswered so far");
+}
+
+#[test]
+fn a_reply_that_a_script_rejects_is_no_liveness_failure() {
+    let story = explained("cassandra/bugs/read-without-proposal", 0).story;
+    assert!(story.violation.is_some());
+}
+
+#[test]
+fn a_needed_delay_shows_the_delayed_message_and_its_reply() {
+    let story = explained("raft/bugs/stale-round-confirmed", 0).story;
+    assert_steps(&story, &["append-entries (term 1", "delayed", "a late append-reply"]);
+}
+
+#[test]
+fn a_liveness_failure_ends_with_the_state_of_each_host() {
+    let explanation = explained("two-phase-commit/bugs/in-doubt-forgotten", 13);
+    assert_eq!(explanation.story.hosts.len(), 4);
+    let state = state_of(&explanation, "n2");
+    assert!(state.contains("restarted at") && state.contains("stage Prepared"), "{state}");
+    assert!(explanation.story.waits[0].text.starts_with("c1 waits for n2."));
+}
+
+#[test]
+fn a_crash_loop_shows_the_crash_that_started_it() {
+    let story = explained("raft/bugs/torn-tail-is-damage", 0).story;
+    assert_steps(&story, &["bytes lost", "cannot boot"]);
 }
