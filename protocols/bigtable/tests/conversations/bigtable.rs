@@ -5,7 +5,7 @@ use seedbed_bigtable::protocols;
 use seedbed_protocol_tests::{Conversation, str};
 
 /// `more` has the scenario's other fields. The transcript starts after 2 s, when the table is
-/// ready. It leaves out the notes of GFS.
+/// ready. It leaves out the notes of GFS, and those about the details of a load or compaction.
 fn conversation(params: &str, more: &str) -> Conversation {
     let scenario = format!(
         r#"{{
@@ -18,7 +18,8 @@ fn conversation(params: &str, more: &str) -> Conversation {
             {more}
         }}"#
     );
-    Conversation::new(protocols(), &scenario).hide_notes(&["chunk"]).since("2s")
+    let hidden = ["chunk", "replays the log", "drops the deletion entry"];
+    Conversation::new(protocols(), &scenario).hide_notes(&hidden).since("2s")
 }
 
 /// The router's cache is empty. After Chubby, it asks the root tablet and then METADATA. The write

@@ -5,7 +5,10 @@ use seedbed_protocol_tests::{Conversation, str};
 
 /// A conversation from 1 s on, without the periodic polls for the next configuration.
 fn conversation(scenario: &str) -> Conversation {
-    Conversation::new(seedbed_sharding::protocols(), scenario).hide(&["raft/", "poll"]).since("1s")
+    Conversation::new(seedbed_sharding::protocols(), scenario)
+        .hide(&["raft/", "poll"])
+        .hide_notes(&["adopts configuration", "installs shard"])
+        .since("1s")
 }
 
 /// Group 2 joins, and gets shard 1 with the key k2. Group 1 deletes its copy only after group 2 has
