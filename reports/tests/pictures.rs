@@ -395,7 +395,7 @@ fn published_curves_are_drawn_beneath_ours() {
 }
 
 /// Ten runs that reach the milestones `m0` to `m11`.
-fn with_milestones(checked: Value) -> Vec<Figure> {
+fn with_milestones(checked: Value, marked: Value) -> Vec<Figure> {
     let row = |seed: u64| {
         let mut row = run("a", json!({}), 100);
         row["milestones"] = (0..12).map(|index| (format!("m{index}"), index + seed)).collect();
@@ -410,7 +410,8 @@ fn with_milestones(checked: Value) -> Vec<Figure> {
     });
     let scenario = json!({ "name": "a", "protocols": ["raft"], "standard": standard });
     let rows: Vec<Value> = (0..10).map(row).collect();
-    TempResults::headed(json!({ "scenarios": [scenario] }), &rows).figures()
+    let reachable = json!({ "raft": { "convergence": marked } });
+    TempResults::headed(json!({ "scenarios": [scenario], "reachable": reachable }), &rows).figures()
 }
 
 /// The distinct values of `key` among the curves.
@@ -419,8 +420,9 @@ fn distinct(figure: &Figure, key: fn(&Curve) -> String) -> Vec<String> {
 }
 
 #[test]
-fn convergence_draws_the_named_milestones_in_distinct_styles() {
-    let figures = with_milestones(json!(["m0"]));
+fn convergence_draws_the_marked_milestones_in_distinct_styles() {
+    let marked = [0, 1, 2, 3, 4, 5, 6, 99].map(|number| format!("m{number}"));
+    let figures = with_milestones(json!(["m9"]), json!({ "first": marked, "after_heal": ["m0"] }));
     let first = named(&figures, "convergence");
     assert_eq!(distinct(first, |curve| curve.name.clone()).join(" "), "m0 m1 m2 m3 m4 m5 m6");
     assert_eq!(distinct(first, |curve| format!("{:?}", curve.style.colour())).len(), 7);
@@ -429,9 +431,15 @@ fn convergence_draws_the_named_milestones_in_distinct_styles() {
         distinct(named(&figures, "convergence-after-heal"), |curve| curve.name.clone()),
         ["m0"]
     );
+    // If the protocol marks none, `checks` decides. `sometimes` names incidents.
+    let figures = with_milestones(json!(["m9"]), json!({ "first": [], "after_heal": [] }));
+    assert_eq!(distinct(named(&figures, "convergence"), |curve| curve.name.clone()), ["m9"]);
     // Older results do not list the checked milestones, so all are drawn.
     let look = |curve: &Curve| format!("{:?}", (curve.style.colour(), curve.style.dash()));
-    assert_eq!(distinct(named(&with_milestones(Value::Null), "convergence"), look).len(), 12);
+    assert_eq!(
+        distinct(named(&with_milestones(Value::Null, Value::Null), "convergence"), look).len(),
+        12
+    );
 }
 
 #[test]

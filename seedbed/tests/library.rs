@@ -173,3 +173,40 @@ fn a_client_host_in_a_zone_gets_a_warning_only_if_a_server_is_left_out() {
     assert!(text.contains("no zone contains `n7` (controller)"), "{text}");
     assert!(!check("n1..n7").contains("zones"));
 }
+
+#[test]
+fn raft_converges_when_a_leader_exists_and_the_logs_agree() {
+    let folder = folder();
+    seedbed(&folder, "sweep raft/quickstart --seeds 5 --out out", 0);
+    for results in ["out", "out/summary.json"] {
+        seedbed(&folder, &format!("report {results} --plots plots --overwrite"), 0);
+        for plot in ["convergence", "convergence-after-heal"] {
+            assert!(folder.path().join(format!("plots/{plot}.svg")).exists(), "{plot}");
+            let table =
+                fs::read_to_string(folder.path().join(format!("plots/{plot}.csv"))).unwrap();
+            let curves = table.lines().filter_map(|row| row.strip_prefix("curve,"));
+            let names: BTreeSet<&str> = curves.filter_map(|row| row.split(',').next()).collect();
+            assert_eq!(names, BTreeSet::from(["leader-elected", "logs-agree"]), "{plot}");
+        }
+    }
+}
+
+#[test]
+fn elections_are_counted() {
+    let folder = folder();
+    for protocol in ["raft", "kv", "multi-paxos"] {
+        let elections = |faults: &str| {
+            let scenario = format!(
+                r#"{{ "format_version": 1, "name": "a", "protocol": "{protocol}", "nodes": 3,
+                    "network": {{ "latency": "1ms" }}, "faults": [{faults}],
+                    "measures": [{{ "name": "elections" }}],
+                    "end": {{ "heal_at": "5s", "settle": "20s" }} }}"#
+            );
+            fs::write(folder.path().join("a.json"), scenario).unwrap();
+            let record: Value = seedbed(&folder, "run a.json --format json", 0).parse().unwrap();
+            record["measures"]["elections"].as_f64().unwrap()
+        };
+        let crash = r#"{ "crash": { "at": "2s", "select": "leader", "for": "2s" } }"#;
+        assert_eq!([elections(""), elections(crash)], [1.0, 2.0], "{protocol}");
+    }
+}

@@ -192,15 +192,19 @@ impl Protocol for LastWriterWins {
     const OPTIONS: fn() -> Schema = LastWriterWinsParams::schema;
 
     fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::anywhere(
-            "copies-alike",
-            "all running hosts have the same non-empty state",
-            |world, _, node: &Self| {
-                let is_equal =
-                    |other: &Self| other.timestamps == node.timestamps && other.keys == node.keys;
-                !node.timestamps.is_empty() && world.nodes().all(|(_, other)| is_equal(other))
-            },
-        )]
+        vec![
+            Milestone::anywhere(
+                "copies-alike",
+                "all running hosts have the same non-empty state",
+                |world, _, node: &Self| {
+                    let is_equal = |other: &Self| {
+                        other.timestamps == node.timestamps && other.keys == node.keys
+                    };
+                    !node.timestamps.is_empty() && world.nodes().all(|(_, other)| is_equal(other))
+                },
+            )
+            .marks_convergence(),
+        ]
     }
 
     fn tolerance(_: &LastWriterWinsParams, hosts: usize) -> Tolerance {

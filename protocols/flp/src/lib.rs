@@ -111,7 +111,7 @@ impl<R: Rules> Protocol for Rounds<R> {
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
-            Milestone::reported("decided", "a host has decided"),
+            Milestone::reported("decided", "a host has decided").marks_convergence(),
             Milestone::reported("round-repeated", "a host has needed a second round"),
             Milestone::reported("rounds-skipped", "a host has skipped to a later round"),
         ]

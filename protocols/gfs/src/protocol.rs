@@ -50,7 +50,8 @@ impl Protocol for Gfs {
                 "fully-replicated",
                 "every chunk in use has the configured number of replicas",
                 |_, _, node: &Gfs| node.master().is_some_and(Master::is_fully_replicated),
-            ),
+            )
+            .marks_convergence(),
             Milestone::reported("chunkserver-lost", "the master has declared a chunkserver dead"),
             Milestone::reported("chunks-repaired", "a clone has replaced the last missing replica"),
         ]

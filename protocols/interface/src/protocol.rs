@@ -110,6 +110,10 @@ pub struct Vocabulary {
     pub selectors: Vec<NameAndAbout>,
     /// The milestones that a run may reach.
     pub milestones: Vec<NameAndAbout>,
+    /// The milestones that mean that the system has converged.
+    pub convergence: Vec<&'static str>,
+    /// Those of them that should hold again after the heal. A reported event need not recur.
+    pub convergence_after_heal: Vec<&'static str>,
     /// The invariants, which hold after every event.
     pub invariants: Vec<NameAndAbout>,
     /// The measures of a run, including those of the service.

@@ -209,6 +209,7 @@ fn group_stable() -> Milestone<Kafka> {
             && members().all(|member| member.stable_generation() == generation)
             && (0..node.cluster.params.num_partitions).all(has_one_owner)
     })
+    .marks_convergence()
 }
 
 /// The running replicas of a partition to which the controller has given this role.

@@ -192,7 +192,8 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
-            Milestone::reported("leader-elected", "a majority has adopted a ballot"),
+            Milestone::reported("leader-elected", "a majority has adopted a ballot")
+                .marks_convergence(),
             Milestone::reported("leader-deposed", "a leader has stepped down"),
             Milestone::reported(
                 "value-adopted",
@@ -215,7 +216,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![parts::leader::leaderless_time()]
+        vec![parts::leader::leaderless_time(), parts::leader::elections()]
     }
 
     fn selectors() -> Vec<Selector<Self>> {

@@ -106,7 +106,7 @@ impl Protocol for Paxos {
 
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
-            Milestone::reported("decided", "a host has learned a chosen value"),
+            Milestone::reported("decided", "a host has learned a chosen value").marks_convergence(),
             Milestone::reported("preempted", "a proposer has given way to a higher ballot"),
             Milestone::reported("value-adopted", "a proposer has replaced its own value"),
         ]

@@ -1,6 +1,6 @@
 //! Raft's milestones and measures.
 
-use seedbed_common::parts::leader::{LeaderCrashes, leaderless_time, longest_outage};
+use seedbed_common::parts::leader::{LeaderCrashes, elections, leaderless_time, longest_outage};
 use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
 
@@ -45,7 +45,8 @@ pub(crate) fn milestones() -> Vec<Milestone<Raft>> {
             "leader-elected",
             "a candidate has won an election",
             |_, _, node: &Raft| node.is_leader(),
-        ),
+        )
+        .marks_convergence(),
         Milestone::each_host(
             "leader-known",
             "the host is the leader or knows the leader",
@@ -78,7 +79,8 @@ pub(crate) fn milestones() -> Vec<Milestone<Raft>> {
             "logs-agree",
             "all running members have the same, fully committed log",
             logs_agree,
-        ),
+        )
+        .marks_convergence(),
         reported(STALE_TERM_MESSAGE),
     ]
 }
@@ -113,6 +115,7 @@ pub(crate) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
     let has_committed = |crashed, node: &Raft| node.log().term_at(node.commit()) > Some(crashed);
     vec![
         leaderless_time(),
+        elections(),
         longest_outage("recovery_time_ns", about, has_committed),
         Box::<FirstElections>::default(),
         Box::<EntriesCommitted>::default(),

@@ -2,7 +2,7 @@
 
 use seedbed_scenarios::VecSet;
 use seedbed_scenarios::format::{PlotSpec, Study};
-use seedbed_scenarios::sweep::Criteria;
+use seedbed_scenarios::sweep::{Convergence, Criteria};
 use seedbed_scenarios::text::pluralize;
 use serde_json::Value;
 
@@ -306,6 +306,30 @@ impl<'a> PlotContext<'a> {
         let group = self.members.first()?.group;
         let mut all = self.sources[group.source].criteria.iter();
         all.find(|(name, _)| *name == group.spread.scenario).map(|(_, criteria)| criteria)
+    }
+
+    /// The milestones that mean convergence. If a protocol marks none, uses those that `checks`
+    /// requires in time. `None` for older results that record neither.
+    pub(super) fn convergence(&self) -> Option<Convergence> {
+        let checked = self.criteria().and_then(|criteria| criteria.checked.as_ref());
+        let (mut first, mut after_heal) = (VecSet::new(), VecSet::new());
+        for Member { group, .. } in &self.members {
+            let marked = self.sources[group.source].convergence.get(&group.spread.protocol);
+            match (marked, checked) {
+                (Some(marked), _) if !marked.first.is_empty() => {
+                    first.extend(marked.first.iter().cloned());
+                    after_heal.extend(marked.after_heal.iter().cloned());
+                }
+                (_, Some(checked)) => {
+                    first.extend(checked.iter().cloned());
+                    after_heal.extend(checked.iter().cloned());
+                }
+                (Some(_), None) => {}
+                (None, None) => return None,
+            }
+        }
+        let (first, after_heal) = (first.into_iter().collect(), after_heal.into_iter().collect());
+        Some(Convergence { first, after_heal })
     }
 
     /// The plots that the study requests.

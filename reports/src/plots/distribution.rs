@@ -2,6 +2,7 @@
 
 use seedbed_scenarios::format::PlotSpec;
 use seedbed_scenarios::sample::Sample;
+use seedbed_scenarios::sweep::Convergence;
 
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::Quantity;
@@ -67,36 +68,32 @@ pub(super) fn distribution(
     }
 }
 
-/// Selects the milestones for the two convergence plots. Uses all milestones if the scenario names
-/// none.
-fn chosen_milestones<'a>(
-    context: &PlotContext<'a>,
-    quantities: &'a [Quantity],
-) -> [Vec<&'a str>; 2] {
-    let (mut first, mut after_heal) = (Vec::new(), Vec::new());
+/// Selects the milestones for the two convergence plots. Older results do not say which
+/// milestones mean convergence, so all are used.
+fn chosen_milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Convergence {
+    let mut reached = Convergence { first: Vec::new(), after_heal: Vec::new() };
     for quantity in quantities {
         match quantity {
-            Quantity::Milestone(name) => first.push(name.as_str()),
-            Quantity::AfterHeal(name) => after_heal.push(name.as_str()),
+            Quantity::Milestone(name) => reached.first.push(name.clone()),
+            Quantity::AfterHeal(name) => reached.after_heal.push(name.clone()),
             Quantity::Measure(_) => {}
         }
     }
-    if let Some(criteria) = context.criteria()
-        && let Some(checked) = &criteria.checked
-        && !criteria.milestones().is_empty()
-    {
-        first = criteria.milestones();
-        // Only milestones in `checks` must hold again after the heal.
-        after_heal.retain(|name| checked.iter().any(|other| other == name));
+    let Some(mut chosen) = context.convergence() else { return reached };
+    // A scenario without a heal has no such times, and that needs no note.
+    if reached.after_heal.is_empty() {
+        chosen.after_heal.clear();
     }
-    [first, after_heal]
+    chosen
 }
 
 /// Plots the milestones of a single group. One figure shows when they were first reached. The other
 /// shows how long they took after the heal.
 pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Vec<Figure> {
     let [member] = context.members.as_slice() else { return Vec::new() };
-    let [first, after_heal] = chosen_milestones(context, quantities);
+    let chosen = chosen_milestones(context, quantities);
+    let [first, after_heal]: [Vec<&str>; 2] =
+        [&chosen.first, &chosen.after_heal].map(|names| names.iter().map(String::as_str).collect());
     let styles = context.milestones.distinct(&first);
     let never = Sample::new(1);
     let figure = |name, title: &str, label, chosen: &[&str], quantity: fn(String) -> Quantity| {
@@ -114,8 +111,6 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
         let names: Vec<&str> = sampled.iter().map(|one| one.name.as_str()).collect();
         let if_empty = if is_at_once {
             format!("Reached immediately, if at all: {}.", names.join(", "))
-        } else if chosen.is_empty() {
-            "No run reached a milestone.".to_owned()
         } else {
             format!("No run reached {}.", chosen.join(" or "))
         };
@@ -134,9 +129,11 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
             if_empty,
         }
     };
-    let title = "Convergence: when milestones are first reached";
-    let mut figures =
-        vec![figure(CONVERGENCE, title, "time since start", &first, Quantity::Milestone)];
+    let mut figures = Vec::new();
+    if !first.is_empty() {
+        let title = "Convergence: when milestones are first reached";
+        figures.push(figure(CONVERGENCE, title, "time since start", &first, Quantity::Milestone));
+    }
     if !after_heal.is_empty() {
         let title = "Convergence after heal: when milestones hold again";
         let name = "convergence-after-heal";

@@ -56,7 +56,11 @@ pub(super) fn unit(quantity: &Quantity, highest: f64) -> Unit {
 /// Whether a quantity is plotted by default.
 pub(super) fn is_drawn(quantity: &Quantity, context: &PlotContext<'_>) -> bool {
     match quantity {
-        Quantity::Milestone(_) | Quantity::AfterHeal(_) => true,
+        Quantity::Milestone(_) => true,
+        // The time from the heal until an incident, such as a split vote, says nothing.
+        Quantity::AfterHeal(name) => {
+            context.convergence().is_none_or(|chosen| chosen.after_heal.contains(name))
+        }
         Quantity::Measure(name) => match name.as_str() {
             // These mostly reflect the length of the run.
             "messages_sent" | "operations_ok" => false,

@@ -9,7 +9,7 @@ use seedbed_scenarios::format::Study;
 use seedbed_scenarios::format::{open_regular, read_regular};
 use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
 use seedbed_scenarios::sample::Precision;
-use seedbed_scenarios::sweep::{Criteria, Point, Spread};
+use seedbed_scenarios::sweep::{Convergence, Criteria, Point, Spread};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -44,6 +44,8 @@ pub struct Source {
     pub is_cut: bool,
     /// The name and the criteria of each scenario. A summary has none.
     pub criteria: Vec<(String, Criteria)>,
+    /// For each protocol, the milestones that convergence plots draw. Empty in older results.
+    pub convergence: VecMap<String, Convergence>,
     /// The number of scenario files that the sweep could not read.
     pub invalid_files: u64,
     /// The reasons for a non-zero exit code, other than the verdicts of scenarios. The file records
@@ -71,6 +73,7 @@ impl Source {
             planned: None,
             is_cut: false,
             criteria: Vec::new(),
+            convergence: VecMap::new(),
             invalid_files: 0,
             problems: Vec::new(),
         }
@@ -182,6 +185,15 @@ pub(super) struct HeaderLine {
     pub scenarios: Option<Vec<PlannedScenario>>,
     #[serde(default)]
     study: Option<Study>,
+    #[serde(default)]
+    reachable: VecMap<String, ProtocolNames>,
+}
+
+/// The part of a protocol's entry in the header that plots use.
+#[derive(Debug, Deserialize)]
+struct ProtocolNames {
+    #[serde(default)]
+    convergence: Option<Convergence>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -194,6 +206,8 @@ pub(super) struct Grid {
 #[derive(Debug, Deserialize)]
 struct SummaryFile {
     histograms: Vec<Spread>,
+    #[serde(default)]
+    convergence: VecMap<String, Convergence>,
     #[serde(default)]
     study: Option<Study>,
 }
@@ -290,6 +304,7 @@ fn read_summary(
         ReadError::Damaged { path, line, problem: format!("invalid summary: {error}") }
     })?;
     source.study = summary.study;
+    source.convergence = summary.convergence;
     groups.extend(summary.histograms.into_iter().map(|spread| Group { source: index, spread }));
     Ok(())
 }
@@ -331,6 +346,11 @@ fn read_lines(
             if header.invalid_files > 0 {
                 let text = "some scenario files are invalid".to_owned();
                 source.problems.push(SweepProblem { text, is_error: true });
+            }
+            for (protocol, names) in header.reachable {
+                if let Some(convergence) = names.convergence {
+                    source.convergence.insert(protocol, convergence);
+                }
             }
             let scenarios = header.scenarios.into_iter().flatten();
             source.criteria =

@@ -41,7 +41,9 @@ mod timeline;
 mod unreached;
 mod workers;
 
-pub use crate::unit::{Criteria, Point, Reachable, Runner, ScenarioGrid, Unit, plan_units};
+pub use crate::unit::{
+    Convergence, Criteria, Point, Reachable, Runner, ScenarioGrid, Unit, plan_units,
+};
 pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
 pub use grid::{Vary, grid_points};
 pub use judge::{Finding, Judgement, judge};

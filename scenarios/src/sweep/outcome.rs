@@ -24,7 +24,7 @@ use super::unreached::{Unreached, unreached};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::canonical;
 use crate::failure::Build;
-use crate::unit::Runner;
+use crate::unit::{Convergence, Runner};
 
 /// The result of a sweep.
 #[derive(Debug)]
@@ -199,6 +199,14 @@ pub(super) fn judge_all(
     slots.iter().zip(&tally.units).map(judge).collect()
 }
 
+fn convergence_by_protocol(judgements: &[Judgement]) -> VecMap<String, Convergence> {
+    let entry = |judgement: &Judgement| {
+        let UnitInfo { protocol, reachable, .. } = &judgement.slot;
+        Some((protocol.clone(), reachable.as_ref()?.convergence.clone()?))
+    };
+    judgements.iter().filter_map(entry).collect()
+}
+
 /// Writes `summary.json`.
 pub(super) fn write_summary(folder: &Path, summary: &Summary) -> Result<(), StoreError> {
     let path = folder.join("summary.json");
@@ -233,6 +241,9 @@ pub struct Summary {
     /// protocol had no runs, or if older results lack this data.
     #[serde(default)]
     pub unreached: VecMap<String, Option<Unreached>>,
+    /// For each protocol, the milestones that convergence plots draw. Empty in older results.
+    #[serde(default)]
+    pub convergence: VecMap<String, Convergence>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
     /// The histograms of each unit, in the order of the results.
@@ -325,6 +336,7 @@ impl Summary {
             signatures,
             sometimes,
             unreached: unreached(&tally.units, judgements),
+            convergence: convergence_by_protocol(judgements),
             faults: tally.faults.clone(),
             histograms: tally.units.iter().map(|unit| unit.spread.clone()).collect(),
             host,

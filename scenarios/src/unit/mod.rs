@@ -15,7 +15,7 @@ use crate::run::{RunOptions, RunOutput};
 
 pub use criteria::Criteria;
 pub(crate) use criteria::point_plants_bug;
-pub use reachable::Reachable;
+pub use reachable::{Convergence, Reachable};
 
 /// The values of `--set` and `--vary`, by path.
 pub type Point = VecMap<String, Value>;

@@ -16,6 +16,18 @@ pub struct Reachable {
     pub(crate) kinds: Vec<String>,
     /// The message kinds that each role should receive, from `Protocol::RECEIVES`.
     pub(crate) receives: VecMap<String, Vec<String>>,
+    /// The milestones for convergence plots. `None` in older results.
+    #[serde(default)]
+    pub convergence: Option<Convergence>,
+}
+
+/// The milestones of a protocol that mean that it has converged, as opposed to incidents.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Convergence {
+    /// The milestones whose first time is plotted.
+    pub first: Vec<String>,
+    /// The milestones that should hold again after the heal.
+    pub after_heal: Vec<String>,
 }
 
 impl Reachable {
@@ -28,6 +40,11 @@ impl Reachable {
                 .extend(kinds.iter().map(|&kind| kind.into()));
         }
         let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
-        Reachable { milestones, kinds: words.kinds, receives }
+        let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect();
+        let convergence = Some(Convergence {
+            first: owned(words.convergence),
+            after_heal: owned(words.convergence_after_heal),
+        });
+        Reachable { milestones, kinds: words.kinds, receives, convergence }
     }
 }

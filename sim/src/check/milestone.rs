@@ -30,6 +30,7 @@ pub struct Milestone<N: Node> {
     /// A one-line description.
     pub about: &'static str,
     pub(crate) rule: Rule<N>,
+    is_convergence: bool,
 }
 
 type HostPredicate<N> = Box<dyn Fn(&View<'_, N>, NodeId, &N) -> bool>;
@@ -74,9 +75,14 @@ impl<N: Node> fmt::Debug for Milestone<N> {
 }
 
 impl<N: Node> Milestone<N> {
+    fn new(name: &'static str, about: &'static str, rule: Rule<N>) -> Self {
+        let is_convergence = matches!(rule, Rule::Everywhere(_) | Rule::Converged { .. });
+        Milestone { name, about, rule, is_convergence }
+    }
+
     /// Reached when a node calls `ctx.reached(name)`.
     pub fn reported(name: &'static str, about: &'static str) -> Self {
-        Milestone { name, about, rule: Rule::Reported }
+        Milestone::new(name, about, Rule::Reported)
     }
 
     /// Holds when at least one host satisfies the condition. The condition is evaluated after each
@@ -86,7 +92,7 @@ impl<N: Node> Milestone<N> {
         about: &'static str,
         holds: impl Fn(&View<'_, N>, NodeId, &N) -> bool + 'static,
     ) -> Self {
-        Milestone { name, about, rule: Rule::Anywhere(Box::new(holds)) }
+        Milestone::new(name, about, Rule::Anywhere(Box::new(holds)))
     }
 
     /// Holds when all running members satisfy the condition. At least one member must be running.
@@ -97,7 +103,7 @@ impl<N: Node> Milestone<N> {
         about: &'static str,
         holds: impl Fn(&View<'_, N>, NodeId, &N) -> bool + 'static,
     ) -> Self {
-        Milestone { name, about, rule: Rule::Everywhere(Box::new(holds)) }
+        Milestone::new(name, about, Rule::Everywhere(Box::new(holds)))
     }
 
     /// Holds while `value_of` returns the same digest for all running members. That digest must
@@ -110,7 +116,7 @@ impl<N: Node> Milestone<N> {
     ) -> Self {
         let value_of: ValueFn<N> = Box::new(move |node| value_of(node).into());
         let rule = Rule::Converged { value_of, holds: Box::new(holds) };
-        Milestone { name, about, rule }
+        Milestone::new(name, about, rule)
     }
 
     /// Records when each host first satisfies the condition. The run as a whole never reaches this
@@ -121,7 +127,26 @@ impl<N: Node> Milestone<N> {
         about: &'static str,
         holds: impl Fn(&View<'_, N>, NodeId, &N) -> bool + 'static,
     ) -> Self {
-        Milestone { name, about, rule: Rule::EachHost(Box::new(holds)) }
+        Milestone::new(name, about, Rule::EachHost(Box::new(holds)))
+    }
+
+    /// Marks a state that a healthy system settles into, such as having a leader. Convergence plots
+    /// draw these milestones, and leave out incidents such as a split vote.
+    /// [`Milestone::everywhere`] and [`Milestone::converged`] are always marked.
+    #[must_use]
+    pub fn marks_convergence(mut self) -> Self {
+        self.is_convergence = true;
+        self
+    }
+
+    /// Whether convergence plots draw this milestone.
+    pub fn is_convergence(&self) -> bool {
+        self.is_convergence
+    }
+
+    /// Whether this milestone is an event that nodes report, rather than a condition.
+    pub fn is_reported(&self) -> bool {
+        matches!(self.rule, Rule::Reported)
     }
 
     /// Whether the run as a whole can reach this milestone.
@@ -156,6 +181,6 @@ impl<N: Node> Milestone<N> {
                 }
             }
         };
-        Milestone { name: self.name, about: self.about, rule }
+        Milestone { name: self.name, about: self.about, rule, is_convergence: self.is_convergence }
     }
 }

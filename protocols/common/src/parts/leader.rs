@@ -1,6 +1,7 @@
 //! Selectors and measures for protocols with a leader. They read [`Protocol::status`].
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use seedbed_sim::{NodeId, Observation, SimTime, View, Watch};
 
@@ -80,6 +81,46 @@ impl LeaderCrashes {
 pub fn leaderless_time<P: Protocol>() -> Box<dyn Measure<P>> {
     let about = "the longest time from a leader's crash until a new leader was elected";
     longest_outage("leaderless_time_ns", about, |crashed, node| leading_term(node) > Some(crashed))
+}
+
+/// The measure `elections`. It includes the first election, and those without a winner.
+pub fn elections<P: Protocol>() -> Box<dyn Measure<P>> {
+    Box::<Elections>::default()
+}
+
+#[derive(Default)]
+struct Elections {
+    /// The terms in which a host was a candidate or the leader.
+    terms: BTreeSet<u64>,
+}
+
+impl<P: Protocol> Measure<P> for Elections {
+    fn name(&self) -> &'static str {
+        "elections"
+    }
+
+    fn about(&self) -> &'static str {
+        "the number of terms in which a host stood for election"
+    }
+
+    fn watches(&self) -> Watch {
+        Watch::HANDLED
+    }
+
+    fn observe(&mut self, seen: &Observation<'_, P>, _: &View<'_, P>) {
+        let Observation::Handled { node, .. } = seen else { return };
+        let status = node.status();
+        // A pre-vote does not raise the term. Term 0 therefore has candidates, but no election.
+        if let Some(term) = status.epoch.filter(|term| *term > 0)
+            && status.kind != RoleKind::Follower
+        {
+            self.terms.insert(term);
+        }
+    }
+
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
+        Some(self.terms.len() as f64)
+    }
 }
 
 /// Measures the longest outage after a leader's crash. `has_ended` gets the crashed leader's term

@@ -89,8 +89,15 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             words.selectors.push((selector.name, selector.about));
         }
         for milestone in P::milestones() {
-            if milestone.is_run_level() {
-                words.milestones.push((milestone.name, milestone.about));
+            if !milestone.is_run_level() {
+                continue;
+            }
+            words.milestones.push((milestone.name, milestone.about));
+            if milestone.is_convergence() {
+                words.convergence.push(milestone.name);
+                if !milestone.is_reported() {
+                    words.convergence_after_heal.push(milestone.name);
+                }
             }
         }
         for invariant in P::invariants(&P::Params::default()) {

@@ -8,7 +8,8 @@ use super::{RingStore, Storage};
 pub(crate) fn milestones<S: RingStore>() -> Vec<Milestone<S>> {
     let converged = "all home hosts have equal rows, and no hint or stray row is left";
     vec![
-        Milestone::anywhere("replicas-converged", converged, |world, _, _| has_converged(world)),
+        Milestone::anywhere("replicas-converged", converged, |world, _, _| has_converged(world))
+            .marks_convergence(),
         Milestone::reported("hint-stored", "a host has kept a write for another one"),
         Milestone::reported("hint-delivered", "a hint has reached its home host"),
         Milestone::reported("read-repaired", "a read has updated a stale replica"),

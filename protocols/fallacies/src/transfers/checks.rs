@@ -45,7 +45,10 @@ impl Protocol for Transfers {
     fn milestones() -> Vec<Milestone<Self>> {
         let is_done =
             |_: &View<'_, Self>, _, node: &Self| node.payer.current() == node.params.transfers;
-        vec![Milestone::anywhere("all-finished", "the payer has finished all transfers", is_done)]
+        vec![
+            Milestone::anywhere("all-finished", "the payer has finished all transfers", is_done)
+                .marks_convergence(),
+        ]
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {

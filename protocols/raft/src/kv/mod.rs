@@ -93,7 +93,7 @@ impl Protocol for Kv {
     }
 
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![leader::leaderless_time()]
+        vec![leader::leaderless_time(), leader::elections()]
     }
 
     fn bugs() -> &'static [seedbed_common::BugInfo] {
