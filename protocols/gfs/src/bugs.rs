@@ -49,6 +49,10 @@ bugs! {
         about: "The master acknowledges a namespace change before it is durable.",
         source: "the paper, section 2.6.3, left out",
     }
+    DuplicateExecutedAgain = "duplicate-executed-again" breaks "names-kept" {
+        about: "The master executes a delayed copy of a namespace request a second time.",
+        source: "an earlier version of this master",
+    }
     TrimsByRoom = "trims-by-room" breaks "last-replica-kept" {
         about: "The master deletes excess replicas without checking that a good one remains.",
         source: "the paper, section 4.3, taken literally",

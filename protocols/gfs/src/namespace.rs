@@ -5,7 +5,8 @@
 
 use std::fmt;
 
-use seedbed_sim::{VecMap, VecSet};
+use seedbed_common::services::files::FileRet;
+use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 /// The paper's *chunk handle*. Handles are never reused.
@@ -16,6 +17,9 @@ pub(crate) type Version = u64;
 
 /// The version of a chunk before its first lease, and of a replica that is still being cloned.
 pub(crate) const NO_VERSION: Version = 0;
+
+/// The master remembers the results of this many namespace operations of each client.
+const RESULTS_PER_CLIENT: usize = 1000;
 
 /// Files and chunks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +34,8 @@ pub struct Namespace {
     copy_sources: VecMap<ChunkId, ChunkId>,
     /// The names whose files can no longer be written.
     sealed: VecSet<String>,
+    /// The results of recent namespace operations, by client and operation number.
+    results: VecMap<NodeId, VecMap<u64, FileRet>>,
     /// The number of log records applied.
     position: u64,
 }
@@ -68,6 +74,8 @@ pub enum LogRecord {
     CopyOnWrite { file: String, index: u32, chunk: ChunkId },
     /// Forbids new leases for the file with this name.
     Seal { file: String },
+    /// Remembers the result of a client's namespace operation, for its duplicates.
+    Executed { client: NodeId, operation: u64, ret: FileRet },
 }
 
 impl fmt::Display for LogRecord {
@@ -84,6 +92,7 @@ impl fmt::Display for LogRecord {
                 write!(f, "copy index {index} of {file} to chunk {chunk}")
             }
             Self::Seal { file } => write!(f, "seal {file}"),
+            Self::Executed { client, ret, .. } => write!(f, "result for {client}: {ret}"),
         }
     }
 }
@@ -105,6 +114,11 @@ impl Namespace {
 
     pub(crate) fn is_sealed(&self, name: &str) -> bool {
         self.sealed.contains(name)
+    }
+
+    /// The result of a namespace operation that the master has already executed.
+    pub(crate) fn result_of(&self, client: NodeId, operation: u64) -> Option<&FileRet> {
+        self.results.get(&client)?.get(&operation)
     }
 
     pub(crate) fn chunk(&self, chunk: ChunkId) -> Option<Chunk> {
@@ -180,6 +194,13 @@ impl Namespace {
             }
             LogRecord::Seal { file } => {
                 self.sealed.insert(file.clone());
+            }
+            LogRecord::Executed { client, operation, ret } => {
+                let results = self.results.entry(*client).or_default();
+                results.insert(*operation, ret.clone());
+                if results.len() > RESULTS_PER_CLIENT {
+                    results.pop_first();
+                }
             }
         }
     }

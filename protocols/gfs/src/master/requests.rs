@@ -1,13 +1,16 @@
 //! Client requests: lookups (section 2.4), namespace operations and snapshots (section 3.4).
 //!
 //! Clients resend a request until they get a reply. The master therefore ignores a request that it
-//! cannot answer yet, and every operation must be safe to repeat.
+//! cannot answer yet. It logs the result of each change of the namespace, because a delayed copy of
+//! the request could otherwise undo a later change.
 
+use seedbed_common::planted;
 use seedbed_common::services::files::{FileOp, FileRet, ListedFile};
 use seedbed_sim::DiskResult;
 
 use super::Master;
 use super::chunks::Activity;
+use crate::bugs::Bug;
 use crate::message::{CallId, ChunkLocation, GfsMessage, Reply, Request};
 use crate::namespace::{ChunkId, LogRecord, NO_VERSION};
 use crate::node::Ctx;
@@ -109,6 +112,15 @@ impl Master {
     /// Applies a namespace operation immediately, and replies once it is durable. The master
     /// handles one message at a time, so it does not need the locks of section 4.1.
     fn on_namespace_op(&mut self, ctx: &mut Ctx<'_>, call: CallId, op: FileOp) -> DiskResult {
+        // A duplicate gets the logged result. If a late copy of `create` ran again, it would bring
+        // back a file that has been renamed or removed since.
+        let known = self.namespace.result_of(call.client, call.operation).cloned();
+        planted!(self, DuplicateExecutedAgain if known.is_some() => let known = None);
+        if let Some(ret) = known {
+            self.reply_when_durable(ctx, call, Reply::Done(ret));
+            return Ok(());
+        }
+
         let ret = match op {
             FileOp::Create(file) => {
                 if !self.namespace.has_file(&file) {
@@ -126,7 +138,7 @@ impl Master {
                 self.log_and_apply(ctx, LogRecord::Rename { from, to })?;
                 FileRet::Done
             }
-            // Only the target exists, so this is a retry of a completed rename.
+            // Only the target exists. A crash has kept the rename, but lost its result.
             FileOp::Rename(_, to) if self.namespace.has_file(&to) => FileRet::Done,
             FileOp::Snapshot(from, to) if self.namespace.has_file(&from) => {
                 return self.snapshot(ctx, call, from, to);
@@ -140,6 +152,13 @@ impl Master {
             | FileOp::List(_)
             | FileOp::Length(_) => return Ok(()),
         };
+        self.complete(ctx, call, ret)
+    }
+
+    /// Logs the result of a namespace operation, and replies once the log is durable.
+    fn complete(&mut self, ctx: &mut Ctx<'_>, call: CallId, ret: FileRet) -> DiskResult {
+        let CallId { client, operation, .. } = call;
+        self.log_and_apply(ctx, LogRecord::Executed { client, operation, ret: ret.clone() })?;
         self.reply_when_durable(ctx, call, Reply::Done(ret));
         Ok(())
     }
@@ -151,7 +170,7 @@ impl Master {
         from: String,
         to: String,
     ) -> DiskResult {
-        // If the target exists, this is a retry of a completed snapshot.
+        // If the target exists, a crash has kept the snapshot, but lost its result.
         if !self.namespace.has_file(&to) {
             // Section 3.4: the master first revokes all leases on the file. The next writer must
             // then ask for a lease, which gives the master the chance to copy the chunk.
@@ -162,8 +181,7 @@ impl Master {
             self.drop_waiting_writers(&from);
             self.log_and_apply(ctx, LogRecord::Snapshot { from, to })?;
         }
-        self.reply_when_durable(ctx, call, Reply::Done(FileRet::Done));
-        Ok(())
+        self.complete(ctx, call, FileRet::Done)
     }
 
     /// Forbids new leases at once, but replies only when the current ones have ended. The file's
