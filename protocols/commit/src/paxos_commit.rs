@@ -46,6 +46,12 @@ use crate::coordinator::{coordinators, order};
 use crate::site::{Ctx, Site, Timer, send, write};
 use crate::{Bug, CommitProtocol, Meaning, Record, Transaction, bugs};
 
+/// A participant in doubt goes through the coordinators this many times before it slows down.
+const QUICK_ROUNDS: usize = 2;
+
+/// After this many ballots, a leader waits for one more `timeout`.
+const BALLOTS_PER_INCREASE: u32 = 4;
+
 options! {
     /// The options of Paxos Commit.
     pub struct PaxosCommitParams {
@@ -232,7 +238,11 @@ impl CommitProtocol for PaxosCommit {
         }
         // The count starts at 1, which skips the first leader. That one has probably failed.
         let hosts = acceptors(ctx, &transaction);
-        send(ctx, [hosts[timeouts % hosts.len()]], &transaction, Inquiry);
+        // Each new leader preempts the previous one. On a slow network no ballot would ever finish,
+        // so the participant later stays longer and longer with each coordinator.
+        let quick_turns = timeouts.min(QUICK_ROUNDS * hosts.len());
+        let turn = quick_turns + (timeouts - quick_turns).isqrt();
+        send(ctx, [hosts[turn % hosts.len()]], &transaction, Inquiry);
     }
 
     /// The leader gives up its ballot. The next inquiry starts a new one.
@@ -449,7 +459,9 @@ impl Site<PaxosCommit> {
         let leader = LeaderBallot { ballot, promised_by: VecSet::new(), highest_reported };
         let previous = self.protocol.ballots.insert(transaction.id, leader);
         assert!(previous.is_none(), "a leader runs one ballot of a transaction at a time");
-        ctx.set_timer(Timer::Coordinator(transaction.id), self.timeout);
+        // Many failed ballots suggest that the timeout is too short for two round trips.
+        let factor = 1 + ballot.round as u32 / BALLOTS_PER_INCREASE;
+        ctx.set_timer(Timer::Coordinator(transaction.id), self.timeout * factor);
 
         // The leader's own promise is durable first, so it never uses a ballot twice.
         self.protocol.raise_promises(transaction, ballot);

@@ -29,6 +29,9 @@ const STEP_BITS: u32 = 16;
 /// A write gives up on a D server after this many requests, and chooses another.
 const ATTEMPTS_PER_HOLDER: u32 = 2;
 
+/// The time between the retries of a read doubles this many times.
+const BACKOFF_DOUBLINGS: u32 = 4;
+
 /// The state that a job carries from one step to the next.
 #[derive(Debug, Serialize)]
 pub(super) struct FileJob {
@@ -54,7 +57,7 @@ impl FileJob {
 pub(super) struct WaitingJob {
     pub job: FileJob,
     wait: JobWait,
-    /// The start of the wait, on the monotonic clock.
+    /// The start of the wait, or the last retry or reply of a fetch. On the monotonic clock.
     since: Duration,
     /// How often the job has repeated its requests during this wait.
     repeats: u32,
@@ -146,12 +149,25 @@ impl Colossus {
             if now - waiting.job.begun >= REQUEST_TIMEOUT {
                 continue;
             }
-            if now - waiting.since >= self.params.retry.duration() {
+            if now - waiting.since >= self.retry_after(&waiting) {
                 waiting.repeats += 1;
+                if let JobWait::Fetch(_) = waiting.wait {
+                    waiting.since = now;
+                }
                 self.send_requests(ctx, &mut waiting);
             }
             self.jobs.insert(client, waiting);
         }
+    }
+
+    /// A read asks for many fragments at once, and a busy disk answers them late. Retries at a fixed
+    /// rate would then add load faster than the disk removes it, so a read backs off.
+    fn retry_after(&self, waiting: &WaitingJob) -> Duration {
+        let factor = match waiting.wait {
+            JobWait::Fetch(_) => 1 << waiting.repeats.min(BACKOFF_DOUBLINGS),
+            JobWait::Bigtable(..) | JobWait::Store(_) => 1,
+        };
+        self.params.retry.duration() * factor
     }
 
     fn send_requests(&mut self, ctx: &mut ColossusCtx<'_>, waiting: &mut WaitingJob) {
@@ -274,6 +290,10 @@ impl Colossus {
             => let index = first_missing_index(stripe));
         if !stripe.is_decodable() && !stripe.knows(index) {
             stripe.add(index, fragment.content);
+            // While fragments arrive, the others are probably queued and not lost.
+            if let Some(waiting) = self.jobs.get_mut(&client) {
+                waiting.since = ctx.monotonic_clock();
+            }
             self.continue_if_ready(ctx, client);
         }
     }
