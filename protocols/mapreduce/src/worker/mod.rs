@@ -124,7 +124,7 @@ impl Worker {
             JobMessage::Heard(id) => {
                 self.unacknowledged.remove(&id);
             }
-            JobMessage::Forget { job } => self.forget_job(job),
+            JobMessage::Forget { job } => self.forget_job(ctx, job),
             JobMessage::Tell { job } => self.report_map_outputs_again(ctx, job),
             JobMessage::Kept(id) => self.on_map_output_stored(ctx, id),
             JobMessage::Fetch(request) => self.serve_fetch(ctx, from, &request),
@@ -276,7 +276,12 @@ impl Worker {
         self.attempts.remove(&id);
     }
 
-    fn forget_job(&mut self, job: u32) {
+    fn forget_job<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, job: u32) {
+        // A duplicate of `run` may start an attempt again. It must not meet the old timers.
+        for (id, _) in self.attempts.iter().filter(|(_, attempt)| attempt.task.job == job) {
+            ctx.cancel_timer(JobTimer::Computed(*id));
+            ctx.cancel_timer(JobTimer::FetchTimeout(*id));
+        }
         self.map_outputs.retain(|key, _| key.job != job);
         self.attempts.retain(|_, attempt| attempt.task.job != job);
         self.unacknowledged.retain(|_, completion| completion.task.job != job);
