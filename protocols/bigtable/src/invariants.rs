@@ -105,14 +105,24 @@ impl LogEnds {
     }
 }
 
+/// `no-gaps` reads about this many rows for each update. It therefore checks a larger METADATA tablet
+/// only after several updates. Otherwise assigning all tablets would take quadratic time.
+const ROWS_PER_UPDATE: usize = 1000;
+
 fn no_gaps() -> Box<dyn Invariant<Bigtable>> {
     let about = "the rows of each METADATA tablet cover its keys without gaps or overlaps";
-    state_invariant("no-gaps", about, |host, node: &Bigtable, _| {
+    let mut updates_skipped = 0;
+    state_invariant("no-gaps", about, move |host, node: &Bigtable, _| {
         for event in &node.events {
             if let TabletEvent::MetadataUpdated { end } = event
                 && let Some(server) = &node.server
                 && let Some(tablet) = server.tablets.get(end)
             {
+                if updates_skipped < tablet.metadata_cells.len() / ROWS_PER_UPDATE {
+                    updates_skipped += 1;
+                    continue;
+                }
+                updates_skipped = 0;
                 check_coverage(host, tablet)?;
             }
         }

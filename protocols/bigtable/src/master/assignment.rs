@@ -133,9 +133,12 @@ impl TabletMaster {
         reported: &[TabletRow],
     ) -> bool {
         let count_before = self.tablets.rows().len();
-        self.tablets.retain(|known| {
-            known.server != Some(server) || reported.iter().any(|row| row.overlaps(known))
-        });
+        // A server reports its tablets in the order of their keys.
+        let is_reported = |known: &TabletRow| {
+            let first = reported.partition_point(|row| row.end <= known.start);
+            reported.get(first).is_some_and(|row| row.overlaps(known))
+        };
+        self.tablets.retain(|known| known.server != Some(server) || is_reported(known));
         self.tablets.rows().len() < count_before
     }
 
